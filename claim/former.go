@@ -23,7 +23,7 @@ func WhySpared(r arbiter.Record, group arbiter.Group, self string, silent bool) 
 		return problem.Problem{}
 	case r.Awaits(group):
 		return problem.Problem{
-			Code: problem.NodeAwaited, Node: node, What: node + " has not registered since the ledger was restored or moved, and may have released the group before that",
+			Code: problem.NodeAwaited, Node: node, What: node + " has not rejoined since the cluster state was restored or migrated, so solevip can't tell whether it still has the VIP",
 			Remedy: "start solevip on " + node + "; if it is powered off", Command: confirm(node),
 		}
 	case silent || !r.Outlived(group.Suspect):

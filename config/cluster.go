@@ -177,7 +177,7 @@ func validateVoters(rep *report.Report, n int) {
 	case n > 7:
 		rep.Warn(p, fmt.Sprintf("%d nodes all vote, which slows down lease renewals", n), "split the cluster: five survive the loss of two")
 	case n > 0 && n%2 == 0:
-		rep.Warn(p, fmt.Sprintf("%d voting nodes tolerate no more failures than %d", n, n-1), "add an arbiter, or leave one out")
+		rep.Warn(p, fmt.Sprintf("%d voting nodes tolerate no more failures than %d nodes would", n, n-1), "add an arbiter, or leave one out")
 	}
 }
 

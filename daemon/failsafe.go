@@ -79,7 +79,7 @@ func (fs *failsafe) report(now time.Duration) {
 	fs.logged = is
 	switch {
 	case is.Holds && !was.Holds:
-		fs.log.Warn("failsafe mode: no quorum, but the VIPs stay up while all other members confirm; no failover is possible")
+		fs.log.Warn("failsafe mode: no quorum, but the VIPs stay up while all other members keep responding; no failover is possible")
 	case !is.Asking && is.Missing != "" && (was.Asking || was.Missing == ""):
 		fs.log.Error("lease expired, so the VIPs go down: there is no quorum, and failsafe mode needs a response from every member", "member", is.Missing,
 			"next", "check that member and the network: solevip status")

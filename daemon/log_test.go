@@ -268,7 +268,7 @@ func TestMissingAdvertsAreLoggedOnce(t *testing.T) {
 		c.machine["db2"].running.links[0].unplug()
 		time.Sleep(time.Minute)
 		log.want("db2", `
-WARN "the node that has the VIP is alive, but its VRRP adverts don't arrive; this causes no failover" vrid=50 reason="master down: 10.0.0.1 at priority 200 was last heard T ago" next="allow VRRP (IP protocol 112) between the nodes"
+WARN "the node that has the VIP is alive, but its VRRP adverts don't arrive; this causes no failover" vrid=50 reason="the lease is renewed, but no advert was received in time" next="allow VRRP (IP protocol 112) between the nodes"
 `)
 	})
 }

@@ -22,7 +22,7 @@ func TestANodeOnStandbyHandsOverAndTakesNothing(t *testing.T) {
 		say("db2", "db1", true)
 		c.await("db2 binds db epoch 2", takeover)
 		c.want("nobody is shot", c.tape.count("db2 shoots"), 0)
-		if text := strings.Join(c.status("db2").Warnings, "\n"); !strings.Contains(text, "db1 is out of service (ann: new disks)") {
+		if text := strings.Join(c.status("db2").Warnings, "\n"); !strings.Contains(text, "db1 is out of service (set by ann: new disks)") {
 			t.Errorf("the other node says: %s", text)
 		}
 		_, err := c.machine["db2"].running.Switchover(t.Context(), api.SwitchoverRequest{Group: "db", To: "db1"})

@@ -241,7 +241,7 @@ func (m *memory) serve(now time.Duration, o *Options, g Standing, r Report) (ste
 	case verdict.Level == proof.Silent || m.pauses(now):
 		return nothing, verdict.Why
 	case !paired && !r.Waits && o.Never && (m.last != rewait || unfit != ""): // a pairing sets the wait, too
-		return rewait, "commits are asynchronous, which the setting database.alone_after: never forbids"
+		return rewait, "commits are asynchronous, which the configuration forbids (alone_after: never)"
 	case unfit == "" && (g.Data.Partner != candidate.Node || g.Data.Life != candidate.Life):
 		return pair, candidate.Node + " is connected and replicating"
 	case !paired && r.Waits && !o.Never && !g.CutOff:
@@ -309,7 +309,7 @@ func (m *memory) replicate(now time.Duration, g Standing, s State) (step, string
 	case !s.Acknowledges && g.isPartner(s.Copy):
 		return follow, "this replica is to become the synchronous standby of " + writer.Node
 	case s.Acknowledges != g.isPartner(s.Copy):
-		return follow, "another node is the synchronous standby now"
+		return follow, "this node becomes an asynchronous replica, because another is the synchronous standby"
 	case lost >= patience && g.Data.Partner == g.Self && g.side(writer.Node).Ails():
 		return nothing, "no action, because " + writer.Node + " accepts no writes and a failover may follow"
 	case lost >= patience && g.Data.Partner == g.Self && writer.Outdated && !restarted:

@@ -226,7 +226,7 @@ func (h *holder) adopt() (term uint64) {
 	if h.open && h.guard.Holds() {
 		h.machine, h.since = hold.Inherited(), now
 		h.held.Store(true)
-		h.log.Warn("solevip has restarted, and keeps holding back replies to clients until the standby confirms their commits")
+		h.log.Warn("solevip has restarted, and keeps blocking replies to clients on the VIP until the standby confirms their commits")
 	}
 	return h.term
 }
@@ -284,13 +284,13 @@ func (h *holder) apply(now time.Duration, v hold.Verdict) error {
 			h.held.Store(h.guard.Holds())
 			return err
 		}
-		h.log.Warn("holding back replies to clients until the standby confirms their commits", "reason", v.String())
+		h.log.Warn("blocking replies to clients on the VIP until the standby confirms their commits", "reason", v.String())
 	case v != hold.Held && held:
 		if err := h.guard.Release(); err != nil {
 			return err
 		}
 		h.releasedAt.Store(int64(now))
-		h.log.Info("no longer holding back replies to clients", "reason", v.String(), "after", (now - h.since).Round(time.Millisecond))
+		h.log.Info("client traffic on the VIP flows again", "reason", v.String(), "after", (now - h.since).Round(time.Millisecond))
 	}
 	h.held.Store(v == hold.Held)
 	return nil

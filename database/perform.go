@@ -28,7 +28,7 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 		log.Info("promoting the database server again")
 		err = k.open(ctx, g.Epoch)
 	case goAlone:
-		log.Warn("no usable synchronous standby; switching to asynchronous commits")
+		log.Warn("synchronous replication no longer protects every commit; switching to asynchronous commits, without automatic failover")
 		if err = k.couldWriteAlone(ctx, g); err == nil {
 			err = k.goAlone(ctx, g, false)
 		}
@@ -46,7 +46,7 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 		if k.Report().problem(func(p Problem) bool { return p.Mendable && (p.Breaks || p.Warns || p.Remedy != "") }) != "" {
 			log.Warn("fixing a problem on the database server")
 		} else { // routine, as after a switchover
-			log.Info("routine cleanup on the database server; no action is needed")
+			log.Info("solevip is handling a temporary condition on the database server; no action is needed")
 		}
 		err = k.mend(ctx)
 	case unpair:
@@ -58,7 +58,7 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 		err = k.pair(ctx, g, partner, pairWithin)
 	case follow:
 		writer, _ := g.member(g.Data.Writer)
-		log.Info("starting replication from the primary", "writer", writer.Node)
+		log.Info("starting or resuming replication from the primary", "writer", writer.Node)
 		err = k.withPrograms(ctx, func(ctx context.Context) error { return k.follow(ctx, g, writer.Peer) })
 	case renew:
 		log.Warn("rebuilding this replica from the primary", "writer", g.Data.Writer)

@@ -55,7 +55,7 @@ func (k *Keeper) pointToQuotes(problems []Problem) []Problem {
 }
 
 func (k *Keeper) whereQuoted() string {
-	return fmt.Sprintf("as root on %s, %s shows the whole message", k.o.Boot.Node, problem.Solevip("db", "extra", k.o.Group))
+	return fmt.Sprintf("to see the whole message, run as root on %s: %s", k.o.Boot.Node, problem.Solevip("db", "extra", k.o.Group))
 }
 
 // DescribeExtra is an [Extra.Detail]: how many transactions there are, and some tables that they changed.

@@ -150,7 +150,7 @@ func said(s api.Status, p api.Problem) api.Problem {
 
 func standby(n api.Machine) api.Problem {
 	return api.Problem{
-		Code: problem.NodeOnStandby, Node: n.Name, What: fmt.Sprintf("%s is out of service (%s)", n.Name, n.Standby),
+		Code: problem.NodeOnStandby, Node: n.Name, What: fmt.Sprintf("%s is out of service (set by %s)", n.Name, n.Standby),
 		Remedy: "to put the node back in service", Command: problem.Solevip("node", "online", n.Name),
 	}
 }

@@ -57,7 +57,7 @@ func TestANodeThatIsAwayIsOneFinding(t *testing.T) {
 		want    []string
 	}{
 		{"proved off, with its device gone, too", after(api.Fence{State: "off", Group: "db"}), NoAnswer, broken, true,
-			[]string{"problem peer db2: db2 was fenced (powered off) and has not rejoined (by db1: the node stopped responding); find out why the node failed, then power it on"}},
+			[]string{"problem peer db2: db2 was fenced (powered off) and has not rejoined (by db1: the node stopped responding); find out why db2 failed, then power it on"}},
 		{"proved off for a reason", after(api.Fence{State: "off", Group: "db", Reason: "the demote hook failed"}), NoAnswer, off, true,
 			[]string{"problem peer db2: db2 was fenced (powered off) and has not rejoined (by db1: the demote hook failed); power the node on, and fix the cause"}},
 		{"confirmed by an operator", after(api.Fence{State: "off", Operator: "ann", Reason: "pulled the plug"}), NotTried, Fence{}, true,
@@ -72,7 +72,7 @@ func TestANodeThatIsAwayIsOneFinding(t *testing.T) {
 		{"stopped, with the ledger elsewhere", silent, MachineAnswers, on, true, []string{"warning peer db2: the machine is up, but the daemon is not responding..."}},
 		{"frozen", silent, PortAccepts, on, true, []string{"problem peer db2: the daemon accepts connections, but is not responding..."}},
 		{"on standby, and switched off", seenFrom(api.Machine{Silent: true, Standby: "ann: disks"}), NoAnswer, off, true,
-			[]string{"warning peer db2: db2 is out of service (ann: disks), and is not responding; when the work is done, start the machine and its daemon, then: solevip node online db2"}},
+			[]string{"warning peer db2: db2 is out of service (set by ann: disks), and is not responding; when the work is done, start the machine and its daemon, then: solevip node online db2"}},
 		{"without a quorum, the ledger is old news", stale, NoAnswer, on, false, []string{"problem peer db2: is unreachable, and this node can't read the ledger to find..."}},
 		{"without a daemon, the device tells", api.Status{}, NoAnswer, off, false, []string{"problem peer db2: is unreachable, and its fence device reports power off..."}},
 	} {

@@ -245,7 +245,7 @@ func TestADiskOfAnotherClusterIsToldApart(t *testing.T) {
 		}
 		c.start("a")
 		c.until("the mix-up told", 10*time.Second, func() bool {
-			return strings.Contains(c.nodes["a"].Status().Problem, "has the state of another cluster")
+			return strings.Contains(c.nodes["a"].Status().Problem, "in different Raft clusters")
 		})
 		c.propose(arbiter.Register{Boot: boot("b")})
 	})

@@ -157,7 +157,7 @@ func TestWhoIsLetIn(t *testing.T) {
 		{"a node of this authority that the file doesn't list", client(stranger), wire.KindRequest, with(func(g *wire.Greeting) { g.From = "stranger" }), "use the same configuration"},
 		{"this node itself", client(c.tls["a"]), wire.KindRequest, with(func(g *wire.Greeting) { g.From = "a" }), "lists no other node"},
 		{"another cluster", client(c.tls["b"]), wire.KindRequest, with(func(g *wire.Greeting) { g.Cluster = "billing" }), `not of "billing"`},
-		{"another ledger", client(c.tls["b"]), wire.KindRequest, with(func(g *wire.Greeting) { g.Ledger = "0000" }), "state of another cluster"},
+		{"another ledger", client(c.tls["b"]), wire.KindRequest, with(func(g *wire.Greeting) { g.Ledger = "0000" }), "in different Raft clusters"},
 		{"a newer release", client(c.tls["b"]), wire.KindRequest, with(func(g *wire.Greeting) { g.Version = 99 }), ""},
 		{"a call for somebody else", client(c.tls["b"]), wire.KindRequest, with(func(g *wire.Greeting) { g.To = "c" }), "this is node a, not c"},
 		{"a Raft stream for a former disk", client(c.tls["b"]), wire.KindRaft, with(func(g *wire.Greeting) { g.To = "a/former" }), "not a/former"},

@@ -151,7 +151,7 @@ func (l *Ledger) settle(before, now *view, sent time.Time) error {
 	l.doubt, l.trouble = false, nil
 	if before == nil && l.newest == nil && now.formed() && now.record.Origin.ID == "" { // an import names who may hold something
 		l.met = time.Now()
-		l.log.Info("first connection to this ledger; taking no group until the leases of any previous ledger have expired", "ledger", now.meta.ID, "wait", l.timing.wait)
+		l.log.Info("first connection to this etcd cluster state; this node takes no VIP until any older lease has expired", "ledger", now.meta.ID, "wait", l.timing.wait)
 	}
 	if now.formed() && now.index() > l.exact.index() {
 		l.exact = now

@@ -49,7 +49,7 @@ func (l *Ledger) Status() Status {
 		return s.with(problem.Of(refused, problem.ArbitersRefuse), nil)
 	case to == nil:
 		return s.with(problem.Problem{
-			Code: problem.NoQuorum, What: "no quorum: no reachable arbiter has a leader", Remedy: "a majority of the arbiters must be up and reach each other",
+			Code: problem.NoQuorum, What: "no quorum: the shared arbiters, which form the Raft cluster, are unreachable or have no leader", Remedy: "a majority of the shared arbiters must be up and reach each other",
 		}, l.warnings())
 	}
 	return s.with(problem.Problem{}, l.warnings())

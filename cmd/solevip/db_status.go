@@ -132,7 +132,7 @@ func printServer(w io.Writer, self string, g api.Group, problems []api.Problem) 
 func openWords(s *api.DatabaseServer) string {
 	switch {
 	case s.Writable && s.AnswersHeld:
-		return "writable, but solevip holds back replies to clients until the synchronous standby responds or is dropped (" + cli.Count(s.Waiting, "waiting commit") + ")"
+		return "writable, but solevip blocks replies to clients on the VIP until the standby confirms the commits or they become asynchronous (" + cli.Count(s.Waiting, "waiting commit") + ")"
 	case s.Writable && s.Waiting > 0:
 		return "writable, " + cli.Count(s.Waiting, "commit") + " awaiting the standby's acknowledgement"
 	case s.Writable:

@@ -53,11 +53,11 @@ func TestDBStatusBeginsWithTheVerdict(t *testing.T) {
 		"the partner is off": {func(g *api.Group) {
 			g.Verdict.State, g.Verdict.Cause = api.StateNoFailover, off
 			g.Database.Partner, g.Database.Nodes[1] = "", api.DatabaseNode{Node: "db2", Off: true}
-		}, "! orders is up on db1; no failover is possible: db2 is off (db1 writes, alone)", "NODE ADDRESS ROLE STATE LAG POSITION CAN TAKE OVER db1 unknown primary running - unknown - db2 unknown replica powered off unknown unknown no next: switch it on"},
+		}, "! orders is up on db1; no failover is possible: db2 is off (db1 writes, alone); no standby confirms its commits", "NODE ADDRESS ROLE STATE LAG POSITION CAN TAKE OVER db1 unknown primary running - unknown - db2 unknown replica powered off unknown unknown no next: switch it on"},
 		"a command is for another node": {func(g *api.Group) {
 			g.Verdict.State, g.Verdict.Cause = api.StateNoFailover, api.Problem{What: "it was stopped", Remedy: "to start it", Command: "systemctl start mariadb", RunOn: "db2"}
 			g.Database.Partner = ""
-		}, "! orders is up on db1; no failover is possible: it was stopped (db1 writes, alone)", "next: to start it: systemctl start mariadb # on db2 END"},
+		}, "! orders is up on db1; no failover is possible: it was stopped (db1 writes, alone); no standby confirms its commits", "next: to start it: systemctl start mariadb # on db2 END"},
 		"the writer's server is down": {func(g *api.Group) {
 			g.Verdict, g.Database.NoWrites, g.Database.Nodes[0].Up = api.Verdict{State: api.StateDown, Cause: crashed}, crashed, false
 		}, "✕ orders is down: db1's server is down (nobody writes; db1 wrote last)", "db1 unknown last primary down -"},

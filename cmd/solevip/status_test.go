@@ -28,7 +28,7 @@ func TestAKnownLackOfFailoverOutweighsAnUnknownVerdict(t *testing.T) {
 func TestTheTableSaysWhyThisNodeHasNoVIP(t *testing.T) {
 	for want, g := range map[string]api.Group{
 		"db1 has the VIP and renews its lease":               {Role: "backup"},
-		"db1 has the VIP; db2 can't take over: eth0 is down": {Role: "fault", Reason: "eth0 is down"},
+		"db2 can't take over: eth0 is down":                  {Role: "fault", Reason: "eth0 is down"},
 		"db1 keeps the VIP without a quorum (failsafe mode)": {Role: "backup", Failsafe: true},
 		"switchover in progress from db1 to db2":             {Role: "backup", Next: "db2"},
 	} {

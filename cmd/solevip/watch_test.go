@@ -80,7 +80,7 @@ func TestWatchGoesOnWithTheNextDaemon(t *testing.T) {
 	want := []string{
 		"quorum, Raft leader arb",
 		"✕ mysql is down: db1 has claimed it",
-		"mysql: lease holder db1 (not up), epoch 7; state of db1: claiming (promoting)",
+		"mysql: lease holder db1 (VIP not confirmed up), epoch 7; state of db1: claiming (promoting)",
 		"fence of db2 by db1 for mysql epoch 7: off, power-off-verified (ipmi)",
 		"fence of db1 by db2 for mysql epoch 6: in progress",
 		"✓ mysql is up on db1; db2 can take over",

@@ -209,7 +209,7 @@ func TestABusyCheckpointer(t *testing.T) {
 
 	t.Log("a new daemon goes on with that")
 	a.restartDaemon(func() {})
-	a.sees("commits wait in vain", func(s database.State) bool { return named(s, "until the running checkpoint finishes").Mendable })
+	a.sees("commits wait in vain", func(s database.State) bool { return named(s, "only after the running checkpoint").Mendable })
 	must(t, a.Mend(a.ctx()))
 	orders.more(20)
 

@@ -194,7 +194,7 @@ func (s *Server) takeBack(ctx context.Context, swap local.Exchange, ruined bool)
 
 // recover starts the server with data that have just come. Its work on the disks counts as an advance.
 func (s *Server) recover(ctx context.Context) error {
-	gauge.Work(ctx, "the server is recovering with the new data")
+	gauge.Work(ctx, "the rebuilt server is starting and replaying WAL")
 	defer gauge.Watch(ctx, s.diskWork)()
 	return s.Start(ctx, database.Replica)
 }

@@ -70,7 +70,7 @@ func (s *Server) surveyed(ctx context.Context, c *session, f replstate.Facts) []
 		found = append(found, database.Problem{
 			Code:   problem.ReplicationAccount,
 			Text:   "the role " + role.Name + " has no CONNECT privilege on the database postgres, so no standby can rejoin",
-			Remedy: "to grant it", Verb: "init", Warns: true,
+			Remedy: "to grant it (no data is replaced)", Verb: "init", Warns: true,
 		})
 	}
 	s.mu.Lock()

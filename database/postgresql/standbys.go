@@ -39,7 +39,7 @@ func (s *Server) rename(ctx context.Context, c *session, a standbys.Connected) e
 		return nil
 	}
 	for _, one := range a.Impostors {
-		s.o.Log.Warn("a standby outside the cluster uses the synchronous standby's application_name; renaming the synchronous standby", "address", one.From, "name", one.Name)
+		s.o.Log.Warn("a standby outside the cluster uses the synchronous standby's application_name; solevip gives the real synchronous standby a new application_name", "address", one.From, "name", one.Name)
 	}
 	if err := c.await(ctx, names...); err != nil || len(a.Impostors) == 0 {
 		return err

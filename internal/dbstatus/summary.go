@@ -17,6 +17,8 @@ func Headline(g api.Group) string {
 		return g.Name + ": " + summary
 	case summary == "":
 		return verdict
+	case g.Verdict.State == api.StateNoFailover && g.Database.Partner == "" && g.Database.DetachedBy == "":
+		return verdict + " (" + summary + "); no standby confirms its commits" // explains "alone"
 	}
 	return verdict + " (" + summary + ")"
 }

@@ -68,7 +68,7 @@ func TestPlan(t *testing.T) {
 		"the peer is dead":      {func(c C) { c.db2.Silent = true }, "db -> db2 is not responding (down)"},
 		"it never ran":          {func(c C) { c.db2.BeatAgeMS = -1 }, "db -> db2 has never renewed its lease (down)"},
 		"it was fenced":         {func(c C) { c.db2.Fenced = true }, "db -> db2 was fenced, or confirmed dead (down)"},
-		"it is out of service":  {func(c C) { c.db2.Standby = "ann" }, "db -> db2 is out of service (ann) (down)"},
+		"it is out of service":  {func(c C) { c.db2.Standby = "ann" }, "db -> db2 is out of service (set by ann) (down)"},
 		"it is unhealthy":       {func(c C) { c.db2.Unfit = sick }, "db -> db2 can't hold the VIP: check disk: full (down)"},
 		"it is barred":          {func(c C) { c.db2.Barred = true }, "db -> db2 has rejoined after being fenced, and needs an operator's approval to take over (down)"},
 		"it is no member":       {func(c C) { c.db.Members = []string{"db1"} }, "db -> the group has no other member (down)"},
@@ -82,12 +82,12 @@ func TestPlan(t *testing.T) {
 		"a third member is well": {
 			func(c C) { c.db2.Silent, c.db.Members = true, []string{"db1", "db2", "arb"} }, "db -> arb"},
 		"the holder is dead already": {
-			func(c C) { c.Node, c.Nodes[0].Silent, c.db2.Standby = "arb", true, "ann" }, "db -> db2 is out of service (ann)"},
+			func(c C) { c.Node, c.Nodes[0].Silent, c.db2.Standby = "arb", true, "ann" }, "db -> db2 is out of service (set by ann)"},
 
 		"the holder is still handing over": {
-			func(c C) { c.change.Node, c.Nodes[0].Standby = "db2", "ann" }, "db -> db1 is out of service (ann) (down)"},
+			func(c C) { c.change.Node, c.Nodes[0].Standby = "db2", "ann" }, "db -> db1 is out of service (set by ann) (down)"},
 		"it has released the group": {
-			func(c C) { c.change.Node, c.Nodes[0].Standby, c.db.Holder = "db2", "ann", "" }, "db -> db1 is out of service (ann) (down)"},
+			func(c C) { c.change.Node, c.Nodes[0].Standby, c.db.Holder = "db2", "ann", "" }, "db -> db1 is out of service (set by ann) (down)"},
 		"the backup of a dead holder leaves": {
 			func(c C) { c.Node, c.change.Node, c.Nodes[0].Silent = "arb", "db2", true }, "db -> db1 is not responding (down)"},
 		"the holder may have just died": {
@@ -126,7 +126,7 @@ func TestPlan(t *testing.T) {
 		"vrrp, and the peer is unhealthy": {func(c C) { c.db.Protection, c.db2.Unfit = "vrrp", sick }, "db -> db2 can't hold the VIP: check disk: full (down)"},
 		"vrrp bars nobody":                {func(c C) { c.db.Protection, c.db2.Barred = "vrrp", true }, "db -> db2"},
 		"vrrp, with adverts from an unknown address": {
-			func(c C) { c.Node, c.db.Protection, c.db.Holder, c.db2.Standby = "db2", "vrrp", "10.1.0.5", "ann" }, "db -> db2 is out of service (ann) (down)"},
+			func(c C) { c.Node, c.db.Protection, c.db.Holder, c.db2.Standby = "db2", "vrrp", "10.1.0.5", "ann" }, "db -> db2 is out of service (set by ann) (down)"},
 		"vrrp, asked on the arbiter": {
 			func(c C) { c.Node, c.db.Protection, c.db.Holder, c.db2.Silent = "arb", "vrrp", "", true }, "db -> db2 is not responding (down)"},
 

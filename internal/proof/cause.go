@@ -98,7 +98,7 @@ func (c Case) down() cause {
 	case holder.LockedOut:
 		return cause{Problem: LockedOut(holder.Node)}
 	case !holder.Open:
-		return cause{c.lookAt(problem.ServerClosed, holder.Node, c.noted(holder, "%s's database server is read-only")), restartTime}
+		return cause{c.lookAt(problem.ServerClosed, holder.Node, c.noted(holder, "%s's database server is read-only, although that node has the VIP")), restartTime}
 	case !managed || holder.NoProver || holder.Beating && in.Writes():
 		return cause{}
 	case holder.Waits && (!holder.Answered || holder.Unanswered) && holder.HindranceCode != problem.WritesHang:
@@ -167,7 +167,11 @@ func (c Case) waiting(writer Side) problem.Problem {
 		partner := c.group().Data.Partner
 		return c.lookAt(problem.CommitsWait, partner, fmt.Sprintf("commits on %s wait for %s, which is not responding", writer.Node, partner))
 	}
-	p.What = fmt.Sprintf("commits on %s wait for a synchronous standby, and none is available: %s", writer.Node, p.What)
+	what := fmt.Sprintf("commits on %s wait for a synchronous standby, and none is available", writer.Node)
+	if p.Node != writer.Node || p.Code != problem.NoPartner && p.Code != problem.DatabaseUnreported { // those explain nothing
+		what += ": " + p.What
+	}
+	p.What = what
 	return p
 }
 

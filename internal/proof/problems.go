@@ -21,12 +21,14 @@ func (c Case) lookAt(code problem.Code, node, what string) problem.Problem {
 	return problem.Problem{Code: code, Node: node, What: what, Remedy: "for details", Command: problem.Solevip("db", "status", c.Name), RunOn: node}
 }
 
+func (s Side) rebuilding() bool { return s.Fresh && s.Replication != nil && s.Replication.Rebuilding }
+
 func (c Case) serverDown(s Side) problem.Problem {
 	if s.LockedOut {
 		return LockedOut(s.Node)
 	}
 	p := c.lookAt(problem.ServerDown, s.Node, c.noted(s, "%s's database server is down"))
-	if s.Fresh && s.Replication != nil && s.Replication.Rebuilding {
+	if s.rebuilding() {
 		p.What, p.Remedy = s.Node+"'s database server is down for a rewind or rebuild", "wait: solevip starts the server when the running rewind or rebuild has finished"
 		p.Command, p.RunOn = "", ""
 		return p
@@ -54,7 +56,10 @@ func (c Case) Advised(p problem.Problem) problem.Problem {
 	}
 	next := c.lookAt(p.Code, p.Node, "")
 	if p.Code == problem.ServerDown {
-		next = c.serverDown(c.Side(p.Node))
+		side := c.Side(p.Node)
+		if next = c.serverDown(side); side.rebuilding() { // the connection's error is expected
+			p.What = next.What
+		}
 	}
 	p.Remedy, p.Command, p.RunOn = next.Remedy, next.Command, next.RunOn
 	return p
@@ -109,7 +114,7 @@ func (c Case) writerGone() problem.Problem {
 
 // NeedsCopy is the problem of a replica that db init must set up.
 func (c Case) NeedsCopy(node, what string) problem.Problem {
-	return problem.Problem{Code: problem.NeedsCopy, Node: node, What: what, Remedy: "to set up " + node + " as a replica, run", Command: problem.Solevip("db", "init", c.Name), RunOn: node}
+	return problem.Problem{Code: problem.NeedsCopy, Node: node, What: what, Remedy: "to clone " + node + " from the primary as a replica, run", Command: problem.Solevip("db", "init", c.Name), RunOn: node}
 }
 
 // HasExtra is the problem of a replica that can't follow the writer.

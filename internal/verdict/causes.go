@@ -19,7 +19,7 @@ func Silent(node string) problem.Problem {
 
 // Fenced is the problem of a node that was proved off. The reason may be "".
 func Fenced(node, why string) problem.Problem {
-	p := problem.Problem{Code: problem.NodeFenced, Node: node, What: node + " was fenced (powered off) and has not rejoined", Remedy: "find out why the node failed, then power it on"}
+	p := problem.Problem{Code: problem.NodeFenced, Node: node, What: node + " was fenced (powered off) and has not rejoined", Remedy: "find out why " + node + " failed, then power it on"}
 	if why != "" {
 		p.What, p.Remedy = p.What+" ("+why+")", "power the node on, and fix the cause"
 	}
@@ -86,7 +86,7 @@ func noQuorum(self string) Cause {
 
 func onStandby(node, why string) Cause {
 	return Cause{Problem: problem.Problem{
-		Code: problem.NodeOnStandby, Node: node, What: fmt.Sprintf("%s is out of service (%s)", node, why),
+		Code: problem.NodeOnStandby, Node: node, What: fmt.Sprintf("%s is out of service (set by %s)", node, why),
 		Remedy: "to put the node back in service", Command: problem.Solevip("node", "online", node),
 	}}
 }
@@ -134,7 +134,7 @@ func unreleased(g *Group) Cause {
 		return underWay(g, node, node+" has not released the VIP yet")
 	}
 	return Cause{Problem: problem.Problem{
-		Code: problem.NotProvedOff, Node: node, What: node + " has rebooted; if it is a VM, its old instance could still run with the VIP on another hypervisor",
+		Code: problem.NotProvedOff, Node: node, What: node + " has rebooted, and must be fenced before the VIP can come up: VM failover may have started it on a second hypervisor while it still runs on the first",
 		Remedy: "start another member so that it can fence " + node + ", or, if no other instance of " + node + " is running", Command: problem.Solevip("fence", "confirm", node),
 	}}
 }

@@ -106,7 +106,7 @@ func (b *bed) undisturbed(writer, partner string, fault func()) {
 	}
 	events, err := b.Timeline(b.judge.Report(from, now()))
 	b.must(err)
-	harm := regexp.MustCompile(`power off|powering off|demoted|switching to asynchronous|abling synchronous replication|starting replication|(ing|problem on) the database server`)
+	harm := regexp.MustCompile(`power off|powering off|demoted|switching to asynchronous|abling synchronous replication|replication from the primary|(ing|problem on) the database server`)
 	for _, e := range events {
 		if e.At.After(from) && harm.MatchString(e.Text) {
 			b.t.Errorf("%s: %s", e.Who, e.Text)

@@ -99,7 +99,7 @@ func linkFault(now time.Duration, routers []snapshot.Router) string {
 // Standby says that an operator took a node out of service, or is "".
 func Standby(r arbiter.Record, node string) string {
 	if why := r.Nodes[node].Standby; why != "" {
-		return fmt.Sprintf("%s is out of service (%s)", node, why)
+		return fmt.Sprintf("%s is out of service (set by %s)", node, why)
 	}
 	return ""
 }

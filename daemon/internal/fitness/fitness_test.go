@@ -36,7 +36,7 @@ func TestAssess(t *testing.T) {
 		{"a backup has lost its link", Facts{Routers: cut(vrrp.Waiting, time.Second)}, "", noLink, problem.NodeUnfit},
 		{"an active router has just lost it", Facts{Routers: cut(vrrp.Active, time.Second)}, "", "", ""},
 		{"and it does not come back", Facts{Routers: cut(vrrp.Active, 0)}, "", noLink, problem.NodeUnfit},
-		{"a standby comes before a check", Facts{Checks: bad}, "ann", "db1 is out of service (ann)", problem.NodeOnStandby},
+		{"a standby comes before a check", Facts{Checks: bad}, "ann", "db1 is out of service (set by ann)", problem.NodeOnStandby},
 		{"a replica must not hold the group", Facts{Checks: replica, Started: true}, "", "replica", problem.NotPromoted},
 		{"a replica hides no fault", Facts{Checks: replica, Routers: cut(vrrp.Active, 0)}, "", noLink, problem.NodeUnfit},
 		{"a replica waits for its other checks", Facts{Checks: health.Total{Fault: "replica", Manager: "Patroni", Wait: "unknown"}}, "", "unknown", problem.ReasonChecksPending},

@@ -86,7 +86,7 @@ func (t *Tracker) SetHealth(is snapshot.Health, log *slog.Logger) {
 	case was.Quorum && !is.Quorum && t.state.Arbiter:
 		log.Warn("no quorum: this arbiter is not in contact with a majority of the nodes", "problem", why)
 	case was.Quorum && !is.Quorum && t.state.Record.Nodes[t.state.Self].Heirs != "":
-		log.Warn("no quorum: this node can't take over, and keeps its VIPs only while all other members respond (failsafe mode)", "problem", why)
+		log.Warn("no quorum: this node can't take over; any VIP that it has goes down unless it reaches every other non-arbiter member (failsafe mode)", "problem", why)
 	case was.Quorum && !is.Quorum:
 		log.Warn("no quorum: this node can't take over, and its VIPs go down when the lease expires", "problem", why)
 	case is.Quorum && !was.Quorum:

@@ -94,7 +94,7 @@ func (q *Ledger) Seal(ctx context.Context, req api.SealRequest) (api.LedgerBacku
 	if err := q.Client.Agree(ctx, arbiter.Seal{Node: q.Self, ID: rand.Text(), Operator: req.Operator}); err != nil {
 		return api.LedgerBackup{}, ledger.Explain(err)
 	}
-	q.Log.Warn("the ledger was sealed for a migration: no group changes its holder, and no node is fenced", "operator", req.Operator)
+	q.Log.Warn("an operator froze the cluster state to migrate it to another store: no failover or fencing until that is done", "operator", req.Operator)
 	return q.Export(ctx, true) // a stale record will do: the loop has seen the seal
 }
 
@@ -186,7 +186,7 @@ func (q *Ledger) ChangeCluster(ctx context.Context, req api.ClusterRequest) (api
 	if err != nil {
 		return api.ClusterAnswer{}, &api.Error{What: err.Error(), Hint: "see solevip status; running the command again does no harm"}
 	}
-	q.Log.Warn("an operator changed the ledger's voters", "change", req.Do, "target", req.Node, "changed", changed, "voters", voters)
+	q.Log.Warn("an operator changed the Raft voters", "change", req.Do, "target", req.Node, "changed", changed, "voters", voters)
 	a := api.ClusterAnswer{Do: req.Do, Node: req.Node, Changed: changed, Voters: voters}
 	if req.Do == api.ClusterRemove {
 		a.Keeps = keeps(q.Client.Newest(), req.Node)

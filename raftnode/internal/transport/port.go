@@ -263,7 +263,7 @@ func (p *Port) checkPeer(kind byte, g wire.Greeting, proved string) error {
 	case g.From == self || !slices.Contains(p.cfg.Others(), g.From):
 		return fmt.Errorf("%s's configuration lists no other node %q (it lists %v): use the same configuration on every node", self, g.From, p.cfg.Names())
 	case g.Ledger != "" && ledger != "" && g.Ledger != ledger:
-		return fmt.Errorf("%s is part of ledger %s, not of %s: one of the two nodes has the state of another cluster; move its state directory away", self, ledger, g.Ledger)
+		return fmt.Errorf("%s is part of ledger %s, not of %s: the two nodes are in different Raft clusters; move the state directory away on the node with the outdated state", self, ledger, g.Ledger)
 	case outdated != nil:
 		return outdated
 	case kind == wire.KindRequest && g.To != self:
@@ -271,7 +271,7 @@ func (p *Port) checkPeer(kind byte, g wire.Greeting, proved string) error {
 	case kind == kindRelay && !slices.Contains(p.cfg.Others(), g.To):
 		return fmt.Errorf("%s's configuration lists no other node %q to relay to: use the same configuration on every node", self, g.To)
 	case kind == wire.KindRaft && id == "":
-		return fmt.Errorf("%s is not taking part in the quorum now", self)
+		return fmt.Errorf("%s is not running Raft at the moment", self)
 	case kind == wire.KindRaft && g.To != id:
 		return fmt.Errorf("this is %s, not %s", id, g.To)
 	}

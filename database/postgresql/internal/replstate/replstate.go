@@ -127,7 +127,7 @@ func (f Facts) WaitProblems() []database.Problem {
 	if f.Settings["synchronous_standby_names"] != "" || f.Activity["waiting"] == "0" {
 		return nil
 	}
-	return []database.Problem{{Code: problem.BeingMended, Text: "commits still wait for a standby until the running checkpoint finishes, so solevip cancels each wait", Mendable: true}}
+	return []database.Problem{{Code: problem.BeingMended, Text: "commits are asynchronous now, but PostgreSQL applies that only after the running checkpoint, so solevip ends each wait", Mendable: true}}
 }
 
 // Rewindable reports whether pg_rewind can find the pages that changed.

@@ -199,7 +199,7 @@ func (b *Binding) join(next lineage.Note) error {
 	}
 	b.note, b.doubt = next, nil
 	if former != "" {
-		b.log.Info("this node joins a ledger that was imported from its own", "ledger", b.place.String(), "former_ledger", former)
+		b.log.Info("the cluster state was migrated or restored; this node joins the new state, and sets its old state aside", "ledger", b.place.String(), "former_ledger", former)
 	}
 	return nil
 }
@@ -270,7 +270,7 @@ func (b *Binding) prepareJoin(ctx context.Context) bool {
 		refused.setCause(why)
 	}
 	if why == nil {
-		b.log.Info("reloading to join the ledger that the configuration names", "ledger", b.place.String())
+		b.log.Info("reloading solevip to join the migrated or restored cluster state", "ledger", b.place.String())
 	}
 	return why == nil
 }
