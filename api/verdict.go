@@ -17,8 +17,8 @@ const (
 	StateReady      State = "ready"       // it is up, and another member can take over
 	StateNoFailover State = "no-failover" // it is up, and no other member can take over
 	StateDown       State = "down"
-	// StateUnknown is said without a quorum or promises, and of a vrrp group where adverts
-	// don't tell enough.
+	// StateUnknown is said without a quorum or promises, without a fresh report on the holder's
+	// database, and of a vrrp group where adverts don't tell enough.
 	StateUnknown State = "unknown"
 )
 
@@ -62,8 +62,6 @@ func (v Verdict) Text(subject, verb string) string {
 		return begin + " up on " + v.UpOn + "; " + v.Successor + " can take over if " + v.Manager + " promotes it"
 	case v.State == StateReady:
 		return begin + " up on " + v.UpOn + "; " + v.Successor + " can take over"
-	case v.State == StateNoFailover && v.Cause.Code == problem.HeldWithoutLedger:
-		return begin + " up, held without the ledger; no failover is possible: " + v.Cause.What
 	case v.State == StateNoFailover:
 		return begin + " up on " + v.UpOn + "; no failover is possible: " + v.Cause.What
 	case v.State == StateDown:

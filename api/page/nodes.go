@@ -20,7 +20,7 @@ func NodeState(s api.Status, n api.Machine) string {
 	case n.Fenced:
 		return "unknown; last known as fenced"
 	}
-	return "unknown"
+	return "unknown, since " + s.Node + " has no quorum"
 }
 
 // quorum answers whether there is one. It is green only with a vote to spare.
@@ -36,7 +36,7 @@ func quorum(s api.Status) answer {
 	a := answer{mark: yes, Text: "There is a quorum", More: responding(s)}
 	switch spare, known := spareVote(s); {
 	case !known:
-		a.mark = none
+		a.mark, a.Text = none, "There is a quorum; not known yet whether it would survive one more failure"
 	case !spare:
 		a.mark, a.Text = todo, "There is a quorum, but one more failure could lose it"
 	}

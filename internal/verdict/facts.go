@@ -68,7 +68,9 @@ type Group struct {
 	Blocked               problem.Problem // why the suspect can't be proved harmless
 	// Broken is why clients get no service, though the addresses may be up: the database takes no
 	// writes, say.
-	Broken   Cause
+	Broken Cause
+	// Overdue says that the holder's report on its database is late, although its lease still runs.
+	Overdue  bool
 	Services Services
 }
 

@@ -46,11 +46,18 @@ func untaken(g *Group, able string) Cause {
 	if g.Next != "" {
 		return underWay(g, g.Next, "a switchover to "+g.Next+" is in progress")
 	}
-	return underWay(g, able, "no member has taken the VIP yet; "+able+" is about to")
+	return underWay(g, able, able+" is about to take the VIP")
 }
 
 func awaited(node string) Cause {
 	return Cause{Passing: true, Problem: problem.Problem{Code: problem.NotHeardYet, Node: node, What: "solevip has just started, and is waiting for the first report from " + node, Remedy: "wait a few seconds"}}
+}
+
+func overdue(g *Group) Cause {
+	return Cause{Passing: true, Problem: problem.Problem{
+		Code: problem.DatabaseSettling, Group: g.Name, Node: g.Holder, What: "the last report from " + g.Holder + " is overdue, but its lease has not expired yet",
+		Remedy: "wait a few seconds",
+	}}
 }
 
 func joining(self string) Cause {

@@ -40,6 +40,8 @@ func (c *Cluster) ofAddresses(g *Group) api.Verdict {
 		return because(api.StateDown, "", c.whyDown(g))
 	case g.Broken.Code == problem.DatabaseUnreported || g.Broken.Code == problem.LoginsRefused:
 		return because(api.StateUnknown, "", g.Broken)
+	case g.Broken.Passing && g.Next != "" && g.Next != g.Holder: // a switchover pauses writes on purpose
+		return because(api.StateDown, "", moving(g))
 	case !g.Broken.IsZero():
 		return because(api.StateDown, "", g.Broken)
 	}
@@ -62,7 +64,11 @@ func (c *Cluster) ofUp(g *Group) api.Verdict {
 	if len(obstacles) == 0 {
 		return because(api.StateNoFailover, g.Holder, onlyMember(g))
 	}
-	return because(api.StateNoFailover, g.Holder, together(obstacles))
+	why := together(obstacles)
+	if g.Overdue && why.Passing { // every failover after a crash begins like this
+		return because(api.StateUnknown, "", overdue(g))
+	}
+	return because(api.StateNoFailover, g.Holder, why)
 }
 
 // ofVRRP is the verdict on a group that adverts alone decide. A backup sends none, so without a

@@ -61,6 +61,7 @@ func free(w *world)         { w.Holder, w.Held = "", false }
 func takenByDB2(w *world)   { w.Holder, w.Suspect, w.Held = "db2", "db1", false }
 func noPath(w *world)       { w.Nodes["db2"].CanFence["db1"] = false }
 func neverChecked(w *world) { delete(w.Nodes["db2"].CanFence, "db1") }
+func late(w *world)         { w.Overdue = true }
 func leased(w *world)       { w.Fence = false }
 func maintenance(w *world) {
 	w.Maintenance = problem.Problem{Code: problem.Maintenance, What: "maintenance is on", Remedy: "end it"}
@@ -75,8 +76,9 @@ func third(w *world) {
 }
 
 var (
-	behind = Cause{Problem: problem.Problem{Code: problem.NoPartner, What: "db2's server is 40 s behind", Remedy: "look"}}
-	dead   = Cause{Problem: problem.Problem{Code: problem.ServerDown, What: "db1's server is down", Remedy: "start it"}}
+	behind   = Cause{Problem: problem.Problem{Code: problem.NoPartner, What: "db2's server is 40 s behind", Remedy: "look"}}
+	dead     = Cause{Problem: problem.Problem{Code: problem.ServerDown, What: "db1's server is down", Remedy: "start it"}}
+	settling = Cause{Problem: problem.Problem{Code: problem.DatabaseSettling, What: "no proof yet"}, Passing: true}
 )
 
 const (
@@ -134,7 +136,12 @@ var verdicts = []struct {
 	{[]change{is("db1", IsSilent), takenByDB2}, problem.UnderWay, down + "db1 may still have the VIP; db2 takes over once db1 has released it or is confirmed stopped"},
 	{[]change{is("db1", IsSilent), takenByDB2, func(w *world) { w.Fencer = "db2" }}, problem.UnderWay, down + "db2 is fencing db1"},
 	{[]change{func(w *world) { w.Held, w.Next = false, "db2" }}, problem.UnderWay, down + "a switchover from db1 to db2 is in progress"},
-	{[]change{free, hookFails(0)}, problem.UnderWay, down + "no member has taken the VIP yet; db2 is about to"},
+	{[]change{free, hookFails(0)}, problem.UnderWay, down + "db2 is about to take the VIP"},
+	{[]change{func(w *world) { w.Next, w.Broken = "db2", settling }}, problem.UnderWay, down + "a switchover from db1 to db2 is in progress"},
+	{[]change{func(w *world) { w.Next, w.Broken = "db2", dead }}, problem.ServerDown, down + dead.What},
+
+	{[]change{late, func(w *world) { w.Members[1].Data = settling }}, problem.DatabaseSettling, "? can't tell whether orders is up: the last report from db1 is overdue, but its lease has not expired yet"},
+	{[]change{late, is("db2", IsSilent)}, problem.NodeSilent, noFailover + "db2 is not responding"},
 
 	{[]change{func(w *world) { w.Quorum = false }}, problem.NoQuorum, "? can't tell whether orders is up: arb has no quorum"},
 	{[]change{func(w *world) { w.Joined = false }}, problem.NotHeardYet, "? can't tell whether orders is up: solevip on arb is still joining the cluster"},

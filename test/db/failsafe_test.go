@@ -23,7 +23,9 @@ import (
 
 var noFailsafe = flag.Bool("db.no-failsafe", false, "turn ledger.failsafe off in TestTheDatabaseOutlivesItsLedger, which then fails")
 
-const heldWithoutLedger = "up, held without the ledger; no failover is possible"
+func heldWithoutLedger(holder string) string {
+	return "is up on " + holder + "; no failover is possible: " + holder + " has no quorum, and keeps the VIP in failsafe mode"
+}
 
 // ledgerElsewhere keeps the ledger in etcd or on remote arbiters. Its file has no time-out that init
 // doesn't write.
@@ -126,8 +128,8 @@ func ledgerIsAway(b *bed, writer, partner string) {
 		b.whole()
 		time.Sleep(2 * ttl) // until the reports count again
 	})
-	if b.t.Logf("the status without the ledger:\n%s", said); !strings.Contains(said, heldWithoutLedger) {
-		b.t.Errorf("the status lacks %q", heldWithoutLedger)
+	if b.t.Logf("the status without the ledger:\n%s", said); !strings.Contains(said, heldWithoutLedger(writer)) {
+		b.t.Errorf("the status lacks %q", heldWithoutLedger(writer))
 	}
 	if after := b.readersAreOn(partner); after != readers {
 		b.t.Errorf("the readers' epoch is %d, before: %d", after, readers)
@@ -136,7 +138,7 @@ func ledgerIsAway(b *bed, writer, partner string) {
 
 func partnerIsAwayToo(b *bed, writer, partner string) {
 	b.must(b.KillLedger())
-	b.tells(writer, heldWithoutLedger)
+	b.tells(writer, heldWithoutLedger(writer))
 	b.stays(writer, "without the ledger")
 	b.must(b.Cut(lab.Between(writer, partner)...))
 	cut := now()
@@ -164,7 +166,7 @@ func partnerRestartsMeanwhile(b *bed, writer, partner string) {
 	defer b.easeOff(0)()
 	epoch := b.epoch(writer)
 	b.must(b.KillLedger())
-	b.tells(writer, heldWithoutLedger)
+	b.tells(writer, heldWithoutLedger(writer))
 	b.signalServer(partner, syscall.SIGKILL)
 	time.Sleep(ttl)
 	b.stays(writer, "after the partner's server has restarted")
@@ -182,7 +184,7 @@ func partnerStopsMeanwhile(b *bed, writer, partner string) {
 	defer b.easeOff(0)()
 	epoch := b.epoch(writer)
 	b.must(b.KillLedger())
-	b.tells(writer, heldWithoutLedger)
+	b.tells(writer, heldWithoutLedger(writer))
 	b.signalServer(partner, syscall.SIGSTOP)
 	b.still(5*ttl, "without partner and ledger")
 	b.tells(writer, writer+" can't switch to asynchronous commits without a quorum")

@@ -21,7 +21,7 @@ import (
 	"github.com/solevip/solevip/test/need"
 )
 
-const heldWithoutLedger = "up, held without the ledger; no failover is possible"
+var heldWithoutLedger = regexp.MustCompile(`up on \w+; no failover is possible: \w+ has no quorum, and keeps the VIP in failsafe mode`)
 
 func ownEtcd(o *lab.Options)        { o.OwnEtcd = true }
 func remoteArbiters(o *lab.Options) { o.Remote = true }
@@ -128,7 +128,7 @@ func (p *couple) reportsFailsafe(want bool, nodes ...string) {
 	for _, node := range nodes {
 		p.says(node, func(api.Status) bool {
 			text, _ := p.Ask(p.t.Context(), node, "", "status") // its exit code says how the cluster is
-			return text != "" && strings.Contains(text, heldWithoutLedger) == want
+			return text != "" && heldWithoutLedger.MatchString(text) == want
 		})
 		p.until(fmt.Sprintf("the metric of %s says %v", node, want), func() bool {
 			found := failsafeMetric.FindSubmatch(p.scrape(node))

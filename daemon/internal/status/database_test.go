@@ -54,6 +54,18 @@ func TestNoServerIsUpByAnOldReport(t *testing.T) {
 	}
 }
 
+// A crashed primary's report is overdue before its lease expires. The failover then succeeds.
+func TestAnOverdueReportDoesNotRuleOutAFailover(t *testing.T) {
+	snap, g := paired(following)
+	g.Config.Members = []string{"db1", "db2"}
+	snapshottest.Beat(snap.Cluster, time.Second, "db1", "db2")
+	snapshottest.Beat(snap.Cluster, time.Second+proof.Fresh+time.Millisecond, "db2")
+	got, _ := newJudge(snap, true).forecast(g, &api.Group{Holder: "db1", Held: true})
+	if got.State != api.StateUnknown || got.UpOn != "" || got.Cause.Node != "db1" || !got.Passing {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestAPartnerThatStaysUnprovedIsAWarning(t *testing.T) {
 	behind := following
 	behind.Applied = 60

@@ -132,6 +132,10 @@ func (j *judge) forecast(g *snapshot.Group, s *api.Group) (api.Verdict, []verdic
 		Readers: g.Config.Reads != "",
 		Members: slices.Grow(j.members[:0], len(g.Config.Members)),
 	}
+	if g.HasDatabase {
+		holder := DatabaseCase(j.cl, g).Side(s.Holder)
+		facts.Overdue = holder.Reports && !holder.Fresh
+	}
 	if of := j.snap.Group(g.Config.Reads); of != nil && s.Held {
 		facts.Broken = dataCause(DatabaseCase(j.cl, of).Unreadable(s.Holder))
 	}
