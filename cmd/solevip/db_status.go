@@ -55,8 +55,11 @@ func newDBStatus() *cobra.Command {
 			}
 			return code(result)
 		}
+		if len(s.Groups) == 0 && len(s.Served) > 0 {
+			return hint.With(fmt.Errorf("%s is a shared arbiter, and manages no database", s.Node), "run this command on a node of the database's own cluster")
+		}
 		if len(known) == 0 {
-			return hint.With(fmt.Errorf("no group has a database"), "write database: mariadb in a group; see docs/databases.md")
+			return hint.With(fmt.Errorf("no group has a database"), "add database: postgresql, mysql or mariadb to a group in the configuration; see docs/databases.md")
 		}
 		for _, g := range s.Groups {
 			if g.Database != nil {
@@ -124,7 +127,7 @@ func printServer(w io.Writer, self string, g api.Group, problems []api.Problem) 
 	if s.Copying.Phase != "" {
 		fmt.Fprintf(w, "  in progress: %s\n", dbinit.Progress(s.Copying))
 	}
-	if s.NotSetUp && len(s.Problems) > 0 {
+	if s.NotSetUp && len(s.Problems) > 0 && s.Copying.Phase == "" {
 		fmt.Fprintf(w, "  this server is not set up yet; solevip db init %s changes the settings below for you\n", g.Name)
 	}
 }
@@ -134,7 +137,7 @@ func openWords(s *api.DatabaseServer) string {
 	case s.Writable && s.AnswersHeld:
 		return "writable, but solevip blocks replies to clients on the VIP until the standby confirms the commits or they become asynchronous (" + cli.Count(s.Waiting, "waiting commit") + ")"
 	case s.Writable && s.Waiting > 0:
-		return "writable, " + cli.Count(s.Waiting, "commit") + " awaiting the standby's acknowledgement"
+		return "writable, " + cli.Count(s.Waiting, "commit") + " in progress, waiting for the standby"
 	case s.Writable:
 		return "writable"
 	}

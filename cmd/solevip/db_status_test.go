@@ -119,3 +119,45 @@ func TestDBStatusWarnsOfAStandbyWithAnOlderRelease(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestDBStatusDuringAFailover(t *testing.T) {
+	g := threeMembers()
+	cause := api.Problem{Code: problem.UnderWay, Group: "orders", Node: "db2", What: "db2 is fencing db1", Remedy: "wait"}
+	g.Holder, g.Held, g.Verdict, g.Candidates = "db2", false, api.Verdict{State: api.StateDown, Cause: cause, Passing: true}, []api.Candidate{{Node: "db3", Obstacle: cause}}
+	g.Database.Writer, g.Database.Partner = "db2", ""
+	got := dbStatusOn("arb", g)
+	if !strings.Contains(got, "(nobody writes)\n") || !strings.Contains(got, "next primary") || !strings.HasSuffix(got, "  next [under-way]: wait\n") {
+		t.Errorf("db2 has not written yet:\n%s", got)
+	}
+}
+
+func TestTheTableSaysWhyAStreamingStandbyCannotTakeOver(t *testing.T) {
+	for code, want := range map[api.Code]string{problem.NodeOnStandby: "no (out of service)", problem.UnsafeSetting: "no (see the problems)"} {
+		g := threeMembers()
+		g.Candidates[1] = api.Candidate{Node: "db2", Obstacle: api.Problem{Code: code, Node: "db2", What: "an obstacle"}}
+		if got := dbStatusOn("arb", g); !strings.Contains(got, want+"\n") || !strings.Contains(got, "! an obstacle"+code.Tag()) {
+			t.Error(got)
+		}
+	}
+}
+
+func TestDBStatusHasOneNextStepDuringDBInit(t *testing.T) {
+	g := threeMembers()
+	cause := api.Problem{Code: problem.NeedsCopy, Group: "orders", Node: "db2", What: "db2 is being rebuilt", Remedy: "wait"}
+	g.Verdict, g.Candidates = api.Verdict{State: api.StateNoFailover, UpOn: "db1", Cause: cause}, []api.Candidate{{Node: "db2", Obstacle: cause}}
+	g.Database.Server = &api.DatabaseServer{
+		NotSetUp: true, Failed: "there is no replication account", Copying: api.Copying{Phase: "starting"},
+		Problems: []api.DatabaseProblem{{Code: problem.ServerDown, Text: "PostgreSQL is not running"}},
+	}
+	if got := dbStatusOn("db2", g); strings.Contains(got, "  ! ") || strings.Contains(got, "db init") || strings.Count(got, "  next") != 1 {
+		t.Error(got)
+	}
+}
+
+func TestDBStatusGivesAFailedStepANextStep(t *testing.T) {
+	g := threeMembers()
+	g.Database.Nodes[2].Note = "the start failed"
+	if got := dbStatusOn("arb", g); !strings.HasSuffix(got, "journalctl -u solevip  # on db3\n") {
+		t.Error(got)
+	}
+}

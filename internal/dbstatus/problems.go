@@ -21,7 +21,7 @@ func Problems(s api.Status, g api.Group) []api.Problem {
 			l.add(p, p.Code == problem.ExtraTransactions || p.Code == problem.Behind)
 		}
 	}
-	if !cause.IsZero() && !g.Verdict.Passing {
+	if !cause.IsZero() {
 		i := l.add(cause, true)
 		l = slices.Concat(l[i:i+1], l[:i], l[i+1:])
 	}
@@ -39,10 +39,11 @@ func Problems(s api.Status, g api.Group) []api.Problem {
 		if cause.What != "" && (strings.HasSuffix(p.What, cause.What) || strings.Contains(cause.What, p.What)) {
 			p.What = ""
 		}
-		if p.Code == problem.DatabaseSettling && p.What != "" && p.Advice() == "" {
-			p.Remedy = "check again in a few seconds"
-		}
-		if cmp.Or(p.RunOn, s.Node) == s.Node && p.Command == problem.Solevip("db", "status", g.Name) { // the reader has just run that
+		justRan := cmp.Or(p.RunOn, s.Node) == s.Node && p.Command == problem.Solevip("db", "status", g.Name)
+		switch {
+		case p.Advice() == "" && (p.Code == problem.DatabaseSettling || p.Code == problem.BeingMended):
+			p.Remedy = "no action yet; check again in a few seconds"
+		case justRan || p.Advice() == "" && p.What != "" && p.Node != "":
 			p.Remedy, p.Command = "check the database server's log, and solevip's", problem.Command("journalctl", "-u", "solevip")
 			p.RunOn = cmp.Or(p.Node, p.RunOn)
 		}
@@ -73,7 +74,7 @@ func ownProblems(self string, g api.Group) (out []api.Problem) {
 		out = append(out, api.Problem{Code: problem.ExtraTransactions, Node: self, What: self + " has errant transactions: " + s.Extra})
 	}
 	for _, p := range s.Problems {
-		if !s.Stopped || p.Code != problem.ServerDown {
+		if expected := s.Stopped || s.NotSetUp && s.Copying.Phase != ""; !expected || p.Code != problem.ServerDown {
 			out = append(out, api.Problem{Code: p.Code, Node: self, What: self + ": " + p.Text, Remedy: p.Remedy, Command: p.Command})
 		}
 	}
@@ -88,7 +89,8 @@ func (l *list) add(p api.Problem, summary bool) int {
 	i := slices.IndexFunc(*l, func(has api.Problem) bool { return has.Code == p.Code && overlap(has.What, p.What) })
 	if i < 0 && summary {
 		i = slices.IndexFunc(*l, func(has api.Problem) bool {
-			return has.Node == p.Node && (has.Code == p.Code || has.Code == problem.NotApplying && p.Code == problem.Behind)
+			sameNode := has.Node == p.Node
+			return has.Code == p.Code && (sameNode || p.Code == problem.NotSetUp) || sameNode && has.Code == problem.NotApplying && p.Code == problem.Behind
 		})
 	}
 	if i < 0 {
@@ -108,7 +110,7 @@ func overlap(a, b string) bool { return strings.Contains(a, b) || strings.Contai
 func (l *list) addUncoded(self string, g api.Group) {
 	add := func(p api.Problem, text string) {
 		shown := func(has api.Problem) bool {
-			explains := has.Node == p.Node && (has.Code == problem.ServerStopped || has.Code == problem.ExtraTransactions)
+			explains := has.Node == p.Node && slices.Contains([]problem.Code{problem.ServerStopped, problem.ExtraTransactions, problem.NeedsCopy}, has.Code)
 			return explains || strings.Contains(has.String(), text)
 		}
 		if text != "" && !strings.Contains(Headline(g), text) && !slices.ContainsFunc(*l, shown) {

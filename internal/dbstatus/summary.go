@@ -30,6 +30,8 @@ func Caption(g api.Group) string {
 	switch summary := summarize(g); {
 	case summary == "" || g.Verdict.State == "" || d.DetachedBy != "":
 		return summary
+	case takingOver(g):
+		return "clients can't write until " + d.Writer + " has taken over"
 	case g.Verdict.State == api.StateDown:
 		return "clients can't write; the last primary was " + d.Writer
 	case d.Partner == "":
@@ -49,6 +51,8 @@ func summarize(g api.Group) string {
 		return ""
 	case state == api.StateReady || d.DetachedBy != "":
 		return g.Data()
+	case takingOver(g):
+		return "nobody writes"
 	case state == api.StateDown:
 		return fmt.Sprintf("nobody writes; %s wrote last", d.Writer)
 	case g.Failsafe && !d.NoWrites.IsZero(): // only the holder sees its server
@@ -59,4 +63,11 @@ func summarize(g api.Group) string {
 		return fmt.Sprintf("%s writes; %s has every acknowledged write", d.Writer, d.Partner)
 	}
 	return d.Writer + " writes"
+}
+
+// takingOver reports whether the node that the ledger names as the primary is not promoted yet. The
+// ledger names it before the promotion, so it may never have written.
+func takingOver(g api.Group) bool {
+	cause := g.Verdict.Cause
+	return cause.Code == problem.UnderWay && !g.Held && cause.Node == g.Holder && g.Holder == g.Database.Writer && (g.Next == "" || g.Next == g.Holder)
 }

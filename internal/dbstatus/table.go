@@ -64,10 +64,18 @@ func host(n api.DatabaseNode) string {
 func role(g api.Group, n api.DatabaseNode) string {
 	d := g.Database
 	serves := n.Up && d.NoWrites.IsZero() || n.State == api.DatabaseRunning || n.State == api.DatabaseLoginRefused || g.Failsafe && n.Unknown
-	if d.RoleOf(n) == api.RolePrimary && !(serves && (g.Held || g.UpInPart())) {
+	switch role := d.RoleOf(n); {
+	case n.Detached:
+		return "detached"
+	case role == "":
+		return "not assigned"
+	case role == api.RolePrimary && takingOver(g):
+		return "next primary"
+	case role == api.RolePrimary && !(serves && (g.Held || g.UpInPart())):
 		return "last primary"
+	default:
+		return strings.ReplaceAll(string(role), "-", " ")
 	}
-	return cmp.Or(strings.ReplaceAll(string(d.RoleOf(n)), "-", " "), "-")
 }
 
 func state(n api.DatabaseNode) string {
@@ -111,14 +119,35 @@ func takeOver(g api.Group, n api.DatabaseNode) string {
 	switch {
 	case n.Node == g.Database.Writer:
 		return "-"
+	case c.CanTakeOver && n.State == api.DatabaseNotReplaying:
+		return "yes (replays first)"
 	case c.CanTakeOver:
 		return "yes"
 	case n.Node == g.Holder:
 		return "taking over"
 	case g.Verdict.State == api.StateUnknown:
-		return unknown
-	case c.Obstacle.Code == problem.MayLackWrites && n.State == api.DatabaseStreaming:
-		return "no (async)"
+		return unknown + briefly(g.Verdict.Cause.Code, "no report from the primary")
+	case n.State == api.DatabaseStreaming: // nothing else in its row explains the answer
+		return "no" + briefly(c.Obstacle.Code, "see the problems")
 	}
 	return "no"
+}
+
+// obstacles are the reasons that fit into the table.
+var obstacles = map[problem.Code]string{
+	problem.MayLackWrites:     "async",
+	problem.NoPartner:         "not synchronous",
+	problem.Behind:            "lag",
+	problem.NodeOnStandby:     "out of service",
+	problem.Maintenance:       "maintenance",
+	problem.FencePathBroken:   "can't fence",
+	problem.NoQuorum:          "no quorum",
+	problem.HeldWithoutLedger: "no quorum",
+	problem.NoSpareVote:       "too few voters",
+	problem.DatabaseSettling:  "not confirmed yet",
+	problem.NotHeardYet:       "not confirmed yet",
+}
+
+func briefly(code problem.Code, otherwise string) string {
+	return " (" + cmp.Or(obstacles[code], otherwise) + ")"
 }

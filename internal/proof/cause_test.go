@@ -138,12 +138,16 @@ func TestAWriterIsNotDownBeforeItsFirstHeartbeat(t *testing.T) {
 
 func TestWhyNoPartnerCanTakeOver(t *testing.T) {
 	for name, row := range map[string]causeRow{
-		"it can":                    {func(*site) {}, "", "", false},
-		"it is behind":              {func(s *site) { s.Partner.Applied = 60 }, problem.Behind, "replay on db2 is 40 s behind", true},
-		"its server has crashed":    {func(s *site) { s.crash(&s.Partner) }, problem.ServerDown, "db2's database server is down", false},
-		"its server has restarted":  {func(s *site) { s.Partner.Life = "second" }, problem.ServerRestarted, "db2", true},
-		"a move restarts it":        {func(s *site) { s.alone(); s.crash(&s.Partner); s.group.Epoch++ }, problem.ServerDown, "db2", true},
-		"it is being rebuilt":       {func(s *site) { s.crash(&s.Partner); s.Partner.Replication = &Replication{Rebuilding: true} }, problem.ServerDown, "down for a rewind or rebuild", false},
+		"it can":                   {func(*site) {}, "", "", false},
+		"it is behind":             {func(s *site) { s.Partner.Applied = 60 }, problem.Behind, "replay on db2 is 40 s behind", true},
+		"its server has crashed":   {func(s *site) { s.crash(&s.Partner) }, problem.ServerDown, "db2's database server is down", false},
+		"its server has restarted": {func(s *site) { s.Partner.Life = "second" }, problem.ServerRestarted, "db2", true},
+		"a move restarts it":       {func(s *site) { s.alone(); s.crash(&s.Partner); s.group.Epoch++ }, problem.ServerDown, "db2", true},
+		"it is being rebuilt":      {func(s *site) { s.crash(&s.Partner); s.Partner.Replication = &Replication{Rebuilding: true} }, problem.ServerDown, "down for a rewind or rebuild", false},
+		"db init is cloning it": {func(s *site) {
+			s.alone()
+			s.Partner.NotSetUp, s.Partner.Replication = true, &Replication{Rebuilding: true}
+		}, problem.NeedsCopy, "db2 is being rebuilt", false},
 		"it is off":                 {func(s *site) { s.off = []string{"db2"} }, problem.NodeFenced, "db2 is powered off", false},
 		"it is silent":              {func(s *site) { s.silent = []string{"db2"} }, problem.NodeSilent, "db2 is not responding", false},
 		"its disk is full":          {func(s *site) { s.Partner.FullDisk = "/data" }, problem.DiskFull, "/data on db2", false},

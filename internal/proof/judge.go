@@ -209,7 +209,7 @@ func (p Pair) silence() Reason {
 	case !w.seen() || !w.Open:
 		return Reason{}
 	case !w.Answered || w.Unanswered:
-		return because(problem.CommitsWait, r.Node, "commits wait for the synchronous standby %s, which is not responding", r.Node)
+		return because(problem.CommitsWait, r.Node, "the synchronous standby %s has stopped acknowledging commits", r.Node)
 	case p.current(r) && (r.Source != w.Node || !r.Receiving):
 		return p.unlinked()
 	}

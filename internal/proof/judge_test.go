@@ -36,8 +36,8 @@ var scenarios = []struct {
 	{"a backup of the partner acknowledges", func(p *Pair) { p.Writer.Stranger = "10.0.0.9" }, Broken, "10.0.0.9", true},
 	{"acknowledged heartbeats don't arrive", func(p *Pair) { p.Writer.Applied = 109 }, Broken, "has not received the last 10 s", true},
 
-	{"the partner isn't connected", func(p *Pair) { p.Writer.Answered = false }, Silent, "db2, which is not responding", true},
-	{"waiting commits are killed", func(p *Pair) { p.Writer.Unanswered = true }, Silent, "db2, which is not responding", true},
+	{"the partner isn't connected", func(p *Pair) { p.Writer.Answered = false }, Silent, "db2 has stopped acknowledging commits", true},
+	{"waiting commits are killed", func(p *Pair) { p.Writer.Unanswered = true }, Silent, "db2 has stopped acknowledging commits", true},
 	{"the partner says that it isn't connected", func(p *Pair) { p.Partner.Receiving = false }, Silent, "is not replicating from db1", false},
 	{"the partner follows another server", func(p *Pair) { p.Partner.Source = "" }, Silent, "is not replicating from db1", false},
 

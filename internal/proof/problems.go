@@ -34,7 +34,10 @@ func (c Case) serverDown(s Side) problem.Problem {
 		return p
 	}
 	if s.Runs {
-		p.What = c.noted(s, "%s's database server is down: the process is running but not responding")
+		p.What = s.Node + "'s database server is down: the process is running but not responding"
+		if note := c.note(s); note != "" { // it may be about an earlier process
+			p.What += " (last error: " + note + ")"
+		}
 	}
 	p.Remedy = "read the database server's log; for details"
 	return p
@@ -114,6 +117,9 @@ func (c Case) writerGone() problem.Problem {
 
 // NeedsCopy is the problem of a replica that db init must set up.
 func (c Case) NeedsCopy(node, what string) problem.Problem {
+	if c.Side(node).rebuilding() {
+		return problem.Problem{Code: problem.NeedsCopy, Node: node, What: node + " is being rebuilt from the primary", Remedy: "wait until that has finished"}
+	}
 	return problem.Problem{Code: problem.NeedsCopy, Node: node, What: what, Remedy: "to clone " + node + " from the primary as a replica, run", Command: problem.Solevip("db", "init", c.Name), RunOn: node}
 }
 

@@ -26,7 +26,10 @@ func published(s api.Status) []api.Problem {
 			found = problem.FromTexts(f.Warnings...)
 		}
 		for _, p := range found {
-			if p.ReportedBy = n.Name; p.Code != problem.HeldWithoutLedger { // [absent] has it while it lasts
+			switch p.ReportedBy = n.Name; {
+			case p.Code == problem.HeldWithoutLedger: // [absent] has it while it lasts
+			case p.Code == problem.NotSetUp && hasPrimary(s, p.Group): // the report is older than db init
+			default:
 				out = append(out, p)
 			}
 		}
@@ -38,6 +41,10 @@ func published(s api.Status) []api.Problem {
 		}
 	}
 	return out
+}
+
+func hasPrimary(s api.Status, group string) bool {
+	return slices.ContainsFunc(s.Groups, func(g api.Group) bool { return g.Name == group && g.Database != nil && g.Database.Writer != "" })
 }
 
 // fencePaths are the problems of members whose last check of another's fence devices failed.

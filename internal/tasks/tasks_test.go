@@ -46,6 +46,10 @@ func TestComplete(t *testing.T) {
 		want   []string
 	}{
 		"all is well": {func(*api.Status) {}, nil},
+		"a report from before db init is no task": {func(s *api.Status) {
+			s.Groups[0].Database = &api.Database{Writer: "db2"}
+			s.Nodes[0].Findings = &api.Findings{Problems: []api.Problem{{Code: problem.NotSetUp, Group: "a", What: "not set up"}}}
+		}, nil},
 		"a silent node is one task for all groups": {func(s *api.Status) {
 			s.Nodes[0].Silent = true
 			judge(s, 0, api.StateNoFailover, verdict.Silent("db1"))
