@@ -152,10 +152,10 @@ func TestTheLogOfALostLease(t *testing.T) {
 		c.machine["db1"].running.replica.set(silent)
 		time.Sleep(time.Minute)
 		log.want("db1", `
-WARN "no quorum: this node can't take over, and its VIPs go down when the lease expires" problem="no leader is known"
+WARN "no quorum: this node's VIPs go down when the lease expires" problem="no leader is known"
 ERROR "lease lost; stopping the group on this node" reason="the lease could not be renewed in time" next="check the network and the quorum: solevip status db"
 INFO "VIP is down" vip=10.0.0.100
-INFO "the VIP is down on this node, but the release of the lease was not recorded" command="release db by db1/boot-1.i-db1 epoch 1" error="the ledger did not respond within T"
+INFO "the VIP is down on this node, but the cluster has not recorded that yet; solevip retries" command="release db by db1/boot-1.i-db1 epoch 1" error="the ledger did not respond within T"
 `)
 		log.want("db2", `
 WARN "db1 stopped responding; starting failover" reason="no lease renewal seen for T"
@@ -238,12 +238,12 @@ func TestRetriesOfAFailedFailoverLogOnlyTheirHooks(t *testing.T) {
 		c.want("error", c.stop("db1"), nil)
 		time.Sleep(5 * time.Second)
 		log.want("db1", `
-INFO stopping reason=terminated
+INFO "solevip is stopping" reason=terminated
 INFO "giving up the group and its VIPs, so that another node can take over" reason="solevip on db1 is stopping"
 INFO "demote hook finished" epoch=1 stage=demote took=T
 INFO "VIP is down" vip=10.0.0.100
 INFO "lease released" epoch=1
-INFO stopped
+INFO "solevip has stopped"
 `)
 		log.want("db2", `
 INFO "db1 released the group; starting failover" reason="db1: solevip on db1 is stopping"

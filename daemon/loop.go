@@ -278,7 +278,7 @@ func (l *eventLoop) stop(now time.Duration, why string) {
 		return
 	}
 	l.stopBy = now + l.o.TTL
-	l.log.Info("stopping", "reason", why)
+	l.log.Info("solevip is stopping", "reason", why)
 	for _, g := range l.groups.all {
 		l.stopBy = max(l.stopBy, now+l.o.TTL+g.o.handOverTime()+g.services.formerStopTime(g.o))
 	}
@@ -322,6 +322,6 @@ func (l *eventLoop) finish() error {
 	}
 	l.stepper.watchdog.LogExit()
 	l.notifier.Stopped()
-	l.log.Info("stopped")
+	l.log.Info("solevip has stopped")
 	return errors.Join(errs...)
 }

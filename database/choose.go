@@ -166,7 +166,7 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 	case !s.Up && serves && g.partnerIsComplete() && !g.side(g.Data.Partner).Up && g.side(g.Data.Partner).Reports && now-m.down < lateReport:
 		return nothing, "the server will be restarted unless " + g.Data.Partner + " becomes ready to take over"
 	case !s.Up:
-		return start, "the database server is not running, so solevip starts it"
+		return start, "the database server is down, so solevip starts it"
 	case serves:
 		return m.serve(now, o, g, r)
 	case g.Data.Writer == g.Self:
@@ -253,7 +253,7 @@ func (m *memory) serve(now time.Duration, o *Options, g Standing, r Report) (ste
 	case !verdict.Whole():
 		return nothing, verdict.Why
 	}
-	return nothing, g.Data.Partner + " has every acknowledged write"
+	return nothing, g.Data.Partner + " is the synchronous standby"
 }
 
 // whyNotPair says why a member whose server answers can't become the partner, or "".
@@ -315,7 +315,7 @@ func (m *memory) replicate(now time.Duration, g Standing, s State) (step, string
 	case lost >= patience && g.Data.Partner == g.Self && writer.Outdated && !restarted:
 		return nothing, "no action until " + writer.Node + " reports its database state"
 	case lost >= patience && s.Connected && s.Replay.Blocked != "":
-		return follow, s.Replay.Blocked
+		return follow, s.Replay.Blocked + "; solevip keeps trying to resume it"
 	case lost >= patience:
 		return follow, fmt.Sprintf("replication has been interrupted for %v", lost.Round(time.Second))
 	}

@@ -84,7 +84,7 @@ func passed(g api.Group) string {
 	case g.Suspect != "" && g.Holder != "":
 		return fmt.Sprintf("is being taken over by %s, while %s may still have the VIP", g.Holder, g.Suspect)
 	case g.Suspect != "":
-		return fmt.Sprintf("lost its lease holder, but %s may still have the VIP", g.Suspect)
+		return fmt.Sprintf("has no holder; failover waits, because %s may still have the VIP", g.Suspect)
 	case g.Holder == "":
 		text = "has no holder"
 	case g.Previous == "" || g.Previous == g.Holder:

@@ -54,6 +54,8 @@ func fencing(s api.Status) (answer, []target) {
 		}
 	}
 	switch {
+	case len(s.Groups) == 0:
+		return answer{mark: none, Text: "This node only votes, and fences no other node"}, nil
 	case len(all) == 0:
 		return answer{mark: none, Text: "Fencing is not used", More: "No group here has protection: fence."}, nil
 	case len(all) == 1:
@@ -66,9 +68,9 @@ func fencing(s api.Status) (answer, []target) {
 	case len(of[no]) > 0:
 		return answer{mark: no, Text: listed(of[no]) + " can't be fenced"}, all
 	case s.Failsafe():
-		return answer{mark: todo, Text: "Fencing is suspended for a node that keeps its VIP without a quorum (failsafe mode)"}, all
+		return answer{mark: todo, Text: "No node is fenced while failsafe mode keeps the VIP up without a quorum"}, all
 	case len(of[none]) == len(all):
-		return answer{mark: todo, Text: "No member is running"}, all
+		return answer{mark: todo, Text: "No member has renewed its lease recently"}, all
 	case len(of[none]) == len(all)-1:
 		return answer{mark: todo, Text: listed(slices.Concat(of[yes], of[unknown])) + " is the only member that is running: if it fails, no node can fence it and take over"}, all
 	case len(of[unknown]) > 0:

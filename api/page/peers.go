@@ -49,7 +49,8 @@ func unfit(s api.Status) []string {
 		groups := map[string][]string{} // by reason
 		for _, g := range s.Groups {
 			why := n.Unfit[g.Name]
-			if n.Name == s.Node && g.Role == "fault" {
+			leaving := g.ReasonCode == problem.ReasonStopping || g.ReasonCode == problem.ReasonReleasing
+			if n.Name == s.Node && g.Role == "fault" && !leaving {
 				why = g.Reason
 			}
 			cause := g.Verdict.Cause

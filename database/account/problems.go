@@ -60,7 +60,7 @@ func (s *Store) problems(is Standing, secret Secret) []database.Problem {
 	case is.InTable:
 		return nil
 	case secret.Password == "":
-		p.Text, p.Mendable = "the replication password is missing from "+s.path+", and no member has sent it yet", true
+		p.Text, p.Mendable = "solevip is fetching the replication password from another member, to store it in "+s.path, true
 		if is.Writer {
 			p.Remedy, p.Verb = "if this persists, create a new password", "init"
 		}

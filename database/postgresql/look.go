@@ -60,7 +60,7 @@ func (s *Server) look(ctx context.Context) database.State {
 		case s.data().RewindUnfinished():
 			return s.down(errRuined)
 		}
-		return s.down(errors.New("the server is not running"))
+		return s.unavailable("PostgreSQL is not running")
 	}
 	if s.ctx.Err() == nil && s.logins.Due() {
 		s.tending.Go(func() { s.logins.Run(s.ctx) })
@@ -166,7 +166,11 @@ func (s *Server) hangs(why string) database.State {
 }
 
 func (s *Server) down(err error) database.State {
-	p := database.Problem{Code: problem.ServerDown, Text: "PostgreSQL is not responding: " + err.Error(), Warns: true}
+	return s.unavailable("PostgreSQL is not responding: " + err.Error())
+}
+
+func (s *Server) unavailable(text string) database.State {
+	p := database.Problem{Code: problem.ServerDown, Text: text, Warns: true}
 	return database.State{Lag: -1, Process: s.process(), Problems: []database.Problem{p}}
 }
 

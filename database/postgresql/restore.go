@@ -166,7 +166,8 @@ func (l logs) skipTimelines(ctx context.Context) (fill func() error, err error) 
 		brief, cancel := context.WithTimeout(ctx, replstate.RestoreTime)
 		text := archive.Fetch(brief, id.HistoryFile())
 		if text == nil && brief.Err() != nil {
-			l.s.o.Log.Warn("restore_command is too slow; promoting without checking the archive for newer timelines")
+			l.s.o.Log.Warn("restore_command is too slow; promoting without checking the archive for newer timelines",
+				"next", "if a restored server ever wrote to this archive, check that no other .history file there has the new timeline's number")
 		}
 		if cancel(); len(text) == 0 {
 			break

@@ -53,8 +53,10 @@ func (l *Log) begin(cl *snapshot.Cluster, take arbiter.Take) {
 		level, t.kind, why = slog.LevelInfo, "switchover", ""
 	case movedTo != "":
 		t.kind, why = "takeover", movedTo+", the target of the switchover, did not take over"
-	case cl.Record.Nodes[from].Standby != "" || l.config.Reads != "":
+	case cl.Record.Nodes[from].Standby != "":
 		level, t.kind, why = slog.LevelInfo, "switchover", in.Why
+	case l.config.Reads != "": // the read-only VIP also moves without a fault
+		level, t.kind = slog.LevelInfo, "takeover"
 	default:
 		level, t.retry = slog.LevelInfo, l.failed.recent(cl.Now)
 	}
@@ -126,7 +128,7 @@ func (l *Log) follow(cl *snapshot.Cluster, v *claim.View) {
 	}
 	text := holder + " has the lease"
 	if l.takeover.underWay() {
-		text = l.takeover.kind + " cancelled: " + text
+		text = l.takeover.kind + " to this node cancelled: " + holder + " took the lease first"
 	}
 	l.takeover, l.followed = takeover{}, v.Group.Epoch
 	l.write(slog.LevelInfo, text, "epoch", v.Group.Epoch)

@@ -85,15 +85,26 @@ func (t *Tracker) SetHealth(is snapshot.Health, log *slog.Logger) {
 	switch {
 	case was.Quorum && !is.Quorum && t.state.Arbiter:
 		log.Warn("no quorum: this arbiter is not in contact with a majority of the nodes", "problem", why)
+	case was.Quorum && !is.Quorum && !t.holdsGroup():
+		log.Warn("no quorum: this node can't take over until the quorum is back", "problem", why)
 	case was.Quorum && !is.Quorum && t.state.Record.Nodes[t.state.Self].Heirs != "":
-		log.Warn("no quorum: this node can't take over; any VIP that it has goes down unless it reaches every other non-arbiter member (failsafe mode)", "problem", why)
+		log.Warn("no quorum: this node keeps its VIPs only if the other members respond (failsafe mode); otherwise they go down when the lease expires", "problem", why)
 	case was.Quorum && !is.Quorum:
-		log.Warn("no quorum: this node can't take over, and its VIPs go down when the lease expires", "problem", why)
+		log.Warn("no quorum: this node's VIPs go down when the lease expires", "problem", why)
 	case is.Quorum && !was.Quorum:
 		log.Info("quorum reached", "leader", is.Leader)
 	case is.Quorum && was.Leader != is.Leader:
 		log.Info("new Raft leader elected; this is not a failover", "leader", is.Leader)
 	}
+}
+
+func (t *Tracker) holdsGroup() bool {
+	for _, g := range t.state.Record.Groups {
+		if g.Holder.Node == t.state.Self {
+			return true
+		}
+	}
+	return false
 }
 
 // MaintenanceTimer counts a maintenance down on this node's clock, because the ledger has no clock.

@@ -212,10 +212,10 @@ func (c *Committer) CheckImport(r *raft.Raft) error {
 	}
 	remedy := "on the other nodes, move the raft directory away and start the daemon; then add them with solevip cluster add"
 	if slices.ContainsFunc(servers, raftconf.IsInvitation) {
-		remedy = "restart the other daemons with the new configuration. If another node also ran the import and keeps its ledger: stop this daemon, run solevip ledger forget, and start it"
+		remedy = "restart solevip on the other nodes, with the same configuration as here. If you ran the import on two nodes, keep one: on the other, stop solevip, discard its cluster state (solevip ledger forget), and start it"
 	}
 	return problem.Problem{
 		Code: problem.LedgerImportWaits, Remedy: remedy,
-		What: fmt.Sprintf("the imported ledger accepts no changes until %d of the configured nodes have joined; joined so far: %s", need, strings.Join(voters, ", ")),
+		What: fmt.Sprintf("the restored or migrated cluster state accepts no changes until %d of the configured nodes have joined; joined so far: %s", need, strings.Join(voters, ", ")),
 	}
 }

@@ -19,7 +19,7 @@ func Mismatches(self string, names []string, servers []raft.Server) (out []probl
 		case slices.Contains(voters, name):
 		case slices.ContainsFunc(servers, func(s raft.Server) bool { return raftconf.NodeOf(s.ID) == name && raftconf.IsInvitation(s) }):
 			out = append(out, problem.Problem{
-				Code: problem.LedgerImportWaits, Node: name, What: name + " has not joined the imported ledger yet", Remedy: "restart its daemon with the configuration of " + self,
+				Code: problem.LedgerImportWaits, Node: name, What: name + " has not joined the restored or migrated cluster state yet", Remedy: "give " + name + " the same configuration as " + self + ", and restart solevip there",
 			})
 		case listed:
 			out = append(out, problem.Problem{Code: problem.NodeJoining, Node: name, What: name + " is being added to the ledger: it votes when it has caught up"})

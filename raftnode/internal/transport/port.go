@@ -193,7 +193,9 @@ func (p *Port) welcome(ctx context.Context, raw net.Conn) (kind byte, to string,
 	in := tenant.NewReadBuffer(rawio.Wrap(raw))
 	if p.opt.TLS != nil {
 		tc := tls.Server(in, p.tls)
-		if err := tc.HandshakeContext(ctx); err != nil {
+		if err := tc.HandshakeContext(ctx); errors.Is(err, io.EOF) {
+			return 0, "", who, nil, fmt.Errorf("the peer hung up during the TLS handshake, which is harmless if it was restarting: %w", err)
+		} else if err != nil {
 			return 0, "", who, nil, fmt.Errorf("authentication failed: %w", p.opt.TLS.Explain(err))
 		}
 		t.Conn, state = tc, tc.ConnectionState()
@@ -263,7 +265,7 @@ func (p *Port) checkPeer(kind byte, g wire.Greeting, proved string) error {
 	case g.From == self || !slices.Contains(p.cfg.Others(), g.From):
 		return fmt.Errorf("%s's configuration lists no other node %q (it lists %v): use the same configuration on every node", self, g.From, p.cfg.Names())
 	case g.Ledger != "" && ledger != "" && g.Ledger != ledger:
-		return fmt.Errorf("%s is part of ledger %s, not of %s: the two nodes are in different Raft clusters; move the state directory away on the node with the outdated state", self, ledger, g.Ledger)
+		return fmt.Errorf("%s is part of ledger %s, not of %s: the two nodes are in different Raft clusters. This is normal for a moment after solevip ledger import. If it persists, stop solevip on the node that lacks a quorum, and move its state directory away", self, ledger, g.Ledger)
 	case outdated != nil:
 		return outdated
 	case kind == wire.KindRequest && g.To != self:
@@ -271,9 +273,9 @@ func (p *Port) checkPeer(kind byte, g wire.Greeting, proved string) error {
 	case kind == kindRelay && !slices.Contains(p.cfg.Others(), g.To):
 		return fmt.Errorf("%s's configuration lists no other node %q to relay to: use the same configuration on every node", self, g.To)
 	case kind == wire.KindRaft && id == "":
-		return fmt.Errorf("%s is not running Raft at the moment", self)
+		return fmt.Errorf("%s is still starting or joining the Raft cluster; no action is needed unless this persists", self)
 	case kind == wire.KindRaft && g.To != id:
-		return fmt.Errorf("this is %s, not %s", id, g.To)
+		return fmt.Errorf("%s has a new Raft id (%s, not %s), as after a restore or a new disk; no action is needed unless this persists", self, id, g.To)
 	}
 	return nil
 }

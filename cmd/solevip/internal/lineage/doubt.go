@@ -93,7 +93,7 @@ func (d *Doubt) What() string {
 // Remedy is for a file that names another ledger.
 const Remedy = "restore the previous configuration, and restart the daemon. To move the ledger, run solevip ledger export --seal with the previous configuration, then solevip ledger import. " + forget
 
-const forget = "To begin with an empty ledger, stop all daemons and run solevip ledger forget on every node"
+const forget = "To begin with an empty cluster state, which leaves the databases' data alone, stop all daemons and run solevip ledger forget on every node"
 
 // Remedy says what to do.
 func (d *Doubt) Remedy() string {

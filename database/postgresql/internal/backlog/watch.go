@@ -117,7 +117,7 @@ func (w *Watch) Problems(now time.Time, data string, a Archiver) (out []database
 	case a.Failing == "" && len(kept) == 0 && first == "":
 		w.tries, w.next = 0, time.Time{}
 	case w.due(now):
-		out = append(out, database.Problem{Code: problem.BeingMended, Text: "WAL files are not archived yet; solevip tries to archive them", Mendable: true})
+		out = append(out, database.Problem{Code: problem.BeingMended, Text: "some WAL files still wait to be archived, as after a change of role; solevip archives them, and warns if that fails", Mendable: true})
 	}
 	return out
 }

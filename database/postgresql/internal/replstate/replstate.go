@@ -127,7 +127,7 @@ func (f Facts) WaitProblems() []database.Problem {
 	if f.Settings["synchronous_standby_names"] != "" || f.Activity["waiting"] == "0" {
 		return nil
 	}
-	return []database.Problem{{Code: problem.BeingMended, Text: "commits are asynchronous now, but PostgreSQL applies that only after the running checkpoint, so solevip ends each wait", Mendable: true}}
+	return []database.Problem{{Code: problem.BeingMended, Text: "commits are asynchronous now, but PostgreSQL applies that only after the running checkpoint, so solevip releases the waiting commits, which succeed", Mendable: true}}
 }
 
 // Rewindable reports whether pg_rewind can find the pages that changed.
@@ -202,7 +202,7 @@ func (f Facts) obstacle() (p database.Problem, is bool) {
 		return database.Problem{
 			Code:   problem.NotApplying,
 			Text:   text + "a query blocks replay, and max_standby_streaming_delay is -1",
-			Remedy: "cancel the query, or ALTER SYSTEM SET max_standby_streaming_delay = '30s'; SELECT pg_reload_conf()", Warns: true,
+			Remedy: "cancel the query, or run on that standby: ALTER SYSTEM SET max_standby_streaming_delay = '30s'; SELECT pg_reload_conf()", Warns: true,
 		}, true
 	}
 	return p, false
@@ -248,7 +248,7 @@ func (f Facts) StandbyProblems() (out []database.Problem) {
 		out = append(out, database.Problem{
 			Code:   problem.Behind,
 			Text:   "recovery_min_apply_delay is " + f.Settings["recovery_min_apply_delay"] + " ms: a delayed standby can't be synchronous, and never takes over",
-			Remedy: "to allow failover, ALTER SYSTEM SET recovery_min_apply_delay = 0; SELECT pg_reload_conf()", Breaks: true,
+			Remedy: "to allow failover, run on that standby: ALTER SYSTEM SET recovery_min_apply_delay = 0; SELECT pg_reload_conf()", Breaks: true,
 		})
 	}
 	if name := f.Target(); name != "" {
