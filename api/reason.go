@@ -1,6 +1,10 @@
 package api
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/solevip/solevip/internal/problem"
+)
 
 // SetReason fills the fields that say which rule matched.
 func (g *Group) SetReason(why Problem) {
@@ -12,3 +16,8 @@ func (g *Group) SetReason(why Problem) {
 
 // BareReason is the reason without its next step. That of an older daemon may still have it.
 func (g Group) BareReason() string { return cmp.Or(g.ReasonParts.What, g.Reason) }
+
+// IsLeaving reports whether the asked node is stopping the group, or releasing its lease.
+func (g Group) IsLeaving() bool {
+	return g.ReasonCode == problem.ReasonStopping || g.ReasonCode == problem.ReasonReleasing
+}

@@ -67,7 +67,7 @@ func (f *facts) spared(now time.Duration) reason {
 		patience += f.takeover(s.Node)
 	}
 	if !silent && f.rec.Answers() && is.Follows(s) && now < f.suspectAt+patience {
-		return becausef(problem.ReasonSuspectMayRelease, "%s is responding, and is cleaning up after its previous daemon", s.Node)
+		return becausef(problem.ReasonSuspectMayRelease, "solevip on %s has restarted, and is stopping what its previous process left running", s.Node)
 	}
 	return reasonOf(WhySpared(f.rec, g, f.cfg.Self.Node, silent))
 }

@@ -42,7 +42,7 @@ func (s *Shared) Promise(now time.Duration, r arbiter.Record, req PromiseRequest
 	case !r.Current(req.Boot):
 		return node + " has registered again after a reboot, or was declared dead"
 	case p.At == p.Began && p.Node.Beat < req.Beat: // it never beat in this ledger, which may be a backup
-		return "the member's ledger is older than that of " + node
+		return "the member declined, because its copy of the cluster state is older than that of " + node
 	case fenced:
 		return node + " is being fenced"
 	case held < req.Up && p.Node.Beat >= req.Beat: // our record has all its takes

@@ -22,7 +22,7 @@ func (s *Session) Forgotten(now time.Duration, pursued func(arbiter.Fence) bool)
 		if f.State != arbiter.FenceOpen || f.By != s.self || pursued(f) {
 			continue
 		}
-		why := "fencing abandoned: the target was confirmed stopped, or the fencing node lost the lease, was restarted, or no longer has the group configured"
+		why := "fencing was interrupted before it had a result, as when the fencing node restarts or loses the lease"
 		if f.Operator != "" {
 			why = "the ledger's reply to the fence request was lost; fencing was not attempted"
 		} else if f.Group == "" {

@@ -91,7 +91,7 @@ func (m *Machine) whyLost(now time.Duration) string {
 	case !m.mine() && !m.group.Holder.IsZero():
 		return fmt.Sprintf("%s holds the group at epoch %d", m.group.Holder.Node, m.group.Epoch)
 	case !m.mine() && m.group.Suspect == m.cfg.Self:
-		return m.cfg.Self.Node + " lost the lease, and must confirm to the cluster that it has stopped"
+		return m.cfg.Self.Node + "'s lease ended before the group was confirmed stopped there"
 	case !m.mine():
 		return "no node holds the group"
 	case !m.want:

@@ -192,7 +192,7 @@ func TestTheFirstAnswerIsWaitedFor(t *testing.T) {
 		c.start("db1")
 		time.Sleep(9 * time.Second)
 		c.want("role", c.db("db1").Role, "fault")
-		c.want("reason", c.db("db1").Reason, "check slow has no result yet")
+		c.want("reason", c.db("db1").Reason, "the health check 'slow' has no result yet")
 		c.await("db1 binds db", 6*time.Second)
 	})
 }

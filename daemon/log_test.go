@@ -160,7 +160,7 @@ INFO "the VIP is down on this node, but the cluster has not recorded that yet; s
 		log.want("db2", `
 WARN "db1 stopped responding; starting failover" reason="no lease renewal seen for T"
 INFO "lease acquired" epoch=2
-INFO "db1 let its lease expire; no fencing is needed" epoch=2
+INFO "db1's lease has expired; this group is configured to fail over without fencing" epoch=2
 INFO "VIP is up" vip=10.0.0.100
 INFO "failover complete" epoch=2 from=db1 took=T downtime=T
 `)
@@ -284,23 +284,23 @@ func TestTheLogOfAServiceThatKeepsDying(t *testing.T) {
 		runs.Delete("db1 upper")
 		time.Sleep(20 * time.Second)
 		log.want("db1", `
-ERROR "service is not running" service=upper reason="the service has stopped"
-WARN "giving up the group and its VIPs, so that another node can take over" reason="upper: the service has stopped"
+ERROR "service is not running" service=upper reason="the service stopped unexpectedly"
+WARN "giving up the group and its VIPs, so that another node can take over" reason="upper: the service stopped unexpectedly"
 INFO "service stopped" service=lower
 INFO "VIP is down" vip=10.0.0.100
 INFO "service stopped" service=upper
 INFO "lease released" epoch=1
-INFO "this node can't take over at the moment" reason="upper: the service has stopped" code=node-unfit
+INFO "this node can't take over at the moment" reason="upper: the service stopped unexpectedly" code=node-unfit
 INFO "db2 has the lease" epoch=2
 `)
 		log.want("db2", `
-INFO "db1 released the group; starting failover" reason="db1: upper: the service has stopped"
+INFO "db1 released the group; starting failover" reason="db1: upper: the service stopped unexpectedly"
 INFO "lease acquired" epoch=2
 INFO "service started" service=upper
 INFO "VIP is up" vip=10.0.0.100
 INFO "service started" service=lower
 INFO "failover complete" epoch=2 from=db1 took=T downtime=T
 `)
-		c.want("history", c.status("db2").History[0].Why, "db1 stepped down: upper: the service has stopped")
+		c.want("history", c.status("db2").History[0].Why, "db1 stepped down: upper: the service stopped unexpectedly")
 	})
 }

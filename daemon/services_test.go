@@ -154,7 +154,7 @@ func TestNoSwitchoverToAMemberWhoseFileLacksAnItem(t *testing.T) {
 		c.held()
 		time.Sleep(5 * time.Second)
 		_, err := c.switchover("db1", "")
-		c.says(err, "db2 has a different configuration, and does not report lower", "solevip reload")
+		c.says(err, "db2 has a different configuration, without lower", "solevip reload")
 		stale = ""
 		c.replace("db2")
 		time.Sleep(5 * time.Second)

@@ -123,7 +123,7 @@ func Sum(all []Standing) Total {
 			t.Fault, t.Manager = fmt.Sprintf("check %s: %s", s.Name, s.Why), s.Manager
 		}
 		if s.Weight == 0 && s.State == Unknown && t.Wait == "" {
-			t.Wait = fmt.Sprintf("check %s has no result yet", s.Name)
+			t.Wait = fmt.Sprintf("the health check '%s' has no result yet", s.Name)
 		}
 	}
 	return t

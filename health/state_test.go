@@ -59,7 +59,7 @@ func TestSum(t *testing.T) {
 	}{
 		{"nothing to check", nil, Total{}},
 		{"a fault", []Standing{good(0), bad(0)}, Total{Fault: "check x: no"}},
-		{"nothing known yet", []Standing{unknown(0)}, Total{Wait: "check x has no result yet"}},
+		{"nothing known yet", []Standing{unknown(0)}, Total{Wait: "the health check 'x' has no result yet"}},
 		{"nothing is waited for that can be no fault", []Standing{unknown(-50), unknown(50)}, Total{}},
 		{"a negative weight counts while it is bad", []Standing{bad(-150), good(-20)}, Total{Delta: -150}},
 		{"a positive weight counts while it is good", []Standing{good(30), bad(40)}, Total{Delta: 30}},

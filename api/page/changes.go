@@ -82,7 +82,7 @@ func passed(g api.Group) string {
 	text := fmt.Sprintf("moved from %s to %s", g.Previous, g.Holder)
 	switch {
 	case g.Suspect != "" && g.Holder != "":
-		return fmt.Sprintf("is being taken over by %s, while %s may still have the VIP", g.Holder, g.Suspect)
+		return fmt.Sprintf("will come up on %s once %s is fenced or confirmed stopped", g.Holder, g.Suspect)
 	case g.Suspect != "":
 		return fmt.Sprintf("has no holder; failover waits, because %s may still have the VIP", g.Suspect)
 	case g.Holder == "":

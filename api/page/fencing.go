@@ -70,7 +70,7 @@ func fencing(s api.Status) (answer, []target) {
 	case s.Failsafe():
 		return answer{mark: todo, Text: "No node is fenced while failsafe mode keeps the VIP up without a quorum"}, all
 	case len(of[none]) == len(all):
-		return answer{mark: todo, Text: "No member has renewed its lease recently"}, all
+		return answer{mark: todo, Text: "No member is in contact with the cluster, so none can fence another"}, all
 	case len(of[none]) == len(all)-1:
 		return answer{mark: todo, Text: listed(slices.Concat(of[yes], of[unknown])) + " is the only member that is running: if it fails, no node can fence it and take over"}, all
 	case len(of[unknown]) > 0:

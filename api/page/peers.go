@@ -49,8 +49,7 @@ func unfit(s api.Status) []string {
 		groups := map[string][]string{} // by reason
 		for _, g := range s.Groups {
 			why := n.Unfit[g.Name]
-			leaving := g.ReasonCode == problem.ReasonStopping || g.ReasonCode == problem.ReasonReleasing
-			if n.Name == s.Node && g.Role == "fault" && !leaving {
+			if n.Name == s.Node && g.Role == "fault" && !g.IsLeaving() {
 				why = g.Reason
 			}
 			cause := g.Verdict.Cause

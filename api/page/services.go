@@ -89,7 +89,7 @@ func serviceState(kind string, m api.ServiceMember) string {
 
 func serviceRemarks(m api.ServiceMember) (text string) {
 	if m.Stray {
-		text += ", on the wrong node"
+		text += ", but should be stopped"
 	}
 	if m.StopFailed {
 		text += ", stop failed"
@@ -98,7 +98,7 @@ func serviceRemarks(m api.ServiceMember) (text string) {
 		text += ", restarted " + plural(m.Restarts, "once", fmt.Sprintf("%d times", m.Restarts))
 	}
 	if m.Pending != "" {
-		text += ", " + m.Pending + " by a reload"
+		text += ", configuration " + m.Pending + " by a reload"
 	}
 	return text
 }

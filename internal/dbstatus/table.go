@@ -68,7 +68,7 @@ func role(g api.Group, n api.DatabaseNode) string {
 	case n.Detached:
 		return "detached"
 	case role == "":
-		return "not assigned"
+		return "no primary chosen"
 	case role == api.RolePrimary && takingOver(g):
 		return "next primary"
 	case role == api.RolePrimary && !(serves && (g.Held || g.UpInPart())):
@@ -126,9 +126,12 @@ func takeOver(g api.Group, n api.DatabaseNode) string {
 	case n.Node == g.Holder:
 		return "taking over"
 	case g.Verdict.State == api.StateUnknown:
-		return unknown + briefly(g.Verdict.Cause.Code, "no report from the primary")
+		if code := g.Verdict.Cause.Code; code == problem.NoQuorum {
+			return unknown + briefly(code)
+		}
+		return unknown + " (primary's state unknown)"
 	case n.State == api.DatabaseStreaming: // nothing else in its row explains the answer
-		return "no" + briefly(c.Obstacle.Code, "see the problems")
+		return "no" + briefly(c.Obstacle.Code)
 	}
 	return "no"
 }
@@ -144,10 +147,10 @@ var obstacles = map[problem.Code]string{
 	problem.NoQuorum:          "no quorum",
 	problem.HeldWithoutLedger: "no quorum",
 	problem.NoSpareVote:       "too few voters",
-	problem.DatabaseSettling:  "not confirmed yet",
-	problem.NotHeardYet:       "not confirmed yet",
+	problem.DatabaseSettling:  "still being checked",
+	problem.NotHeardYet:       "still being checked",
 }
 
-func briefly(code problem.Code, otherwise string) string {
-	return " (" + cmp.Or(obstacles[code], otherwise) + ")"
+func briefly(code problem.Code) string {
+	return " (" + cmp.Or(obstacles[code], "see the problems") + ")"
 }

@@ -49,7 +49,7 @@ func TestMemberTable(t *testing.T) {
 			b.showsRows("arb", map[string]string{
 				primary: `replica powered off unknown (\? )?unknown no`,
 				standby: "primary running - " + at + " -",
-				replica: "sync standby streaming 0 s, [01] kB " + at + " no", // two of four voters would be no quorum
+				replica: "sync standby streaming 0 s, [01] kB " + at + ` no \(too few voters\)`, // two of four voters would be no quorum
 			})
 			if kind == onPostgreSQL {
 				b.await("both are on a new timeline", func() bool {

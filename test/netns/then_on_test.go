@@ -31,7 +31,7 @@ func TestFencedMachineComesBackByItself(t *testing.T) {
 
 	out, err := c.shoot(r.Heir, r.Holder)
 	c.must(err)
-	if !strings.Contains(out, r.Holder+" is off, by ipmi") || !strings.Contains(out, "then on: on ") {
+	if !strings.Contains(out, r.Holder+" is off, by ipmi") || !strings.Contains(out, "power-on afterwards: on (on ") {
 		t.Errorf("fence test --shoot says:\n%s", out)
 	}
 	c.whole()

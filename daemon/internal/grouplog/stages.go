@@ -46,7 +46,7 @@ func (l *Log) begin(cl *snapshot.Cluster, take arbiter.Take) {
 		p := cl.Pulses[from]
 		noticed, why = from+" stopped responding", fmt.Sprintf("no lease renewal seen for %v", rounded(cl.Now-max(p.At, p.PromisedAt)))
 	case !in.Suspect.IsZero():
-		noticed, why = from+" no longer holds the group, but is not confirmed stopped", in.Unclean.Of(from)
+		noticed, why = from+" may still have the VIP, and must be confirmed stopped first", in.Unclean.Of(from)
 	case in.Evidence != arbiter.Released:
 		noticed, why = from+" "+problem.EvidenceWords(string(in.Evidence)), ""
 	case movedTo == cl.Self:
@@ -62,6 +62,9 @@ func (l *Log) begin(cl *snapshot.Cluster, take arbiter.Take) {
 	}
 	if from == cl.Self {
 		t.kind, noticed = "takeover", "no node has the VIP, and this node had it last"
+		if in.Why != "" {
+			why = "the VIP went down earlier: " + in.Why
+		}
 	}
 	if !in.Holder.IsZero() && cl.CutOff() {
 		l.unconfirmed = opening{t, noticed, why}
@@ -102,7 +105,11 @@ func (l *Log) leased(cl *snapshot.Cluster, in arbiter.Group) {
 		l.write(unless(t.retry, slog.LevelInfo), "lease acquired", "epoch", in.Epoch)
 	}
 	if t.suspect != "" && in.Suspect.IsZero() && in.Evidence != arbiter.PowerOffVerified { // a fence logs itself
-		l.write(slog.LevelInfo, t.suspect+" "+problem.EvidenceWords(string(in.Evidence))+"; no fencing is needed", "epoch", in.Epoch)
+		text := t.suspect + " " + problem.EvidenceWords(string(in.Evidence)) + "; no fencing is needed"
+		if in.Evidence == arbiter.Expired {
+			text = t.suspect + "'s lease has expired; this group is configured to fail over without fencing"
+		}
+		l.write(slog.LevelInfo, text, "epoch", in.Epoch)
 	}
 	t.suspect = in.Suspect.Node
 }
@@ -186,7 +193,7 @@ func (l *Log) Answered(p claim.Proposed) {
 	switch release, is := p.Command.(arbiter.Release); {
 	case !is || p.Err != nil:
 	case release.Dirty:
-		l.write(slog.LevelError, "lease released, but the group could not be stopped on this node", "epoch", release.Epoch, optional("reason", release.Unclean))
+		l.write(slog.LevelError, "could not stop the group on this node; lease released; if the group uses fencing, the next holder fences this node first", "epoch", release.Epoch, optional("reason", release.Unclean))
 	default:
 		l.write(unless(l.failed.repeated, slog.LevelInfo), "lease released", "epoch", release.Epoch)
 	}

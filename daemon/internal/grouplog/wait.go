@@ -49,11 +49,11 @@ func (w *wait) explain(cl *snapshot.Cluster, v *claim.View, t *takeover) {
 	case problem.ReasonCheckingLink, problem.ReasonChecksPending, problem.ReasonStartDelay, problem.ReasonOutranked:
 		level, text = slog.LevelInfo, "waiting before this node may take the VIP"
 	case problem.ReasonSuspectMayRelease, problem.ReasonSuspectMayReconnect:
-		level, text, lasts = slog.LevelInfo, "waiting for the node that had the VIP", true
+		level, text, lasts = slog.LevelInfo, "waiting until the VIP is confirmed down on the node that had it", true
 	default:
 		switch {
 		case t.underWay():
-			text, next = t.kind+" is delayed", cmp.Or(next, w.statusCommand())
+			text, next = t.kind+" has not finished yet", cmp.Or(next, "if this persists, see "+w.statusCommand())
 		case w.vacant && lasts:
 			text, next = "no node holds the group", cmp.Or(next, w.statusCommand())
 			if holder := v.Group.Holder.Node; holder != "" {

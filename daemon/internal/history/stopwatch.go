@@ -196,8 +196,10 @@ func (s sighting) whyLeft(node string) string {
 		why = cmp.Or(g.Why, node+" released the group")
 	case !g.Holder.IsZero():
 		why = node + " stopped responding"
-	case !g.Suspect.IsZero() || g.Evidence == arbiter.NewBoot:
-		why = node + " restarted"
+	case g.Evidence == arbiter.NewBoot:
+		why = node + " rebooted"
+	case !g.Suspect.IsZero():
+		why = node + " rebooted, or solevip restarted there"
 	case g.Evidence == arbiter.PowerOffVerified:
 		why = node + " was fenced (powered off)"
 	case g.Evidence == arbiter.OperatorAttested:

@@ -221,7 +221,7 @@ func (e *entry) call(ctx context.Context, action func(context.Context) error, li
 }
 
 var stateWords = map[service.State]string{
-	service.Stopped: "the service has stopped", service.Running: "the service is still running", service.Failed: "the service has failed",
+	service.Stopped: "the service stopped unexpectedly", service.Running: "the service is still running", service.Failed: "the service has failed",
 	service.Changing: "the service is still starting or stopping", service.Invalid: "the service can't run on the node",
 }
 

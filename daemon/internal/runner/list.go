@@ -213,7 +213,7 @@ func whyUnfit(name string, r service.Result) string {
 	case "", service.Stopped:
 		return ""
 	case service.Running:
-		return name + " is running on a node that doesn't hold the group"
+		return name + " is already running, although the node doesn't hold the group"
 	}
 	return name + ": " + describe(r)
 }

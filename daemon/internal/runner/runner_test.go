@@ -54,7 +54,7 @@ func TestARefusedMoveLeavesTheListRunning(t *testing.T) {
 }
 
 func TestAFailedStartStopsOnlyWhatItHasTouched(t *testing.T) {
-	for want, fault := range map[string]error{"a: exit status 1": errExit, "a: the service has stopped": nil, "a: timed out after 20s": errHangs} {
+	for want, fault := range map[string]error{"a: exit status 1": errExit, "a: the service stopped unexpectedly": nil, "a: timed out after 20s": errHangs} {
 		play(t, "", func(n *node) {
 			n.withDatabase("/disk a b | c", new(""))
 			n.fail("start a", fault)

@@ -28,7 +28,7 @@ func TestAnItemIsRestartedInPlaceAndThenHandedOver(t *testing.T) {
 		n.want("restarts", n.state().Items[1].Restarts, 2)
 		n.crash("a")
 		n.did("")
-		n.want("gave up", n.state().GaveUp, "a: the service has stopped")
+		n.want("gave up", n.state().GaveUp, "a: the service stopped unexpectedly")
 	})
 }
 
@@ -90,7 +90,7 @@ func TestNoDiskIsRestartedUnderAHook(t *testing.T) {
 		n.did("stop a, start a")
 		n.crash("/disk")
 		n.did("")
-		n.want("gave up", n.state().GaveUp, "/disk: the service has stopped")
+		n.want("gave up", n.state().GaveUp, "/disk: the service stopped unexpectedly")
 	})
 }
 
@@ -157,7 +157,7 @@ func TestAStrayIsReportedAndStopped(t *testing.T) {
 		n.cond.Passive = false
 		n.wait(3 * time.Second)
 		n.did("stop b, stop b, stop b")
-		n.want("unfit", n.state().Unfit, "/disk is running on a node that doesn't hold the group")
+		n.want("unfit", n.state().Unfit, "/disk is already running, although the node doesn't hold the group")
 
 		n.mend()
 		n.wait(4 * time.Second)

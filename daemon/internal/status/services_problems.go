@@ -140,7 +140,7 @@ func (m memberServices) stray(item service.ItemReport) api.Problem {
 		c := m.group.Config
 		fencer := slices.IndexFunc(c.Members, func(node string) bool { return node != m.node && m.snap.Cluster.Presence(node) == verdict.IsAlive })
 		if c.Protection == arbiter.ProtectFence && fencer >= 0 {
-			p.Remedy = "no member starts a service meanwhile; stop this one by hand, or fence the node"
+			p.Remedy = "no member starts a service meanwhile; stop " + item.Name + " on " + m.node + " by hand, or fence " + m.node
 			p.Command, p.RunOn = problem.Solevip("fence", "off", m.node), c.Members[fencer]
 		}
 	case m.maintenance:
@@ -183,7 +183,7 @@ func (m memberServices) pending(item service.ItemReport) api.Problem {
 	if !waitsForStop(item) {
 		return api.Problem{}
 	}
-	p := m.about(item, problem.ServicePending, "a reload has %s %s; %s keeps it as it was until the group stops there", item.Pending, rowName(item.Kind, item.Name), m.node)
+	p := m.about(item, problem.ServicePending, "the configuration of %s was %s by a reload, which takes effect on %s only when the group next stops there", rowName(item.Kind, item.Name), item.Pending, m.node)
 	return m.untilStop(p, "to apply that now")
 }
 

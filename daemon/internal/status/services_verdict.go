@@ -53,7 +53,7 @@ func lackedItem(holder, m memberServices) verdict.Cause {
 	for _, item := range holder.Items {
 		needed := item.Kind != service.KindAddresses && item.State == service.Running && item.Pending != service.Removed
 		if needed && nodes[m.node].Shared != nodes[holder.node].Shared && ItemOf(m.Report, item.Name).Kind == "" {
-			p := m.about(item, problem.OtherFile, "%s has a different configuration, and does not report %s", m.node, item.Name)
+			p := m.about(item, problem.OtherFile, "%s has a different configuration, without %s", m.node, item.Name)
 			p.Remedy, p.Command, p.RunOn = "use the same configuration on every node, then", problem.Solevip("reload"), m.node
 			return verdict.Cause{Problem: p}
 		}
@@ -71,7 +71,7 @@ func serviceStep(holder memberServices) string {
 	if !AddressesUp(holder.Report) {
 		return ""
 	}
-	return cmp.Or(holder.Down, "a service") + " is not running on " + holder.node
+	return cmp.Or(holder.Down, "a service") + " is not running on " + holder.node + " yet"
 }
 
 // unsure is why a holder can't vouch for an item that it has started.

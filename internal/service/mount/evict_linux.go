@@ -190,11 +190,11 @@ func (e *eviction) report() {
 		}
 	}
 	add("thawed", e.thawed)
-	add("ended", e.ended)
+	add("terminated", e.ended)
 	add("unmounted", e.unmounted)
 	if text := strings.Join(parts, "; "); text != e.noted {
 		e.noted = text
-		e.note("to free the disk, solevip " + text)
+		e.note("to unmount the file system, solevip " + text)
 	}
 }
 
