@@ -76,7 +76,7 @@ func (m *Machine) whyNot(now time.Duration) reason {
 	case m.spared(now).given():
 		return m.withTrouble(m.spared(now))
 	case m.suspectedBefore():
-		return m.withTrouble(becausef(problem.ReasonFormerBoot, "%s has rebooted, and must be fenced before the VIP can come up: VM failover may have started it on a second hypervisor while it still runs on the first", self).then(m.orElse(), confirm(self)))
+		return m.withTrouble(becausef(problem.ReasonFormerBoot, "%s has rebooted; as a precaution it must be fenced before the VIP comes up, because a second copy of that virtual machine could still be running", self).then(m.orElse(), confirm(self)))
 	case m.from.Suspect.Node == self:
 		return m.withTrouble(because(problem.ReasonSuspected, "this node is the previous holder, and is not confirmed stopped: it must release the group, or another node must take over"))
 	case m.service != demoted:

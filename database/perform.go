@@ -28,7 +28,7 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 		log.Info("promoting the database server again")
 		err = k.open(ctx, g.Epoch)
 	case goAlone:
-		log.Warn("synchronous replication no longer protects every commit; switching to asynchronous commits, without automatic failover")
+		log.Warn("the standby can no longer be relied on to have every commit; commits become asynchronous, and automatic failover is off until the cause is gone")
 		if err = k.couldWriteAlone(ctx, g); err == nil {
 			err = k.goAlone(ctx, g, false)
 		}

@@ -55,6 +55,6 @@ type Expected struct {
 
 // Errors of [Prover.CommitHeartbeat].
 var (
-	ErrNotLogged   = errors.New("the heartbeat write was committed, but is not in the replication log")
+	ErrNotLogged   = errors.New("the server commits writes without recording them in its replication log")
 	ErrUnconfirmed = errors.New("the synchronous standby did not acknowledge the commit before the wait was cancelled")
 )

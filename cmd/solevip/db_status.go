@@ -135,7 +135,7 @@ func printServer(w io.Writer, self string, g api.Group, problems []api.Problem) 
 func openWords(s *api.DatabaseServer) string {
 	switch {
 	case s.Writable && s.AnswersHeld:
-		return "writable, but solevip blocks replies to clients on the VIP until the standby confirms the commits or they become asynchronous (" + cli.Count(s.Waiting, "waiting commit") + ")"
+		return "writable, but solevip stalls all clients on the VIP, reads included, until a standby confirms the last commits or solevip switches to asynchronous commits"
 	case s.Writable && s.Waiting > 0:
 		return "writable, " + cli.Count(s.Waiting, "commit") + " in progress, waiting for the standby"
 	case s.Writable:

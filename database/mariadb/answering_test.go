@@ -86,7 +86,7 @@ func TestOnlyThePartnerAnswers(t *testing.T) {
 	stays("after a reload", lockedOut)
 	c.await("it is refused", func() bool { return strings.Contains(text(c.look()), "I/O thread failed") })
 	c.copyFrom(a, "solevip_replica", "OFF")
-	_, remedy, _ := strings.Cut(a.problem("is locked out").Remedy, "then on the primary: ")
+	_, remedy, _ := strings.Cut(a.problem("is locked out").Remedy, " on the primary: ")
 	admin := a.client("root")
 	for statement := range strings.SplitSeq(remedy, "; ") {
 		_, err := admin.Exec(statement)

@@ -227,7 +227,7 @@ func (c *session) receives(ctx context.Context, isNew bool) error {
 		}
 		text := r["last_io_error"]
 		if why, known := hopeless[r["last_io_errno"]]; known {
-			return true, fmt.Errorf("%s: %s", why, text)
+			return true, fmt.Errorf("%s (the server reports: %s)", why, text)
 		}
 		if r["slave_io_running"] == "Connecting" && r["slave_sql_running"] == "Yes" {
 			if err := c.s.host.SqueezeReceiverIn(ctx, c.Session, r["last_io_errno"], r.source(), "STOP SLAVE IO_THREAD", "START SLAVE IO_THREAD"); err != nil {

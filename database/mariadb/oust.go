@@ -39,10 +39,14 @@ func (b bar) lifting() string {
 }
 
 func (b bar) problem() database.Problem {
+	undo := "unlock its account"
+	if b.made {
+		undo = "drop the blocking account that solevip created (the replica's own account stays)"
+	}
 	return database.Problem{
 		Code:   problem.Stranger,
-		Text:   "the replica " + b.login.String() + " is locked out: it acknowledged commits, which only the synchronous standby may do",
-		Remedy: "turn rpl_semi_sync_slave_enabled off on that replica; then on the primary: SET sql_log_bin = 0; " + b.lifting(),
+		Text:   "the replica " + b.login.String() + " is locked out by solevip, because it acknowledged commits, which only the synchronous standby may do",
+		Remedy: "to let it back in, turn rpl_semi_sync_slave_enabled off on that replica, and " + undo + " on the primary: SET sql_log_bin = 0; " + b.lifting(),
 		Warns:  true,
 	}
 }

@@ -148,6 +148,6 @@ func (c *session) powerful(ctx context.Context) ([]database.Problem, error) {
 	return []database.Problem{{
 		Code:   problem.WritableReplica,
 		Text:   "these accounts can write to a read-only replica, which would break replication: " + mysqlbase.Few(names),
-		Remedy: "REVOKE SUPER, READ_ONLY ADMIN ON *.* FROM " + names[0],
+		Remedy: "on the primary, for each of these accounts: REVOKE SUPER, READ_ONLY ADMIN ON *.* FROM " + names[0],
 	}}, nil
 }

@@ -129,7 +129,7 @@ func (s *Server) resume(ctx context.Context, c session, f facts, partner bool) e
 		case err != nil || r["replica_io_running"] == "Yes" && r["source_log_file"] != "":
 			return true, err
 		case r["last_io_errno"] == errSourceLog:
-			return true, fmt.Errorf("%s: %s", needsCopy, r["last_io_error"])
+			return true, fmt.Errorf("%s (the server reports: %s)", needsCopy, r["last_io_error"])
 		case r["replica_io_running"] == "Connecting":
 			const receiver = " REPLICA IO_THREAD FOR CHANNEL ''"
 			if err := s.host.SqueezeReceiverIn(ctx, c.Session, r["last_io_errno"], facts{replica: r}.source(), "STOP"+receiver, "START"+receiver); err != nil {

@@ -10,6 +10,8 @@ import (
 	"github.com/solevip/solevip/internal/tasks"
 )
 
+var journal = problem.Command("journalctl", "-u", "solevip")
+
 // Problems lists each problem of a group's database once, with one next step. The verdict's cause
 // comes first. Its What is "" unless it adds to the [Headline].
 func Problems(s api.Status, g api.Group) []api.Problem {
@@ -43,9 +45,10 @@ func Problems(s api.Status, g api.Group) []api.Problem {
 		switch {
 		case p.Advice() == "" && (p.Code == problem.DatabaseSettling || p.Code == problem.BeingMended):
 			p.Remedy = "no action yet; check again in a few seconds"
-		case justRan || p.Advice() == "" && p.What != "" && p.Node != "":
-			p.Remedy, p.Command = "check the database server's log, and solevip's", problem.Command("journalctl", "-u", "solevip")
-			p.RunOn = cmp.Or(p.Node, p.RunOn)
+		case justRan:
+			p.Remedy, p.Command, p.RunOn = "check the database server's log, and solevip's", journal, cmp.Or(p.Node, p.RunOn)
+		case p.Advice() == "" && p.What != "" && p.Node != "": // the text of a failed step may have advice of its own
+			p.Remedy, p.Command, p.RunOn = "if this persists, for details", journal, p.Node
 		}
 	}
 	return slices.DeleteFunc(l, func(p api.Problem) bool { return p.What == "" && p.Advice() == "" })

@@ -121,6 +121,8 @@ func takeOver(g api.Group, n api.DatabaseNode) string {
 		return "-"
 	case c.CanTakeOver && n.State == api.DatabaseNotReplaying:
 		return "yes (replays first)"
+	case c.CanTakeOver && n.State == api.DatabaseRebuilding: // its server runs while a backup is fetched
+		return "yes (still streaming)"
 	case c.CanTakeOver:
 		return "yes"
 	case n.Node == g.Holder:

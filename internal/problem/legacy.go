@@ -139,6 +139,7 @@ var rewording = strings.NewReplacer(
 	"power cycle, to end its former boot", "power cycle, to make sure that the previous boot has stopped",
 	"the node came back with a new boot before", "the node rebooted before",
 	"the fencer's daemon was restarted before", "the daemon of the fencing node was restarted before",
+	"context deadline exceeded", "timed out", // Go's words, in any stored error
 )
 
 // Reword translates the stored sentences in a text that is shown to people.

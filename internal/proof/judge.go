@@ -209,7 +209,7 @@ func (p Pair) silence() Reason {
 	case !w.seen() || !w.Open:
 		return Reason{}
 	case !w.Answered || w.Unanswered:
-		return because(problem.CommitsWait, r.Node, "the synchronous standby %s has stopped acknowledging commits", r.Node)
+		return because(problem.CommitsWait, r.Node, "commits are stalled, because the synchronous standby %s has stopped acknowledging them", r.Node)
 	case p.current(r) && (r.Source != w.Node || !r.Receiving):
 		return p.unlinked()
 	}
@@ -252,7 +252,11 @@ func (p Pair) doubt() Reason {
 	case r.Applied == 0 || r.Data != w.Data:
 		return because(problem.NotApplying, r.Node, "%s has not replayed a heartbeat write from %s yet", r.Node, w.Node)
 	case !r.Advancing || w.Applied > r.Applied+MaxLag:
-		return because(problem.Behind, r.Node, "replay on %s is %d s behind", r.Node, max(w.Applied, r.Applied+1)-r.Applied)
+		why := because(problem.Behind, r.Node, "replay on %s is %d s behind", r.Node, max(w.Applied, r.Applied+1)-r.Applied)
+		if w.Applied <= r.Applied+MaxLag { // that lag alone would be no obstacle
+			why.Why += ", and is not advancing"
+		}
+		return why
 	}
 	return Reason{}
 }

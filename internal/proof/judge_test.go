@@ -36,8 +36,8 @@ var scenarios = []struct {
 	{"a backup of the partner acknowledges", func(p *Pair) { p.Writer.Stranger = "10.0.0.9" }, Broken, "10.0.0.9", true},
 	{"acknowledged heartbeats don't arrive", func(p *Pair) { p.Writer.Applied = 109 }, Broken, "has not received the last 10 s", true},
 
-	{"the partner isn't connected", func(p *Pair) { p.Writer.Answered = false }, Silent, "db2 has stopped acknowledging commits", true},
-	{"waiting commits are killed", func(p *Pair) { p.Writer.Unanswered = true }, Silent, "db2 has stopped acknowledging commits", true},
+	{"the partner isn't connected", func(p *Pair) { p.Writer.Answered = false }, Silent, "db2 has stopped acknowledging them", true},
+	{"waiting commits are killed", func(p *Pair) { p.Writer.Unanswered = true }, Silent, "db2 has stopped acknowledging them", true},
 	{"the partner says that it isn't connected", func(p *Pair) { p.Partner.Receiving = false }, Silent, "is not replicating from db1", false},
 	{"the partner follows another server", func(p *Pair) { p.Partner.Source = "" }, Silent, "is not replicating from db1", false},
 
@@ -54,7 +54,7 @@ var scenarios = []struct {
 	{"the writer's disk hangs", func(p *Pair) { p.Writer.Beating = false }, Unproved, "does not commit", true},
 	{"the partner doesn't acknowledge", func(p *Pair) { p.Partner.Acknowledges = false }, Unproved, "not synchronously", false},
 	{"the partner's applier is paused", func(p *Pair) { p.Partner.Applying = false }, Unproved, "replay is stopped", true},
-	{"the partner's applier waits for a lock", func(p *Pair) { p.Partner.Advancing, p.Partner.Applied = false, 96 }, Unproved, "4 s behind", true},
+	{"the partner's applier waits for a lock", func(p *Pair) { p.Partner.Advancing, p.Partner.Applied = false, 96 }, Unproved, "4 s behind, and is not advancing", true},
 	{"the partner is far behind", func(p *Pair) { p.Partner.Applied = 60 }, Unproved, "40 s behind", true},
 	{"the partner has another database's heartbeat", func(p *Pair) { p.Partner.Data = "E" }, Unproved, "not replayed a heartbeat write from db1", true},
 

@@ -134,8 +134,8 @@ func unreleased(g *Group) Cause {
 		return underWay(g, node, node+" has not released the VIP yet")
 	}
 	return Cause{Problem: problem.Problem{
-		Code: problem.NotProvedOff, Node: node, What: node + " has rebooted, and must be fenced before the VIP can come up: VM failover may have started it on a second hypervisor while it still runs on the first",
-		Remedy: "start another member so that it can fence " + node + ", or, if no other instance of " + node + " is running", Command: problem.Solevip("fence", "confirm", node),
+		Code: problem.NotProvedOff, Node: node, What: node + " has rebooted; as a precaution it must be fenced before the VIP comes up, because a second copy of that virtual machine could still be running",
+		Remedy: "another member does that automatically, so start one if none is running; or, if no other instance of " + node + " is running", Command: problem.Solevip("fence", "confirm", node),
 	}}
 }
 

@@ -130,7 +130,7 @@ var verdicts = []struct {
 	}}, problem.NotProvedOff, down + "db1 is not proved off"},
 	{[]change{is("db1", IsSilent), maintenance}, problem.Maintenance, down + "db1 may still have the VIP, and maintenance mode prevents fencing it"},
 	{[]change{is("db1", IsSilent), sealed}, problem.LedgerSealed, down + "it is sealed"},
-	{[]change{free, is("db2", IsSilent), func(w *world) { w.Suspect, w.FormerBoot = "db1", true }}, problem.NotProvedOff, down + "db1 has rebooted, and must be fenced before the VIP can come up: VM failover may have started it on a second hypervisor while it still runs on the first; db2 is not responding"},
+	{[]change{free, is("db2", IsSilent), func(w *world) { w.Suspect, w.FormerBoot = "db1", true }}, problem.NotProvedOff, down + "db1 has rebooted; as a precaution it must be fenced before the VIP comes up, because a second copy of that virtual machine could still be running; db2 is not responding"},
 	{[]change{free, is("db2", IsSilent), unfit("db1", "a check fails"), stopFails}, problem.DemoteFailed, down + "the demote hook fails on db1 (exit status 1); db2 is not responding"},
 	{[]change{is("db1", IsSilent)}, problem.UnderWay, down + "db1 stopped responding; db2 is about to take over"},
 	{[]change{is("db1", IsSilent), takenByDB2}, problem.UnderWay, down + "db1 may still have the VIP; db2 takes over once db1 has released it or is confirmed stopped"},

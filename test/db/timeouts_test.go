@@ -38,7 +38,7 @@ func TestClientTimeOuts(t *testing.T) {
 			b.hastyClients(o, writer)
 
 			b.must(b.Cut(lab.Between(writer, partner)...))
-			b.tells(writer, "blocks replies to clients")
+			b.tells(writer, "stalls all clients on the VIP")
 			b.await("the oldest commit has waited a second", func() bool { return b.oldestWait(writer) >= time.Second })
 			b.must(b.Heal())
 			b.flows("with the partner back")

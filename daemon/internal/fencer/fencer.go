@@ -135,7 +135,7 @@ func (f *Fencer) ReadPower(a claim.ReadPower, done Done) {
 
 // CutPower performs the first half of a power cycle.
 func (f *Fencer) CutPower(a claim.CutPower, permitted Permission, done Done) {
-	f.log.Warn("power-cycling the last primary after its reboot, as a precaution: VM failover may have started it on a second hypervisor while it still runs on the first", "target", a.Cycle.Target.Node)
+	f.log.Warn("power-cycling the last primary after its reboot, as a precaution: a second copy of that virtual machine could still be running", "target", a.Cycle.Target.Node)
 	f.start(a.Cycle.Target, done, func(ctx context.Context, plan *fence.Plan, req fence.Shot) claim.Event {
 		began := time.Now()
 		cut := fence.Cut(ctx, plan, req, func() error { return f.mayCut(ctx, a.Cycle, permitted) }, f.deviceLog)

@@ -62,7 +62,9 @@ func (l *Log) begin(cl *snapshot.Cluster, take arbiter.Take) {
 	}
 	if from == cl.Self {
 		t.kind, noticed = "takeover", "no node has the VIP, and this node had it last"
-		if in.Why != "" {
+		if movedTo == cl.Self {
+			why = "the switchover to " + movedTo + " was interrupted"
+		} else if movedTo == "" && in.Why != "" {
 			why = "the VIP went down earlier: " + in.Why
 		}
 	}

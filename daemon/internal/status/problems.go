@@ -138,7 +138,7 @@ func ledgerMoving(cl *snapshot.Cluster) []api.Problem {
 		// Unsealing is no Command: after the import it would leave two ledgers that give out
 		// groups.
 		return []api.Problem{{
-			Code: problem.LedgerSealed, What: cl.Record.Seal.Operator + " sealed the ledger for a migration, so failover is disabled",
+			Code: problem.LedgerSealed, What: cl.Record.Seal.Operator + " froze the cluster state for a migration (ledger export --seal), so no node may take over a VIP",
 			Remedy: "run solevip ledger import with the new configuration, then restart the daemons with it, holders last. To cancel the migration: solevip ledger unseal",
 		}}
 	}
@@ -162,9 +162,11 @@ func barred(cl *snapshot.Cluster) (out []api.Problem) {
 func onStandby(snap *snapshot.Snapshot) (out []api.Problem) {
 	for _, n := range snap.Cluster.Nodes {
 		if why := fitness.Standby(snap.Cluster.Record, n.Name); why != "" {
-			out = append(out, api.Problem{
-				Code: problem.NodeOnStandby, Node: n.Name, What: why + keptOn(snap, n.Name), Remedy: "to put the node back in service", Command: problem.Solevip("node", "online", n.Name),
-			})
+			kept, remedy := keptOn(snap, n.Name), "to put the node back in service"
+			if kept != "" {
+				remedy = "don't stop " + n.Name + " yet, and wait or remove that obstacle; or, " + remedy
+			}
+			out = append(out, api.Problem{Code: problem.NodeOnStandby, Node: n.Name, What: why + kept, Remedy: remedy, Command: problem.Solevip("node", "online", n.Name)})
 		}
 	}
 	return out

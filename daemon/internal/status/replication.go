@@ -39,7 +39,7 @@ func serverState(n api.DatabaseNode, s proof.Side, current bool, primary string)
 		return api.DatabaseRunning
 	case !current || !s.Reports || r.Stale:
 		return api.DatabaseUnknown
-	case r.Rebuilding && n.Node != primary && !n.MayTakeOver: // the command outlasts the rebuild
+	case r.Rebuilding && n.Node != primary:
 		return api.DatabaseRebuilding
 	case !s.Up:
 		return unavailableState(s, r.Starting)

@@ -223,7 +223,7 @@ func (m *Manager) HandleAdmit(ctx context.Context, peer string, body json.RawMes
 	case ask.Applied+caughtUp < r.CommitIndex():
 		return answer, nil // the disk is still catching up
 	case former >= 0:
-		what, change = "previous Raft id of the node removed", func() raft.Future { return r.RemoveServer(servers[former].ID, 0, limit) }
+		what, change = "node keeps only its new Raft id; the previous one was removed", func() raft.Future { return r.RemoveServer(servers[former].ID, 0, limit) }
 	default:
 		what, change = "node with a new state directory is now a voter", func() raft.Future { return r.AddVoter(id, raft.ServerAddress(id), 0, limit) }
 		answer.Voter = true

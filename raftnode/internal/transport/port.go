@@ -265,7 +265,7 @@ func (p *Port) checkPeer(kind byte, g wire.Greeting, proved string) error {
 	case g.From == self || !slices.Contains(p.cfg.Others(), g.From):
 		return fmt.Errorf("%s's configuration lists no other node %q (it lists %v): use the same configuration on every node", self, g.From, p.cfg.Names())
 	case g.Ledger != "" && ledger != "" && g.Ledger != ledger:
-		return fmt.Errorf("%s is part of ledger %s, not of %s: the two nodes are in different Raft clusters. This is normal for a moment after solevip ledger import. If it persists, compare solevip status on both: the node with the outdated state needs solevip ledger forget, with its daemon stopped", self, ledger, g.Ledger)
+		return fmt.Errorf("%s is part of ledger %s, not of %s: the two nodes are in different Raft clusters. No action is needed while a restore or migration is under way; otherwise see docs/troubleshooting.md#a-node-runs-but-takes-no-part", self, ledger, g.Ledger)
 	case outdated != nil:
 		return outdated
 	case kind == wire.KindRequest && g.To != self:
