@@ -86,7 +86,7 @@ func validateRemote(rep *report.Report, c *Config) {
 		case n == 0:
 			rep.Error("ledger.arbiters", "is empty", "list the address of every arbiter")
 		case n < 3:
-			rep.Warn("ledger.arbiters", fmt.Sprintf("%d can be reached, so not every loss of an arbiter is survived", n), "list all of them: three or five")
+			rep.Warn("ledger.arbiters", fmt.Sprintf("lists only %d, so the loss of one arbiter can stop failovers", n), "list all of them: three or five")
 		}
 	}
 	for _, n := range c.Cluster.Nodes {

@@ -180,7 +180,7 @@ func (l *Ledger) advance(now *view) {
 func (l *Ledger) distrust(why string) {
 	if l.wentBack == "" {
 		l.since = time.Now()
-		l.log.Error("the ledger was rolled back or replaced; this node waits until an operator runs solevip ledger confirm", "why", why)
+		l.log.Error("solevip's cluster state in etcd was rolled back or replaced; this node waits until an operator runs solevip ledger confirm", "why", why)
 	}
 	l.wentBack = why
 }

@@ -76,8 +76,8 @@ func (l *Ledger) grave(answered bool) []problem.Problem {
 		p = problem.Problem{Code: problem.NoQuorum, What: "closed"}
 	case l.wentBack != "":
 		p = problem.Problem{
-			Code: problem.LedgerRolledBack, What: "the ledger was rolled back or replaced: " + l.wentBack,
-			Remedy: "if etcd was restored or emptied, run solevip ledger confirm with a --reason; a group that is still up then goes down for a moment",
+			Code: problem.LedgerRolledBack, What: "solevip's cluster state in etcd was rolled back or replaced, so no failover is possible: " + l.wentBack,
+			Remedy: "if etcd was restored or emptied, accept its present state with solevip ledger confirm --reason TEXT; a group that is still up then goes down for a moment",
 		}
 	case unreadable:
 		p = problem.Of(l.trouble, problem.LedgerUnreadable)

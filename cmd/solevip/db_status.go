@@ -136,8 +136,8 @@ func openWords(s *api.DatabaseServer) string {
 	switch {
 	case s.Writable && s.AnswersHeld:
 		return "writable, but solevip stalls all clients on the VIP, reads included, until a standby confirms the last commits or solevip switches to asynchronous commits"
-	case s.Writable && s.Waiting > 0:
-		return "writable, " + cli.Count(s.Waiting, "commit") + " in progress, waiting for the standby"
+	case s.Writable && s.Waiting > 0 && s.OldestWaitMS > 0: // shorter waits are normal
+		return fmt.Sprintf("writable, with %s waiting for the standby, the oldest for %d s", cli.Count(s.Waiting, "commit"), s.OldestWaitMS/1000)
 	case s.Writable:
 		return "writable"
 	}

@@ -92,7 +92,7 @@ func (s *Server) replicaProblems(f facts) []database.Problem {
 	add(r["sql_delay"] != "0", database.Problem{
 		Code:   problem.Behind,
 		Text:   "the replica is delayed by " + r["sql_delay"] + " s (MASTER_DELAY), and a failover would take at least that long",
-		Remedy: "STOP SLAVE; CHANGE MASTER TO MASTER_DELAY = 0; START SLAVE", Breaks: true})
+		Remedy: "on the delayed replica: STOP SLAVE; CHANGE MASTER TO MASTER_DELAY = 0; START SLAVE", Breaks: true})
 	add(r.limited(), database.Problem{
 		Code: problem.NotApplying,
 		Text: "the replica was started with UNTIL, so its SQL thread will stop at that position", Remedy: "STOP SLAVE; START SLAVE", Breaks: true, Mendable: r.receives()})

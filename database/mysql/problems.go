@@ -161,7 +161,7 @@ func (f facts) problems() (out []database.Problem) {
 	channels, running := f.otherChannels()
 	return append(out, problemsOf([]finding{
 		{f.set["gtid_mode"] != "ON" || f.set["rpl_semi_sync_source_enabled"] == "", problem.ReplicationByHand, breaks, false,
-			"GTIDs or the plugins for semi-synchronous replication are off", ""},
+			"GTIDs or the plugins for semi-synchronous replication are off; db init turns them on, and shows its plan first", ""},
 		{len(f.unpersisted) > 0, problem.UnsafeSetting, warns, false,
 			"after a restart the server would be writable, or start replicating before solevip has checked it", strings.Join(f.unpersisted, "; ")},
 		{f.waits() && len(f.strangers) > 0, problem.Stranger, noted, true, "a replica other than the synchronous standby may be acknowledging commits", ""},
@@ -200,7 +200,7 @@ func (s *Server) replicaProblems(f facts) []database.Problem {
 		// A delay may be meant to save data from a mistake, so only a human removes it.
 		{delay != "0", problem.Behind, breaks, false,
 			"SOURCE_DELAY is " + delay + " s: a failover to this replica would take at least that long",
-			"STOP REPLICA SQL_THREAD; CHANGE REPLICATION SOURCE TO SOURCE_DELAY = 0; START REPLICA"},
+			"on the delayed replica: STOP REPLICA SQL_THREAD; CHANGE REPLICATION SOURCE TO SOURCE_DELAY = 0; START REPLICA"},
 		{f.on("rpl_semi_sync_source_enabled"), problem.NotApplying, warns, true,
 			"the replica's SQL thread is blocked: it waits for a semi-sync acknowledgement, as only a primary should", "SET GLOBAL rpl_semi_sync_source_enabled = OFF"},
 		{f.applierPauses(), problem.NotApplying, noted, true, "the replication SQL thread was stopped, or was started with UNTIL", "STOP REPLICA SQL_THREAD; START REPLICA SQL_THREAD"},

@@ -48,7 +48,7 @@ func Problems(s api.Status, g api.Group) []api.Problem {
 		case justRan:
 			p.Remedy, p.Command, p.RunOn = "check the database server's log, and solevip's", journal, cmp.Or(p.Node, p.RunOn)
 		case p.Advice() == "" && p.What != "" && p.Node != "": // the text of a failed step may have advice of its own
-			p.Remedy, p.Command, p.RunOn = "if this persists, for details", journal, p.Node
+			p.Remedy, p.Command, p.RunOn = "for details", journal, p.Node
 		}
 	}
 	return slices.DeleteFunc(l, func(p api.Problem) bool { return p.What == "" && p.Advice() == "" })

@@ -149,8 +149,8 @@ var obstacles = map[problem.Code]string{
 	problem.NoQuorum:          "no quorum",
 	problem.HeldWithoutLedger: "no quorum",
 	problem.NoSpareVote:       "too few voters",
-	problem.DatabaseSettling:  "still being checked",
-	problem.NotHeardYet:       "still being checked",
+	problem.DatabaseSettling:  "sync not verified yet",
+	problem.NotHeardYet:       "sync not verified yet",
 }
 
 func briefly(code problem.Code) string {

@@ -134,13 +134,13 @@ func (m memberServices) stray(item service.ItemReport) api.Problem {
 	p := m.about(item, problem.ServiceStray, "%s is running on %s, which doesn't hold the group", item.Name, m.node)
 	switch {
 	case item.StopFailed:
-		p.Code, p.What = problem.ServiceStuck, item.Name+" does not stop on "+m.node+", which doesn't hold the group"+aside(cmp.Or(item.LastError, item.Why))
+		p.Code, p.What = problem.ServiceStuck, "solevip can't stop or unmount "+item.Name+" on "+m.node+", which doesn't hold the group"+aside(cmp.Or(item.LastError, item.Why))
 		p.Remedy = "stop the service there by hand, or reboot " + m.node
 		// Only another member can fence it.
 		c := m.group.Config
 		fencer := slices.IndexFunc(c.Members, func(node string) bool { return node != m.node && m.snap.Cluster.Presence(node) == verdict.IsAlive })
 		if c.Protection == arbiter.ProtectFence && fencer >= 0 {
-			p.Remedy = "no member starts a service meanwhile; stop " + item.Name + " on " + m.node + " by hand, or fence " + m.node
+			p.Remedy = "no member starts a service meanwhile; stop or unmount it on " + m.node + " by hand, or fence " + m.node
 			p.Command, p.RunOn = problem.Solevip("fence", "off", m.node), c.Members[fencer]
 		}
 	case m.maintenance:

@@ -101,7 +101,7 @@ func TestVerdictsAndTasksOfServices(t *testing.T) {
 		"a stray that stays, and its alarm": {func(s *site) {
 			s.probe(arbiter.Stray)
 			s.nfs("db3").StopFailed, s.local.Alarms = true, []api.Problem{{Code: problem.ServiceStray, Group: "db", Node: "db3"}}
-		}, alone + "nfs does not stop on db3", problem.ServiceStuck, "solevip fence off db3"},
+		}, alone + "solevip can't stop or unmount nfs on db3", problem.ServiceStuck, "solevip fence off db3"},
 		"a stray on a silent node": {
 			func(s *site) { s.probe(arbiter.Stray); s.silence() }, alone + "db3 stopped responding", problem.ServiceStuck, "solevip fence confirm db3"},
 		"a stray on a fenced node": {func(s *site) { s.probe(arbiter.Stray); s.fence(); s.silence() }, ready, "", ""},

@@ -17,6 +17,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -193,7 +194,7 @@ func (p *Port) welcome(ctx context.Context, raw net.Conn) (kind byte, to string,
 	in := tenant.NewReadBuffer(rawio.Wrap(raw))
 	if p.opt.TLS != nil {
 		tc := tls.Server(in, p.tls)
-		if err := tc.HandshakeContext(ctx); errors.Is(err, io.EOF) {
+		if err := tc.HandshakeContext(ctx); errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
 			return 0, "", who, nil, fmt.Errorf("the peer hung up during the TLS handshake, which is harmless if it was restarting: %w", err)
 		} else if err != nil {
 			return 0, "", who, nil, fmt.Errorf("authentication failed: %w", p.opt.TLS.Explain(err))
