@@ -145,7 +145,7 @@ func (l *Ledger) settle(before, now *view, sent time.Time) error {
 		return fmt.Errorf("%w: %s: %w", ErrWentBack, l.wentBack, arbiter.ErrNotProposed)
 	}
 	if l.wentBack != "" {
-		l.log.Warn("the ledger can be used again", "ledger", now.meta.ID, "was", l.wentBack)
+		l.log.Warn("solevip's cluster state in etcd is usable again, and the earlier problem is over", "ledger", now.meta.ID, "was", l.wentBack)
 		l.wentBack, l.exact = "", nil
 	}
 	l.doubt, l.trouble = false, nil
