@@ -140,6 +140,8 @@ type Script struct {
 	Path    string        `mapstructure:"path" file:"true" required:"true" hint:"write the program's absolute path"`
 	Args    []string      `mapstructure:"args" hint:"write args: [...]"`
 	Timeout time.Duration `mapstructure:"timeout" default:"10s" range:"100ms-10m"`
+	// OffMustSucceed lets a reading of off count only after "off" has exited with status 0.
+	OffMustSucceed bool `mapstructure:"off_must_succeed" default:"false"`
 }
 
 const (

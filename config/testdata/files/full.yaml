@@ -22,7 +22,7 @@ fencing:
     then: on
     levels:
       - - ipmi: {address: "[fd00:1::5]:6230", username: fence, password_env: BMC_PASSWORD, ciphers: [17], privilege: administrator, timeout: 5s, connect_timeout: 2s}
-        - script: {path: /etc/solevip/off.sh, args: [--rack, "5", ""], timeout: 20s}
+        - script: {path: /etc/solevip/off.sh, args: [--rack, "5", ""], timeout: 20s, off_must_succeed: true}
         - ipmi: {address: 10.1.0.5, username: fence, password_file: /etc/solevip/db1.pass, kg_file: /etc/solevip/db1.kg}
       - - webhook:
             url: "https://pdu.example.net/{target}/{action}?epoch={epoch}"
