@@ -264,9 +264,9 @@ func validateThen(rep *report.Report, f *Fencing, path string) {
 			if dev.Agent != nil {
 				dev.Agent.MustStart = f.ThenOn()
 			}
-			if f.ThenOn() && dev.Webhook != nil && dev.Webhook.URL != "" && !strings.Contains(dev.Webhook.URL, "{action}") {
+			if f.ThenOn() && dev.Webhook != nil && dev.Webhook.URL != "" && !dev.Webhook.CanPowerOn() {
 				rep.Error(fmt.Sprintf("%s.levels[%d][%d].webhook.url", path, j, k), "has no {action}, so it can't power the node on, which then: on requires",
-					"put {action} where it says off (off or on is filled in), or remove then")
+					"put {action} where the url or the body says off (off or on is filled in), or remove then")
 			}
 		}
 	}

@@ -103,11 +103,16 @@ func validateRedfish(rep *report.Report, c *Config, seen *deviceOwners, node str
 	if strings.ContainsAny(r.System, "/?#%") {
 		rep.Error(path+".system", fmt.Sprintf("%q is not an id", r.System), "write the last part of the system's path: 1 for /redfish/v1/Systems/1")
 	}
-	if r.Fingerprint != "" && !fingerprintText.MatchString(r.Fingerprint) {
+	validateFingerprint(rep, path, r.Fingerprint)
+}
+
+// validateFingerprint validates the pinned certificate of the device at a path.
+func validateFingerprint(rep *report.Report, path, fingerprint string) {
+	if fingerprint != "" && !fingerprintText.MatchString(fingerprint) {
 		rep.Error(path+".fingerprint", "is not a SHA-256 in hexadecimal", "write what openssl x509 -noout -fingerprint -sha256 prints after the =")
 	}
 	for _, other := range []string{"ca_file", "server_name"} {
-		if r.Fingerprint != "" && rep.Has(path+"."+other) {
+		if fingerprint != "" && rep.Has(path+"."+other) {
 			rep.Error(path+"."+other, "there is a fingerprint, which pins one certificate, whoever signed it", "keep one of them")
 		}
 	}

@@ -11,16 +11,21 @@ import (
 
 	"github.com/solevip/solevip/config/internal/report"
 	"github.com/solevip/solevip/config/internal/validate"
+	"github.com/solevip/solevip/internal/webtemplate"
 )
 
-// Webhook is a power device behind HTTP. In its URLs {action}, {target} and {epoch} are filled in.
+// Webhook is a power device behind HTTP. In its URLs and bodies {action}, {action:OFF|ON}, {target}
+// and {epoch} are filled in.
 type Webhook struct {
 	URL         string        `mapstructure:"url" required:"true" hint:"write the address to call, such as https://pdu.example.net/outlet/5/{action}"`
 	Method      string        `mapstructure:"method" default:"POST" oneof:"GET POST PUT PATCH DELETE"`
+	Body        string        `mapstructure:"body" verbatim:"true" hint:"put the whole body in single quotes"`
 	HeadersFile string        `mapstructure:"headers_file"`
 	Headers     []Header      `mapstructure:"-"` // the content of HeadersFile
 	CAFile      string        `mapstructure:"ca_file"`
-	CA          []byte        `mapstructure:"-" json:"-"` // the content of CAFile; nil without one
+	CA          []byte        `mapstructure:"-" json:"-"`  // the content of CAFile; nil without one
+	ServerName  string        `mapstructure:"server_name"` // the name in the certificate
+	Fingerprint string        `mapstructure:"fingerprint"` // SHA-256 of the certificate, instead of an authority
 	Timeout     time.Duration `mapstructure:"timeout" default:"10s" range:"100ms-10m"`
 	// ConnectTimeout is how long the server may take to accept a connection.
 	ConnectTimeout time.Duration  `mapstructure:"connect_timeout" computed:"3s, at most timeout" range:"100ms-1m"`
@@ -28,10 +33,14 @@ type Webhook struct {
 	Status         *WebhookStatus `mapstructure:"status"`
 }
 
+// CanPowerOn reports whether the request names its action, so that it can also switch the power on.
+func (w Webhook) CanPowerOn() bool { return webtemplate.HasAction(w.URL + w.Body) }
+
 // WebhookStatus is the request that proves a node off.
 type WebhookStatus struct {
 	URL    string `mapstructure:"url" required:"true" hint:"write the address that tells the power state"`
 	Method string `mapstructure:"method" default:"GET" oneof:"GET POST"`
+	Body   string `mapstructure:"body" verbatim:"true" hint:"put the whole body in single quotes"`
 	// Off matches an answer that means off: "json.path = value", "json.path ~ regexp" or "~
 	// regexp".
 	Off string `mapstructure:"off" required:"true" hint:"say what off looks like: off: power.state = off, or off: ~ ^off$"`
@@ -43,14 +52,14 @@ type Header struct {
 	Value Secret
 }
 
-var webhookPlaceholders = []string{"{action}", "{target}", "{epoch}"}
-
 func validateWebhook(rep *report.Report, seen *deviceOwners, node string, w *Webhook, path string) {
-	validateWebhookURL(rep, path+".url", w.URL)
+	validateWebhookURL(rep, path+".url", w.URL, "off")
+	validateWebhookBody(rep, path+".body", w.Body, w.Method, "off")
+	validateWebhookTrust(rep, w, path)
 	validate.AbsolutePath(rep, path+".headers_file", w.HeadersFile)
 	validate.AbsolutePath(rep, path+".ca_file", w.CAFile)
-	if !strings.Contains(w.URL, "{target}") {
-		seen.urls.add(rep, w.URL, node, path+".url", "is the url of %s, too", "give each node its own, or put {target} into it")
+	if !strings.Contains(w.URL+w.Body, "{target}") {
+		seen.urls.add(rep, w.URL+strings.Join(strings.Fields(w.Body), ""), node, path+".url", "is the url of %s, too", "give each node its own, or put {target} into it")
 	}
 	switch hasStatus := rep.Has(path + ".status"); {
 	case !hasStatus && !w.TrustAck && !rep.Has(path+".trust_ack"):
@@ -63,21 +72,29 @@ func validateWebhook(rep *report.Report, seen *deviceOwners, node string, w *Web
 		rep.Warn(path+".trust_ack", "an accepted request counts as off, and nothing proves it", "add a status where the device has one")
 	}
 	if s := w.Status; s != nil {
-		validateWebhookURL(rep, path+".status.url", s.URL)
+		validateWebhookURL(rep, path+".status.url", s.URL, "status")
+		validateWebhookBody(rep, path+".status.body", s.Body, s.Method, "status")
 		validateOffCondition(rep, path+".status.off", s.Off)
+		// Where only the body names the outlet, a copied status is easily overlooked.
+		if reading := fmt.Sprint(*s, w.HeadersFile); w.Body != "" && !strings.Contains(reading, "{target}") {
+			if other, ok := seen.urls[reading]; ok && other != node {
+				rep.Error(path+".status", "is the status of "+other+", too: one node would count as off when the other is", "name this node's outlet in it")
+			}
+			seen.urls[reading] = node
+		}
 	}
 }
 
 // secretParameter matches the query parameters that carry secrets.
-var secretParameter = regexp.MustCompile(`(?i)(pass|secret|token|api_?key|auth)`)
+var secretParameter = regexp.MustCompile(webtemplate.SecretName)
 
 // validateWebhookURL validates a URL. Its messages do not repeat the URL, which may contain a
 // secret.
-func validateWebhookURL(rep *report.Report, path, text string) {
+func validateWebhookURL(rep *report.Report, path, text, action string) {
 	if text == "" {
 		return
 	}
-	validate.Placeholders(rep, path, text, webhookPlaceholders...)
+	reportBuild(rep, path, webtemplate.CheckURL(text, action))
 	u, err := url.Parse(validate.FillPlaceholders(text, "x"))
 	other, err2 := url.Parse(validate.FillPlaceholders(text, "y"))
 	switch {
@@ -95,8 +112,33 @@ func validateWebhookURL(rep *report.Report, path, text string) {
 	}
 	for name := range u.Query() {
 		if secretParameter.MatchString(name) {
-			rep.Warn(path, "seems to have a secret in it", "put it in a header, in a file named with headers_file, where the device allows that")
+			warnOfSecret(rep, path)
 			break
+		}
+	}
+}
+
+func validateWebhookBody(rep *report.Report, path, body, method, action string) {
+	if body != "" && method == "GET" {
+		rep.Error(path, "can't be sent with the method GET", "write method: POST beside it")
+	}
+	reportBuild(rep, path, webtemplate.CheckBody(body, action))
+	if len(webtemplate.Secrets(body)) > 0 {
+		warnOfSecret(rep, path)
+	}
+}
+
+func warnOfSecret(rep *report.Report, path string) {
+	rep.Warn(path, "seems to have a secret in it", "put it in a header, in a file named with headers_file, where the device allows that")
+}
+
+// validateWebhookTrust refuses keys that promise a certificate check which no request would make.
+func validateWebhookTrust(rep *report.Report, w *Webhook, path string) {
+	validateFingerprint(rep, path, w.Fingerprint)
+	plain := func(url string) bool { return strings.HasPrefix(strings.ToLower(url), "http:") }
+	for _, key := range []string{".fingerprint", ".server_name"} {
+		if rep.Has(path+key) && plain(w.URL) && (w.Status == nil || plain(w.Status.URL)) {
+			rep.Error(path+key, "has no effect, because plain http has no certificate", "write https in the urls, or remove this key")
 		}
 	}
 }

@@ -58,8 +58,8 @@ func (e *errand) explain(err error) error {
 	case isLost && errors.Is(err, web.ErrOldTLS):
 		return problem.Mark(problem.FenceNoCipher, fmt.Errorf("the BMC at %s: %w", e.address, lost.err))
 	case isLost:
-		if err := untrusted(lost.err); err != nil {
-			return err
+		if err := web.Untrusted(lost.err); err != nil {
+			return fmt.Errorf("%w: %w", ErrUntrusted, err)
 		}
 		return fmt.Errorf("%w at %s: %w", ErrUnreachable, e.address, err)
 	}

@@ -117,7 +117,7 @@ func (d *Device) configure(o Options) error {
 	}
 	basic := base64.StdEncoding.EncodeToString([]byte(d.username + ":" + d.password))
 	d.secrets = []string{basic, d.password}
-	d.trust, err = trust(o)
+	d.trust, err = web.Trust{CA: o.CA, Fingerprint: o.Fingerprint, ServerName: o.ServerName}.Config()
 	return err
 }
 

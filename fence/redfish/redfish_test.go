@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/web"
 	"github.com/solevip/solevip/test/redfishbmc"
 	"github.com/solevip/solevip/test/tier"
 )
@@ -341,8 +342,8 @@ func TestTrust(t *testing.T) {
 		{"authority and name", Options{CA: m.CA(), ServerName: "example.com"}, ""},
 		{"authority and another name", Options{CA: m.CA(), ServerName: "bmc.example.org"}, "not bmc.example.org"},
 		{"fingerprint", Options{Fingerprint: m.Fingerprint()}, ""},
-		{"fingerprint as openssl prints it", Options{Fingerprint: fingerprint(m.Certificate())}, ""},
-		{"another fingerprint", Options{Fingerprint: strings.Repeat("0F:", 31) + "0F"}, "it has the fingerprint " + fingerprint(m.Certificate())},
+		{"fingerprint as openssl prints it", Options{Fingerprint: web.Fingerprint(m.Certificate())}, ""},
+		{"another fingerprint", Options{Fingerprint: strings.Repeat("0F:", 31) + "0F"}, "the certificate has the fingerprint " + web.Fingerprint(m.Certificate())},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			_, err := device(t, m, row.o).Status(t.Context(), shot)
@@ -359,7 +360,7 @@ func TestTrust(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = d.Status(t.Context(), shot)
-	if !errors.Is(err, ErrUntrusted) || !strings.Contains(err.Error(), "shows the fingerprint "+fingerprint(m.Certificate())+", pin it") {
+	if !errors.Is(err, ErrUntrusted) || !strings.Contains(err.Error(), "shows the fingerprint "+web.Fingerprint(m.Certificate())+", pin it") {
 		t.Errorf("unknown authority: %v", err)
 	}
 	if got := m.Requests(); len(got) > 0 {

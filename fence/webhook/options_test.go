@@ -14,7 +14,7 @@ func TestOptionsThatCannotWork(t *testing.T) {
 		{"no url", func(o *Options) { o.URL = "" }, "url: missing"},
 		{"no scheme", func(o *Options) { o.URL = "strip.example.net/off" }, "scheme"},
 		{"no host", func(o *Options) { o.URL = "https:///off" }, "no host"},
-		{"unknown place", func(o *Options) { o.URL = "https://strip/{node}" }, "{node} isn't known"},
+		{"unknown place", func(o *Options) { o.URL = "https://strip/{node}" }, "{node} is not filled in"},
 		{"place in the host", func(o *Options) { o.URL = "https://{target}.example.net/off" }, "only the path and the query"},
 		{"fragment", func(o *Options) { o.URL = "https://strip/#off" }, "%23"},
 		{"not a url", func(o *Options) { o.URL = "https://user:passw0rd@strip:port/off" }, "not a URL"},
@@ -24,6 +24,8 @@ func TestOptionsThatCannotWork(t *testing.T) {
 		{"status url", func(o *Options) { o.Status = &Status{Off: "~ off"} }, "status url: missing"},
 		{"status off", func(o *Options) { o.Status = &Status{URL: "https://strip/"} }, "status off"},
 		{"ca", func(o *Options) { o.CA = []byte("nonsense") }, "no certificate"},
+		{"body", func(o *Options) { o.Body = `{"password": passw0rd}` }, "body: begins like JSON"},
+		{"fingerprint", func(o *Options) { o.Fingerprint = "AB:CD" }, "64 digits"},
 		{"timeout", func(o *Options) { o.Timeout = -1 }, "timeout"},
 	} {
 		o := Options{URL: "https://strip/{action}", Status: &Status{URL: "https://strip/status", Off: "~ off"}}

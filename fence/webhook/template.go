@@ -5,11 +5,10 @@ import (
 	"fmt"
 	"net/url"
 	"regexp"
-	"strconv"
 	"strings"
 
-	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/webtemplate"
 )
 
 // template is a URL with places to fill in.
@@ -22,14 +21,12 @@ var place = regexp.MustCompile(`\{[^{}]*\}`)
 
 // parseTemplate checks a URL as if it were filled in, and that what is filled in can't change
 // where the request goes.
-func parseTemplate(raw string) (template, error) {
+func parseTemplate(raw, action string) (template, error) {
 	if raw == "" {
 		return template{}, errors.New("missing")
 	}
-	for _, p := range place.FindAllString(raw, -1) {
-		if p != "{action}" && p != "{target}" && p != "{epoch}" {
-			return template{}, problem.Mistake(fmt.Sprintf("%s isn't known", p), "there are {action}, {target} and {epoch}")
-		}
+	if err := webtemplate.CheckURL(raw, action); err != nil {
+		return template{}, err
 	}
 	sample, err := url.Parse(place.ReplaceAllString(raw, "a"))
 	if err != nil {
@@ -49,26 +46,8 @@ func parseTemplate(raw string) (template, error) {
 	return template{raw: raw, shown: redact(raw)}, nil
 }
 
-// fill puts the facts in.
-func (t template) fill(action string, s fence.Shot) string {
-	return strings.NewReplacer(
-		"{action}", escape(action),
-		"{target}", escape(s.Target),
-		"{epoch}", strconv.FormatUint(s.Epoch, 10),
-	).Replace(t.raw)
-}
-
-// tells reports whether the request says what is to be done.
-func (t template) tells() bool { return strings.Contains(t.raw, "{action}") }
-
 // String is the template without what it hides.
 func (t template) String() string { return t.shown }
-
-// escape keeps only unreserved characters (RFC 3986 §2.3), so that the same text is safe in a
-// path and in a query.
-func escape(s string) string {
-	return strings.ReplaceAll(url.QueryEscape(s), "+", "%20")
-}
 
 var (
 	userinfo = regexp.MustCompile(`^([a-z]+://)[^/?#]*@`)

@@ -12,7 +12,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -25,6 +24,7 @@ import (
 	"github.com/solevip/solevip/internal/mask"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/web"
+	"github.com/solevip/solevip/internal/webtemplate"
 )
 
 const (
@@ -37,8 +37,8 @@ const (
 	defaultConnect = 3 * time.Second
 )
 
-// Options name the requests. In a URL's path and query {action} (off, on or status), {target} and
-// {epoch} are filled in, escaped.
+// Options name the requests. In a body, and in a URL's path and query, {action} (off, on or
+// status), {target} and {epoch} are filled in, escaped. {action:0|1} is 0 for off and 1 for on.
 type Options struct {
 	URL     string
 	Method  string      // of the off request; POST unless given
@@ -49,6 +49,10 @@ type Options struct {
 	TrustAck bool
 	Timeout  time.Duration // of one request; 5 s unless given
 	Connect  time.Duration // within it, until the server accepts a connection; 3 s unless given
+
+	Body        string // of the off request; its content type is derived unless Headers has one
+	Fingerprint string // SHA-256 of the server's certificate, in hexadecimal; instead of CA
+	ServerName  string // the name in the certificate, where it isn't the URL's host
 }
 
 // Status is the request that reads the power.
@@ -56,6 +60,7 @@ type Status struct {
 	URL    string
 	Method string // GET unless given
 	Off    string // what the answer says when power is off; see [ParseExpression]
+	Body   string
 }
 
 // Device is one outlet or machine.
@@ -65,7 +70,7 @@ type Device struct {
 	status  *request
 	isOff   Expression
 	headers http.Header
-	roots   *x509.CertPool
+	trust   *tls.Config
 	timeout time.Duration
 	connect time.Duration
 	// secrets are the parts of URLs and headers that no error may show, in case the server
@@ -77,14 +82,15 @@ type Device struct {
 type request struct {
 	method string
 	url    template
+	body   string
 }
 
 // New checks the options. It sends nothing.
 func New(o Options) (*Device, error) {
 	d := &Device{headers: o.Headers.Clone(), timeout: o.Timeout, connect: o.Connect}
 	var err error
-	if d.off, err = newRequest(o.URL, o.Method, http.MethodPost); err != nil {
-		return nil, fmt.Errorf("webhook fence device: url: %w", err)
+	if d.off, err = newRequest("off", cmp.Or(o.Method, http.MethodPost), o.URL, o.Body); err != nil {
+		return nil, fmt.Errorf("webhook fence device: %w", err)
 	}
 	d.name = "webhook " + d.off.url.String()
 	if err := d.configure(o); err != nil {
@@ -104,9 +110,9 @@ func (d *Device) configure(o Options) error {
 	}
 	d.timeout, d.connect = cmp.Or(d.timeout, defaultTimeout), cmp.Or(d.connect, defaultConnect)
 	if o.Status != nil {
-		status, err := newRequest(o.Status.URL, o.Status.Method, http.MethodGet)
+		status, err := newRequest("status", cmp.Or(o.Status.Method, http.MethodGet), o.Status.URL, o.Status.Body)
 		if err != nil {
-			return fmt.Errorf("status url: %w", err)
+			return fmt.Errorf("status %w", err)
 		}
 		d.status = &status
 		if d.isOff, err = ParseExpression(o.Status.Off); err != nil {
@@ -115,31 +121,36 @@ func (d *Device) configure(o Options) error {
 	}
 	d.collectSecrets()
 	var err error
-	d.roots, err = web.Authorities(o.CA)
+	d.trust, err = web.Trust{CA: o.CA, Fingerprint: o.Fingerprint, ServerName: o.ServerName}.Config()
 	return err
 }
 
 func (d *Device) collectSecrets() {
-	d.secrets = append(web.Hidden(d.headers), d.off.url.hidden()...)
+	d.secrets = append(web.Hidden(d.headers), d.off.hidden()...)
 	if d.status != nil {
-		d.secrets = append(d.secrets, d.status.url.hidden()...)
+		d.secrets = append(d.secrets, d.status.hidden()...)
 	}
 }
 
-func newRequest(url, method, deflt string) (request, error) {
-	if method == "" {
-		method = deflt
-	}
+func (r request) hidden() []string { return append(r.url.hidden(), webtemplate.Secrets(r.body)...) }
+
+func newRequest(action, method, url, body string) (request, error) {
 	if strings.Trim(method, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") != "" {
 		return request{}, fmt.Errorf("method %q isn't in capital letters, like POST", method)
 	}
-	t, err := parseTemplate(url)
-	return request{method, t}, err
+	t, err := parseTemplate(url, action)
+	if err != nil {
+		return request{}, fmt.Errorf("url: %w", err)
+	}
+	if err := webtemplate.CheckBody(body, action); err != nil {
+		return request{}, fmt.Errorf("body: %w", err)
+	}
+	return request{method, t, body}, nil
 }
 
 // client is for one request: a reading is worth more when nothing is left of the one before.
 func (d *Device) client(allowed func() error) *http.Client {
-	return web.Client(&tls.Config{MinVersion: tls.VersionTLS12, RootCAs: d.roots}, d.connect, allowed)
+	return web.Client(d.trust, d.connect, allowed)
 }
 
 // Name is "webhook" and the URL without what it hides.
@@ -156,8 +167,8 @@ func (d *Device) Off(ctx context.Context, s fence.Shot) error {
 
 // CanStart refuses a request that would cut the power whatever it is for.
 func (d *Device) CanStart() error {
-	if !d.off.url.tells() {
-		return fmt.Errorf("%s: %w: its url has no {action}", d.name, fence.ErrNoOn)
+	if !webtemplate.HasAction(d.off.url.raw + d.off.body) {
+		return fmt.Errorf("%s: %w: its url and body have no {action}", d.name, fence.ErrNoOn)
 	}
 	return nil
 }
@@ -198,9 +209,14 @@ func (d *Device) send(ctx context.Context, r request, action string, s fence.Sho
 	ctx, cancel := context.WithTimeoutCause(ctx, d.timeout,
 		fmt.Errorf("time limit of %v: %w", d.timeout, context.DeadlineExceeded))
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, r.method, r.url.fill(action, s), nil)
+	facts := webtemplate.Values{Action: action, Target: s.Target, Epoch: s.Epoch}
+	content, contentType := webtemplate.Body(r.body, facts)
+	req, err := http.NewRequestWithContext(ctx, r.method, webtemplate.URL(r.url.raw, facts), strings.NewReader(content))
 	if err != nil {
 		return nil, fmt.Errorf("%s %s: invalid request", r.method, r.url)
+	}
+	if content != "" {
+		req.Header.Set("Content-Type", contentType)
 	}
 	for name, values := range d.headers {
 		req.Header[name] = slices.Clone(values)
@@ -240,9 +256,9 @@ func (d *Device) exchange(c *http.Client, req *http.Request) ([]byte, error) {
 // unanswered marks the error of a request that got no answer.
 func unanswered(err error) error {
 	code := problem.FenceNoAnswer
-	switch _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); {
-	case untrusted:
-		code = problem.FenceUntrusted
+	switch why := web.Untrusted(err); {
+	case why != nil:
+		code, err = problem.FenceUntrusted, fmt.Errorf("the device's certificate isn't trusted: %w", why)
 	case errors.Is(err, web.ErrOldTLS):
 		code = problem.FenceNoCipher
 	case errors.Is(err, web.ErrRedirect):

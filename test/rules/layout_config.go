@@ -3,7 +3,7 @@ package rules
 // configArea covers the folder config.
 var configArea = area{
 	rows: map[string]row{
-		"config": {may: []string{"config/internal/...", "internal/dbkind", "internal/input", "internal/printable", "internal/service"}, why: "it turns a file into values, and only cmd reads them"},
+		"config": {may: []string{"config/internal/...", "internal/dbkind", "internal/input", "internal/printable", "internal/service", "internal/webtemplate"}, why: "it turns a file into values, and only cmd reads them"},
 
 		"config/internal/report":   {may: []string{"internal/printable"}, why: "it collects problems, and judges no value"},
 		"config/internal/textlint": {may: []string{"config/internal/report"}, why: "it finds stray characters, and parses no YAML"},

@@ -32,11 +32,12 @@ var generalArea = area{
 		"fence":             {why: "it declares Fencer and runs levels; devices know it, not the other way round"},
 		"fence/ipmi":        {may: []string{"fence", "fence/ipmi/internal/verify"}, why: adapter},
 		"fence/redfish":     {may: []string{"fence", "internal/web"}, why: adapter},
-		"fence/webhook":     {may: []string{"fence", "internal/mask", "internal/web"}, why: adapter},
+		"fence/webhook":     {may: []string{"fence", "internal/mask", "internal/web", "internal/webtemplate"}, why: adapter},
 		"internal/mask":     {why: leaf},
 		"internal/hardware": {why: leaf},
 
 		"fence/ipmi/internal/verify": {why: leaf},
+		"internal/webtemplate":       {why: "the placeholders of a fence webhook, for the configuration and the device"},
 		"internal/web":               {may: []string{"internal/mask"}, why: "an HTTP client that hides what it knows of secrets, for adapters"},
 		"fence/agent":                {may: []string{"fence", "internal/mask", "proc"}, why: adapter},
 		"fence/script":               {may: []string{"fence", "proc"}, why: adapter},

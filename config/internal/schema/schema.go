@@ -10,7 +10,7 @@
 //	range:"1-255"           the least and the greatest value of a number or a duration
 //	oneof:"red green"       the allowed words
 //	plain:"true"            a text that may also be written as a number
-//	verbatim:"true"         a mapping whose values stay as typed, even empty or on several lines
+//	verbatim:"true"         a text, or a mapping's values, as typed, even empty or on several lines
 //	file:"true"             a path, for the reference; a key that ends in _file needs no tag
 //	short:"path"            a bare value stands for a mapping with this one key
 //	each:"address"          the same as short, for each item of a list

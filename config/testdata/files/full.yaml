@@ -27,13 +27,17 @@ fencing:
       - - webhook:
             url: "https://pdu.example.net/{target}/{action}?epoch={epoch}"
             method: PUT
+            body: |
+              {"outlet": 5,
+               "state": {action:0|1}}
+            server_name: pdu.internal
             headers_file: /etc/solevip/pdu.headers
             ca_file: /etc/solevip/pdu-ca.crt
             timeout: 3s
             connect_timeout: 1s
-            status: {url: "https://pdu.example.net/{target}", method: POST, off: "power.state ~ ^(off|Off)$"}
+            status: {url: "https://pdu.example.net/{target}", method: POST, body: outlet=5, off: "power.state ~ ^(off|Off)$"}
   db2:
-    levels: [[{webhook: {url: "https://pdu.example.net/6/off", trust_ack: true}}]]
+    levels: [[{webhook: {url: "https://pdu.example.net/6/off", fingerprint: 00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff, trust_ack: true}}]]
   db3:
     levels:
       - - redfish:

@@ -115,7 +115,10 @@ func redfishDevice(r *config.Redfish) (fence.Device, error) {
 }
 
 func webhookDevice(h *config.Webhook) (fence.Device, error) {
-	o := webhook.Options{URL: h.URL, Method: h.Method, Headers: http.Header{}, TrustAck: h.TrustAck, Timeout: h.Timeout, Connect: h.ConnectTimeout}
+	o := webhook.Options{
+		URL: h.URL, Method: h.Method, Body: h.Body, Headers: http.Header{}, Fingerprint: h.Fingerprint,
+		ServerName: h.ServerName, TrustAck: h.TrustAck, Timeout: h.Timeout, Connect: h.ConnectTimeout,
+	}
 	for _, line := range h.Headers {
 		o.Headers.Add(line.Name, line.Value.Reveal())
 	}
@@ -124,7 +127,7 @@ func webhookDevice(h *config.Webhook) (fence.Device, error) {
 		return nil, err
 	}
 	if h.Status != nil {
-		o.Status = &webhook.Status{URL: h.Status.URL, Method: h.Status.Method, Off: h.Status.Off}
+		o.Status = &webhook.Status{URL: h.Status.URL, Method: h.Status.Method, Body: h.Status.Body, Off: h.Status.Off}
 	}
 	return webhook.New(o)
 }

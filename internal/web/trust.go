@@ -1,4 +1,4 @@
-package redfish
+package web
 
 import (
 	"crypto/sha256"
@@ -10,16 +10,24 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/web"
 )
 
-// trust is how a BMC's certificate is checked: by authority and name, or by being exactly the one
-// that was pinned, whatever it says of itself and however old it is.
-func trust(o Options) (*tls.Config, error) {
+// Trust says how a device's certificate is checked: by authority and name, or by being exactly the
+// pinned one, whatever its names and dates.
+type Trust struct {
+	CA          []byte // PEM of the authorities; the system's unless given
+	Fingerprint string // SHA-256 of the certificate, in hexadecimal; instead of CA
+	ServerName  string // the name in the certificate, where it isn't the URL's host
+}
+
+var errNotPinned = errors.New("not the pinned one")
+
+// Config returns the TLS configuration for [Client].
+func (o Trust) Config() (*tls.Config, error) {
 	conf := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: o.ServerName}
 	if o.Fingerprint == "" {
 		var err error
-		conf.RootCAs, err = web.Authorities(o.CA)
+		conf.RootCAs, err = Authorities(o.CA)
 		return conf, err
 	}
 	if len(o.CA) > 0 || o.ServerName != "" {
@@ -32,26 +40,26 @@ func trust(o Options) (*tls.Config, error) {
 	conf.InsecureSkipVerify = true // VerifyConnection does it
 	conf.VerifyConnection = func(s tls.ConnectionState) error {
 		if sum := sha256.Sum256(s.PeerCertificates[0].Raw); string(sum[:]) != string(pinned) {
-			return fmt.Errorf("%w: it has the fingerprint %s, not the pinned one", ErrUntrusted, fingerprint(s.PeerCertificates[0]))
+			return fmt.Errorf("the certificate has the fingerprint %s, %w", Fingerprint(s.PeerCertificates[0]), errNotPinned)
 		}
 		return nil
 	}
 	return conf, nil
 }
 
-// fingerprint is written as BMCs and openssl show it.
-func fingerprint(c *x509.Certificate) string {
+// Fingerprint is written as BMCs and openssl show it.
+func Fingerprint(c *x509.Certificate) string {
 	return strings.ToUpper(strings.ReplaceAll(fmt.Sprintf("% x", sha256.Sum256(c.Raw)), " ", ":"))
 }
 
-// untrusted is what a certificate wasn't accepted for, and how to go on; nil for other errors.
-func untrusted(err error) error {
-	if errors.Is(err, ErrUntrusted) {
+// Untrusted returns why a certificate was refused, and how to go on; nil for other errors.
+func Untrusted(err error) error {
+	if errors.Is(err, errNotPinned) {
 		return err
 	}
 	bad, ok := errors.AsType[*tls.CertificateVerificationError](err)
 	if !ok || len(bad.UnverifiedCertificates) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w: %w; if the BMC itself shows the fingerprint %s, pin it", ErrUntrusted, bad.Err, fingerprint(bad.UnverifiedCertificates[0]))
+	return fmt.Errorf("%w; if the device itself shows the fingerprint %s, pin it with the key fingerprint", bad.Err, Fingerprint(bad.UnverifiedCertificates[0]))
 }
