@@ -263,7 +263,7 @@ func (c *Cycler) report(s Situation) Action {
 // outage is about to end. A ledger that comes and goes doesn't keep the machine off for ever.
 func (c *Cycler) outwaits(s Situation, node string, age time.Duration) bool {
 	patience, by := c.takeover(s, node), c.reconnectedBy(s, node)
-	return by > 0 && s.Now < by+patience && age < (resultWaits+1)*patience+s.Outage.reconnect
+	return by > 0 && s.Now < by+patience && age < (resultWaits+1)*patience+max(s.Outage.reconnect, s.Outage.grace)
 }
 
 // Done takes the [Proposed], [Fenced] or [Revived] that answers the last action. It reports whether

@@ -1,6 +1,10 @@
 package claim
 
-import "time"
+import (
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+)
 
 // Connection is what a ledger's backend says about the connections of nodes to it.
 type Connection struct {
@@ -9,6 +13,9 @@ type Connection struct {
 	Reconnect time.Duration
 	// Losses counts how often this node reached none of the ledger's servers. An election is no loss.
 	Losses uint64
+	// Grace is how long other nodes may be late after this node was cut off or has booted. Their
+	// switch ports, or their machines, may be slower. It comes from the configuration.
+	Grace time.Duration
 }
 
 // Outage is the last time that this node came back to the ledger. Other nodes may have lost the
@@ -21,6 +28,15 @@ type Outage struct {
 
 	endedAt   time.Duration
 	reconnect time.Duration // as of endedAt
+
+	booted    bool          // this process is the first to register since its machine booted
+	graceFrom time.Duration // the end of the last outage to which [Connection.Grace] applies
+	grace     time.Duration // as of graceFrom
+}
+
+// Started takes the first record that a process sees.
+func (o *Outage) Started(self arbiter.Boot, r arbiter.Record) {
+	o.booted = r.Nodes[self.Node].Boot.Kernel != self.Kernel
 }
 
 // Agreed notes that the ledger agreed to a proposal of this node, which was sent at an earlier
@@ -33,16 +49,24 @@ func (o *Outage) Agreed(now, sent, ttl time.Duration, c Connection) {
 	if started || outlasted || cutOff {
 		o.endedAt, o.reconnect = now, c.Reconnect
 	}
+	// A node can be cut off and still reach a server, such as its local etcd. No election explains
+	// two ttls without an agreed proposal.
+	if cutOff || started && o.booted || !started && now-o.sent > 2*ttl {
+		o.graceFrom, o.grace = now, c.Grace
+	}
 	o.agreed, o.sent, o.losses = true, max(o.sent, sent), c.Losses
 }
 
 // HeardBy is when a living node will have reconnected and beaten. It is 0 for a node that has beaten
 // since the outage: if that one falls silent again, it gets no more time than usual.
-func (o Outage) HeardBy(p Pulse, ttl, margin time.Duration) time.Duration {
-	if o.reconnect == 0 || p.At > o.endedAt {
-		return 0
+func (o Outage) HeardBy(p Pulse, ttl, margin time.Duration) (by time.Duration) {
+	if o.reconnect > 0 && p.At <= o.endedAt {
+		by = o.endedAt + o.reconnect + Beat(max(ttl, p.Node.TTL())) + margin
 	}
-	return o.endedAt + o.reconnect + Beat(max(ttl, p.Node.TTL())) + margin
+	if o.grace > 0 && p.At <= o.graceFrom {
+		by = max(by, o.graceFrom+o.grace)
+	}
+	return by
 }
 
 // workedUntil reports whether the ledger is known to have worked until a beat before an instant. A

@@ -83,7 +83,8 @@ type ReconnectingArbiter interface {
 	Reconnection() (longest time.Duration, losses uint64)
 }
 
-func connectionOf(a Arbiter) (c claim.Connection) {
+func connectionOf(a Arbiter, grace time.Duration) claim.Connection {
+	c := claim.Connection{Grace: grace}
 	if r, is := a.(ReconnectingArbiter); is {
 		c.Reconnect, c.Losses = r.Reconnection()
 	}

@@ -49,7 +49,7 @@ func (pr *proposer) propose(c arbiter.Command, done func(time.Duration, claim.Pr
 		pr.mailbox.Post(func(now time.Duration) {
 			pr.session.Answered(c)
 			if err == nil {
-				pr.ledger.Agreed(now, sent, connectionOf(pr.o.Ledger))
+				pr.ledger.Agreed(now, sent, connectionOf(pr.o.Ledger, pr.o.ReconnectGrace))
 			}
 			if r.Index > 0 { // an answer came
 				pr.learn(now, r)

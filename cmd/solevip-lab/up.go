@@ -88,6 +88,7 @@ func upCommand(p *place) *cobra.Command {
 				return err
 			}
 			o.Remote = remote
+			o.Grace, o.ThenOn = 30*time.Second, true // as solevip init writes them
 			if err := guests.apply(c, &o); err != nil {
 				return err
 			}

@@ -52,6 +52,9 @@ var solevipFile = template.Must(template.New("solevip.yaml").Parse(`cluster:
 {{- with .Lab.Rejoin}}
   rejoin: {{.}}
 {{- end}}
+{{- with .Lab.Grace}}
+  reconnect_grace: {{.}}
+{{- end}}
 {{- if .Lab.Watchdog}}
   watchdog: {device: /dev/watchdog0}
 {{- end}}

@@ -48,6 +48,7 @@ type Options struct {
 	Protection string        `json:"protection"` // "fence" unless given
 	PDU        bool          `json:"pdu"`        // a power strip as the second level of fencing
 	ThenOn     bool          `json:"then_on"`    // fenced machines get their power back
+	Grace      time.Duration `json:"grace"`      // cluster.reconnect_grace; solevip's default unless given
 	Etcd       []string      `json:"etcd"`       // client URLs of an etcd that keeps the ledger; the embedded Raft unless given
 	Remote     bool          `json:"remote"`     // arb, arb2 and arb3 are a cluster of their own, and keep the ledger of db1 and db2
 	Third      bool          `json:"third"`      // db3 is a member, too, with the lowest priority; only with solevip

@@ -6,6 +6,7 @@ cluster:
   tls: {ca: /etc/solevip/ca.crt, cert: "/etc/solevip/{node}.crt", key: "/etc/solevip/{node}.key"}
   insecure: false
   rejoin: manual
+  reconnect_grace: 45s
   watchdog: {device: /dev/watchdog, timeout: 5s}
   nodes:
     db1: {address: 10.0.0.5, role: member}
