@@ -55,6 +55,9 @@ cluster:
 	for _, n := range s.Arbiters {
 		fmt.Fprintf(&b, "    %s: {address: %s, role: arbiter}\n", yamlText(n.Name), yamlText(n.Address))
 	}
+	if s.Protection == config.ProtectFence {
+		b.WriteString("  reconnect_grace: 30s  # after a network outage or a boot, wait this long before fencing a holder\n")
+	}
 	s.ledger.render(&b, file)
 	b.WriteString(`
 metrics:
@@ -65,6 +68,7 @@ metrics:
 	}
 	for _, n := range s.BMCs {
 		fmt.Fprintf(&b, `  %s:
+    then: on  # power it on again after the failover
     levels:
       - - ipmi: {address: %s, username: %s, password_file: %s}
 `, yamlText(n.Name), yamlText(n.Address), yamlText(s.BMCUser), file(n.Name+".pass"))
