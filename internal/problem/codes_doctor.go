@@ -29,6 +29,8 @@ const (
 	StateDiskSlow     Code = "state-disk-slow"
 	StateInMemory     Code = "state-in-memory"
 	NewBootUndecided  Code = "new-boot-undecided"
+	LoneBMC           Code = "lone-bmc"
+	TTLShortForVM     Code = "ttl-short-for-vm"
 	PowerButton       Code = "power-button"
 	UnitSetting       Code = "unit-setting"
 )

@@ -17,6 +17,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/perm"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/checks"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/fencing"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/doctor"
@@ -131,7 +132,14 @@ func (e *hostExam) checkMachine(context.Context) []doctor.Finding {
 	for _, judge := range []func(doctor.Node) []doctor.Finding{e.machine.Addresses, e.machine.Settings, e.machine.Managers, e.machine.SavedFirewall, e.machine.Platform, e.machine.PowerKey} {
 		out = append(out, judge(e.wants)...)
 	}
-	return append(out, e.newBoot().Judge()...)
+	boot := e.newBoot()
+	has := func(p config.Protection) bool {
+		return slices.ContainsFunc(ownGroups(e.conf, e.node), func(g config.Group) bool { return g.Protection == p })
+	}
+	if boot.Virtual && (has(config.ProtectFence) || has(config.ProtectLease)) {
+		out = append(out, doctor.PauseTolerance(e.conf.Timing.TTL, has(config.ProtectFence)))
+	}
+	return slices.Concat(out, boot.Judge(), doctor.LoneBMC(fencing.OnlyByBMC(e.conf)))
 }
 
 func (e *hostExam) checkKernel(context.Context) []doctor.Finding {
