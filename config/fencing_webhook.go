@@ -44,6 +44,8 @@ type WebhookStatus struct {
 	// Off matches an answer that means off: "json.path = value", "json.path ~ regexp" or "~
 	// regexp".
 	Off string `mapstructure:"off" required:"true" hint:"say what off looks like: off: power.state = off, or off: ~ ^off$"`
+	// On matches an answer that means on. If it is set, every other answer is an error.
+	On string `mapstructure:"on"`
 }
 
 // Header is one line of a headers file.
@@ -74,9 +76,10 @@ func validateWebhook(rep *report.Report, seen *deviceOwners, node string, w *Web
 	if s := w.Status; s != nil {
 		validateWebhookURL(rep, path+".status.url", s.URL, "status")
 		validateWebhookBody(rep, path+".status.body", s.Body, s.Method, "status")
-		validateOffCondition(rep, path+".status.off", s.Off)
+		validateCondition(rep, path+".status.off", s.Off, true)
+		validateCondition(rep, path+".status.on", s.On, false)
 		// Where only the body names the outlet, a copied status is easily overlooked.
-		if reading := fmt.Sprint(*s, w.HeadersFile); w.Body != "" && !strings.Contains(reading, "{target}") {
+		if reading := fmt.Sprint([]string{s.URL, s.Body, s.Off, w.HeadersFile}); w.Body != "" && !strings.Contains(reading, "{target}") {
 			if other, ok := seen.urls[reading]; ok && other != node {
 				rep.Error(path+".status", "is the status of "+other+", too: one node would count as off when the other is", "name this node's outlet in it")
 			}
@@ -148,26 +151,26 @@ func isLoopback(host string) bool {
 	return err == nil && a.IsLoopback()
 }
 
-// validateOffCondition requires the form PATH = VALUE, PATH ~ REGEXP or ~ REGEXP. The device itself
+// validateCondition requires the form PATH = VALUE, PATH ~ REGEXP or ~ REGEXP. The device itself
 // validates the path and the value.
-func validateOffCondition(rep *report.Report, path, off string) {
-	if off == "" {
+func validateCondition(rep *report.Report, path, text string, provesOff bool) {
+	if text == "" {
 		return
 	}
-	at := strings.IndexAny(off, "=~")
-	if at < 0 || strings.TrimSpace(off[at+1:]) == "" || off[at] == '=' && strings.TrimSpace(off[:at]) == "" {
-		rep.Error(path, fmt.Sprintf("%q is not a condition on the response", off), "write a path in the JSON and a value, as in power.state = off, or ~ and a regular expression")
+	at := strings.IndexAny(text, "=~")
+	if at < 0 || strings.TrimSpace(text[at+1:]) == "" || text[at] == '=' && strings.TrimSpace(text[:at]) == "" {
+		rep.Error(path, fmt.Sprintf("%q is not a condition on the response", text), "write a path in the JSON and a value, as in power.state = off, or ~ and a regular expression")
 		return
 	}
-	if off[at] == '=' {
+	if text[at] == '=' {
 		return
 	}
-	pattern := strings.TrimSpace(off[at+1:])
+	pattern := strings.TrimSpace(text[at+1:])
 	re, err := syntax.Parse(pattern, syntax.Perl)
 	switch {
 	case err != nil:
 		rep.Error(path, fmt.Sprintf("%q is not a regular expression", pattern), "see https://pkg.go.dev/regexp/syntax")
-	case strings.TrimSpace(off[:at]) == "" && !isAnchored(re):
+	case provesOff && strings.TrimSpace(text[:at]) == "" && !isAnchored(re):
 		rep.Warn(path, fmt.Sprintf("%q may match anywhere in the answer: a login page with \"Log off\" on it would count as a confirmed power-off", pattern),
 			"name the place in the JSON, as in power.state = off, or match the whole text, as in ~ ^off$")
 	}

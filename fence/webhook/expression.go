@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -18,6 +20,7 @@ type Expression struct {
 	path    []string // names and array indices; none: the whole text
 	want    any      // string, bool or json.Number, when pattern is nil
 	pattern *regexp.Regexp
+	anyCase *regexp.Regexp // pattern without regard to letter case
 }
 
 // ParseExpression reads one of
@@ -28,12 +31,15 @@ type Expression struct {
 //
 // PATH is names separated by dots, with the number of an element in brackets or between dots:
 // power.state, outlets[4].on, outlets.4.on. VALUE is a JSON string, number, true or false; a bare
-// word is a string. So `state = off` is "off", while `on = false` and `on = "false"` differ, and
-// comparing is exact. REGEXP is in the syntax of package regexp and not anchored; the rest of the
+// word is a string. So `state = off` is "off", while `on = false` and `on = "false"` differ.
+// REGEXP is in the syntax of package regexp and not anchored; the rest of the
 // expression belongs to it, spaces at its ends excepted.
 //
-// A value of the right kind that is another, or a text that doesn't match, means on. All else
-// (no JSON, no such path, another kind of value, nothing at all) is unknown.
+// White space around a value is ignored. So is letter case, by = and by a REGEXP that matches all of
+// a single word. In longer texts case counts, so that `~ OFF` does not match "Log off".
+//
+// An answer without JSON, without the path, with another kind of value or with nothing at all is
+// unknown.
 func ParseExpression(text string) (Expression, error) {
 	at := strings.IndexAny(text, "=~")
 	if at < 0 {
@@ -53,7 +59,9 @@ func ParseExpression(text string) (Expression, error) {
 		}
 	}
 	if text[at] == '~' {
-		e.pattern, err = regexp.Compile(right)
+		if e.pattern, err = regexp.Compile(right); err == nil {
+			e.anyCase, err = regexp.Compile("(?i)" + right)
+		}
 	} else {
 		e.want, err = parseValue(right)
 	}
@@ -141,32 +149,64 @@ func kind(v any) string {
 
 // Match reports whether the answer says off. An error means that it says nothing.
 func (e Expression) Match(answer []byte) (off bool, err error) {
-	if len(bytes.TrimSpace(answer)) == 0 {
-		return false, errors.New("empty")
-	}
-	if len(e.path) == 0 {
-		return e.pattern.Match(answer), nil
+	_, off, err = e.evaluate(answer)
+	return off, err
+}
+
+// evaluate is Match, and also returns what it compared, or found instead.
+func (e Expression) evaluate(answer []byte) (found string, matches bool, err error) {
+	answer = bytes.TrimPrefix(answer, []byte("\ufeff"))
+	found = summary(string(answer))
+	if found == "" {
+		return "", false, errors.New("empty")
 	}
 	v, err := decode(answer)
-	if err != nil {
-		return false, fmt.Errorf("not JSON: %w", err)
+	if err == nil {
+		found = summary(v)
 	}
-	path := strings.Join(e.path, ".")
+	if len(e.path) == 0 {
+		return found, e.matchText(string(answer)), nil
+	}
+	if err != nil {
+		return found, false, fmt.Errorf("not JSON: %w", err)
+	}
 	for i, name := range e.path {
 		if v, err = descend(v, name); err != nil {
-			return false, fmt.Errorf("at %s: %w", strings.Join(e.path[:i+1], "."), err)
+			return found, false, fmt.Errorf("at %s: %w", strings.Join(e.path[:i+1], "."), err)
 		}
+		found = summary(v)
 	}
-	if kind(v) == "" {
-		return false, fmt.Errorf("at %s: no string, number, true or false", path)
+	switch path := strings.Join(e.path, "."); {
+	case kind(v) == "":
+		return found, false, fmt.Errorf("at %s: no string, number, true or false", path)
+	case e.pattern != nil:
+		return found, e.matchText(fmt.Sprint(v)), nil
+	case kind(v) != kind(e.want):
+		return found, false, fmt.Errorf("at %s: %s, not %s", path, kind(v), kind(e.want))
 	}
-	if e.pattern != nil {
-		return e.pattern.MatchString(fmt.Sprint(v)), nil
+	return found, equal(v, e.want), nil
+}
+
+var singleWord = regexp.MustCompile(`^\w+$`)
+
+func (e Expression) matchText(text string) bool {
+	trimmed := strings.TrimSpace(text)
+	return e.pattern.MatchString(text) || e.pattern.MatchString(trimmed) ||
+		singleWord.MatchString(trimmed) && e.anyCase.FindString(trimmed) == trimmed
+}
+
+// summary is a value as text. Of an object it has only the names, because a device may report its
+// own passwords beside the power state.
+func summary(v any) string {
+	switch v := v.(type) {
+	case nil:
+		return "null"
+	case map[string]any:
+		return "{" + strings.Join(slices.Sorted(maps.Keys(v)), ", ") + "}"
+	case []any:
+		return "[...]"
 	}
-	if kind(v) != kind(e.want) {
-		return false, fmt.Errorf("at %s: %s, not %s", path, kind(v), kind(e.want))
-	}
-	return equal(v, e.want), nil
+	return strings.TrimSpace(fmt.Sprint(v))
 }
 
 func descend(v any, name string) (any, error) {
@@ -190,7 +230,7 @@ func descend(v any, name string) (any, error) {
 func equal(a, b any) bool {
 	x, isNumber := a.(json.Number)
 	if !isNumber {
-		return a == b
+		return strings.EqualFold(summary(a), summary(b))
 	}
 	f, err1 := x.Float64()
 	g, err2 := b.(json.Number).Float64()

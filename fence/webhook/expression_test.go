@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -12,7 +13,14 @@ func TestExpressions(t *testing.T) {
 		{"power.state=off", `{"power":{"state":"off"}}`, off},
 		{"$.power.state = off", `{"power":{"state":"off"}}`, off},
 		{"power.state = off", `{"power":{"state":"on"}}`, on},
-		{"power.state = off", `{"power":{"state":"OFF"}}`, on}, // exact: write ~ (?i)^off$
+		{"power.state = off", `{"power":{"state":"OFF"}}`, off},
+		{"state = off", "\ufeff" + `{"state":"Off "}`, off},
+		{"~ ^off$", "OFF\r\n", off},
+		{`~ ^off\n$`, "off\n", off},
+		{"state ~ ^off$", `{"state":"Off"}`, off},
+		{"~ OFF", "Log off", on},
+		{"~ .*OFF.*", "Log off", on},
+		{"~ OFF", "offline", on},
 		{"power.state = off", `{"power":"off"}`, unknown},
 		{"power.state = off", `{"power":{"state":{"is":"off"}}}`, unknown},
 		{"power.state = off", `"off"`, unknown},
@@ -101,7 +109,7 @@ func FuzzExpression(f *testing.F) {
 		if off && err != nil {
 			t.Errorf("off and unknown at once: %v", err)
 		}
-		if want, ok := e.want.(string); ok && off && !strings.Contains(answer, want) && !strings.Contains(answer, `\`) {
+		if want, ok := e.want.(string); ok && off && !regexp.MustCompile("(?i)"+regexp.QuoteMeta(string([]rune(strings.TrimSpace(want))))).MatchString(answer) && !strings.Contains(answer, `\`) {
 			t.Errorf("%q says off though the answer has no %q", expression, want)
 		}
 	})

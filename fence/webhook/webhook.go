@@ -18,6 +18,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/solevip/solevip/fence"
@@ -61,6 +62,7 @@ type Status struct {
 	Method string // GET unless given
 	Off    string // what the answer says when power is off; see [ParseExpression]
 	Body   string
+	On     string // like Off, for on; if it is given, every other answer is an error
 }
 
 // Device is one outlet or machine.
@@ -69,13 +71,15 @@ type Device struct {
 	off     request
 	status  *request
 	isOff   Expression
+	isOn    *Expression
 	headers http.Header
 	trust   *tls.Config
 	timeout time.Duration
 	connect time.Duration
-	// secrets are the parts of URLs and headers that no error may show, in case the server
-	// repeats them.
-	secrets []string
+	// secrets are the parts of URLs, bodies and headers that no error may show, in case the
+	// server repeats them.
+	secrets    []string
+	unexpected atomic.Value // a string; see [Device.Unexpected]
 }
 
 // request is a request that needs its target.
@@ -117,6 +121,13 @@ func (d *Device) configure(o Options) error {
 		d.status = &status
 		if d.isOff, err = ParseExpression(o.Status.Off); err != nil {
 			return fmt.Errorf("status off: %w", err)
+		}
+		if o.Status.On != "" {
+			on, err := ParseExpression(o.Status.On)
+			if err != nil {
+				return fmt.Errorf("status on: %w", err)
+			}
+			d.isOn = &on
 		}
 	}
 	d.collectSecrets()
@@ -194,14 +205,9 @@ func (d *Device) Status(ctx context.Context, s fence.Shot) (fence.PowerState, er
 	if len(body) > bodyLimit {
 		return fence.PowerUnknown, problem.Mark(problem.FenceUnclear, fmt.Errorf("status answer: more than %d bytes", bodyLimit))
 	}
-	off, err := d.isOff.Match(body)
-	switch {
-	case err != nil:
-		return fence.PowerUnknown, problem.Mark(problem.FenceUnclear, fmt.Errorf("status answer: %w", err))
-	case off:
-		return fence.PowerOff, nil
-	}
-	return fence.PowerOn, nil
+	power, unexpected, err := d.interpret(body)
+	d.unexpected.Store(unexpected)
+	return power, err
 }
 
 // send sends one request and returns the body of a 2xx answer.

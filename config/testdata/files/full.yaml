@@ -36,7 +36,7 @@ fencing:
             ca_file: /etc/solevip/pdu-ca.crt
             timeout: 3s
             connect_timeout: 1s
-            status: {url: "https://pdu.example.net/{target}", method: POST, body: outlet=5, off: "power.state ~ ^(off|Off)$"}
+            status: {url: "https://pdu.example.net/{target}", method: POST, body: outlet=5, on: power.state = live, off: "power.state ~ ^(off|Off)$"}
   db2:
     levels: [[{webhook: {url: "https://pdu.example.net/6/off", fingerprint: 00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff, trust_ack: true}}]]
   db3:

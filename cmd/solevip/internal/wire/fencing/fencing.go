@@ -127,7 +127,7 @@ func webhookDevice(h *config.Webhook) (fence.Device, error) {
 		return nil, err
 	}
 	if h.Status != nil {
-		o.Status = &webhook.Status{URL: h.Status.URL, Method: h.Status.Method, Body: h.Status.Body, Off: h.Status.Off}
+		o.Status = &webhook.Status{URL: h.Status.URL, Method: h.Status.Method, Body: h.Status.Body, Off: h.Status.Off, On: h.Status.On}
 	}
 	return webhook.New(o)
 }
