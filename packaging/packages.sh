@@ -70,7 +70,7 @@ stage_common() {
 
 	# A copy has the modes of the checkout.
 	chmod -R a-st,a-x,u=rwX,go=rX "$1"
-	find "$doc/examples" -type f -name '*.sh' -exec chmod 755 {} +
+	find "$doc/examples" -type f \( -name '*.sh' -o -name '*.py' \) -exec chmod 755 {} +
 }
 
 # stage_debian FOLDER puts there what only the .deb has. nfpm.yaml gives each file its place.

@@ -9,7 +9,7 @@ cd "$(dirname "$0")/.."
 needs="ip=iproute2 nft=nftables fence_ipmilan=fence-agents ping=iputils-ping ps=procps ipmi_sim=openipmi ipmitool=ipmitool
 	keepalived=keepalived aiosmtpd=python3-aiosmtpd tcpdump=tcpdump tshark=tshark mariadbd=mariadb-server-core mariadb=mariadb-client-core
 	mariadb-backup=mariadb-backup mariadb-binlog=mariadb-client nova=python3-novaclient
-	mkfs.ext4=e2fsprogs mkfs.xfs=xfsprogs mkfs.btrfs=btrfs-progs fuser=psmisc modprobe=kmod"
+	mkfs.ext4=e2fsprogs mkfs.xfs=xfsprogs mkfs.btrfs=btrfs-progs fuser=psmisc modprobe=kmod curl=curl"
 # The same, but only unpacked here, in bin/tools: to install it would start a service.
 unpacked="etcd=etcd-server etcdctl=etcd-client vrrpd=frr bird=bird2 initdb=postgresql pgbackrest=pgbackrest
 	pgbouncer=pgbouncer conntrackd=conntrackd nginx=nginx"

@@ -21,8 +21,14 @@ import (
 // clouds are the nodes of packaging/examples/fence-agents.yaml, each with the agent that its device needs.
 var clouds = map[string]string{
 	"aws1": "fence_aws", "azure1": "fence_azure_arm", "gcp1": "fence_gce", "openstack1": "fence_openstack",
-	"vsphere1": "fence_vmware_rest", "proxmox1": "fence_pve", "libvirt1": "",
+	"vsphere1": "", "proxmox1": "", "libvirt1": "", "vsphere": "fence_vmware_rest", "proxmox": "fence_pve",
 }
+
+// guessers are two more nodes, with the agents for which check must recommend an example script.
+const guessers = `
+  vsphere: {levels: [[{agent: {name: fence_vmware_rest, options: {ip: vcenter.example.net, ssl: 1, username: fence, plug: a}, password_file: /etc/solevip/a.pass}}]]}
+  proxmox: {levels: [[{agent: {name: fence_pve, options: {ip: 10.1.0.20, username: fence@pve, plug: 101, pve_node_auto: 1}, password_file: /etc/solevip/a.pass}}]]}
+`
 
 // TestExampleForEachCloud has check look at the examples, as a user who pasted them. No agent speaks to its cloud then.
 func TestExampleForEachCloud(t *testing.T) {
@@ -32,10 +38,10 @@ func TestExampleForEachCloud(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	text := strings.ReplaceAll(string(example), "/etc/solevip", dir)
+	text := strings.ReplaceAll(string(example)+guessers, "/etc/solevip", dir)
 	for _, path := range regexp.MustCompile(regexp.QuoteMeta(dir)+`/[a-z.-]+`).FindAllString(text, -1) {
 		mode := os.FileMode(0o600)
-		if strings.HasSuffix(path, ".sh") {
+		if strings.HasSuffix(path, ".sh") || strings.HasSuffix(path, ".py") {
 			mode = 0o755
 		}
 		if err := os.WriteFile(path, []byte("#!/bin/sh"), mode); err != nil {
@@ -67,9 +73,12 @@ func TestExampleForEachCloud(t *testing.T) {
 	for _, w := range c.Warnings {
 		if key := strings.Split(w.Key, "."); key[0] == "fencing" {
 			doubts[key[1]] = strings.Contains(w.What, "suspended") || strings.Contains(w.What, "hibernated")
+			if script := "examples/fence-" + key[1] + ".py"; !strings.Contains(w.Hint, script) {
+				t.Errorf("%v does not name %s", w, script)
+			}
 		}
 	}
-	if diff := cmp.Diff(map[string]bool{"vsphere1": true, "proxmox1": true}, doubts); diff != "" {
+	if diff := cmp.Diff(map[string]bool{"vsphere": true, "proxmox": true}, doubts); diff != "" {
 		t.Errorf("doubtful nodes (-want +got):\n%s\n%v", diff, c.Warnings)
 	}
 	times := map[string]time.Duration{}

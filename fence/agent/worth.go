@@ -10,12 +10,15 @@ type worth struct {
 }
 
 const (
-	ownBMC     = "the machine's own BMC, by ipmi or redfish"
-	ownScript  = "a script such as packaging/examples/fence-virsh.sh"
-	onlyOn     = "every answer but on counts as off, unknown and an error of the device too"
-	suspended  = "a suspended machine counts as off, and comes back with its VIPs up"
-	unseen     = "a guest that no host reports counts as off"
-	unexamined = "solevip doesn't know this agent, or which states it reports as off"
+	examples      = "the script /usr/share/doc/solevip/examples/"
+	ownBMC        = "the machine's own BMC, by ipmi or redfish"
+	ownScript     = examples + "fence-virsh.sh"
+	proxmoxScript = examples + "fence-proxmox.py"
+	vsphereScript = examples + "fence-vsphere.py"
+	onlyOn        = "every answer but on counts as off, unknown and an error of the device too"
+	suspended     = "a suspended machine counts as off, and comes back with its VIPs up"
+	unseen        = "a guest that no host reports counts as off"
+	unexamined    = "solevip doesn't know this agent, or which states it reports as off"
 )
 
 // stranger is an agent that isn't in the table.
@@ -86,7 +89,7 @@ var worths = map[string]worth{
 	"fence_lpar":           {doubt: "a partition in the state Error or Not Available counts as off"},
 	"fence_nutanix_ahv":    {doubt: "a paused machine counts as off, and goes on with its VIPs up"},
 	"fence_ovm":            {doubt: suspended},
-	"fence_pve":            {doubt: "a hibernated machine counts as off, and comes back with its VIPs up"},
+	"fence_pve":            {doubt: "a hibernated machine counts as off, and comes back with its VIPs up", better: proxmoxScript},
 	"fence_redfish":        {doubt: "the agent queries only the system, and some BMCs report off there while the chassis has power", better: "a redfish device, which queries the chassis, too"},
 	"fence_rhevm":          {doubt: "an answer without a state counts as off"},
 	"fence_skalar":         {doubt: "a machine in an error, or on a host that isn't seen, counts as off"},
@@ -94,9 +97,9 @@ var worths = map[string]worth{
 	"fence_vbox":           {doubt: "every machine that isn't on the list of running ones counts as off, even if there was no list"},
 	"fence_virsh":          {doubt: "every answer but running, paused, idle and blocked counts as off, a crashed or sleeping guest and a shell's error too", better: ownScript},
 	"fence_virt":           {doubt: unseen, better: ownScript},
-	"fence_vmware":         {doubt: suspended},
-	"fence_vmware_rest":    {doubt: suspended},
-	"fence_vmware_soap":    {doubt: suspended},
+	"fence_vmware":         {doubt: suspended, better: vsphereScript},
+	"fence_vmware_rest":    {doubt: suspended, better: vsphereScript},
+	"fence_vmware_soap":    {doubt: suspended, better: vsphereScript},
 	"fence_vmware_vcloud":  {doubt: suspended},
 	"fence_wti":            {doubt: "a group of plugs counts as off unless one of them reads on"},
 	"fence_xvm":            {doubt: unseen, better: ownScript},

@@ -1,6 +1,6 @@
 # How to cut the power of virtual machines: one node for each cloud or hypervisor. Copy the part of yours under
 # fencing: in solevip.yaml, and see with "solevip check" and "solevip fence test NODE" that it works.
-# Secrets are in files that only root can read, of one line each.
+# Secrets are in files that only root can read, of one line each. The scripts are in this folder.
 fencing:
   # The agent stops an instance only from another instance that runs, so all members must be in EC2. Its user may
   # describe, stop and start instances. Leave hibernation disabled: a hibernated instance counts as off.
@@ -46,22 +46,27 @@ fencing:
               uuid: 00000000-0000-0000-0000-000000000004
             password_file: /etc/solevip/openstack.pass
 
+  # A user who is read-only in the whole vCenter, and may power this machine off and on.
+  # The CA certificates are in https://VCENTER/certs/download.zip.
   vsphere1:
     levels:
-      - - agent:
-            name: fence_vmware_rest
-            options: {ip: vcenter.example.net, ssl: 1, username: fence@vsphere.local, plug: vsphere1}
-            password_file: /etc/solevip/vsphere.pass
+      - - script:
+            path: /etc/solevip/fence-vsphere.py
+            args: [vcenter.example.net, vsphere1, fence@vsphere.local, /etc/solevip/vsphere.pass, /etc/solevip/vsphere-ca.crt]
+            off_must_succeed: true
+            timeout: 30s
 
-  # A user with the privileges VM.Audit and VM.PowerMgmt.
+  # An API token, saved as USER@REALM!NAME=SECRET. It and its user need VM.Audit and VM.PowerMgmt on the machine,
+  # and Sys.Audit on /. The hosts are tried in order. The CA certificate is their /etc/pve/pve-root-ca.pem.
   proxmox1:
     levels:
-      - - agent:
-            name: fence_pve
-            options: {ip: 10.1.0.20, username: fence@pve, plug: 101, pve_node_auto: 1}
-            password_file: /etc/solevip/proxmox.pass
+      - - script:
+            path: /etc/solevip/fence-proxmox.py
+            args: ["10.1.0.20,10.1.0.21", "101", /etc/solevip/proxmox.token, /etc/solevip/proxmox-ca.crt]
+            off_must_succeed: true
+            timeout: 30s
 
-  # The script is packaging/examples/fence-virsh.sh. Root of the other members may log in to the hypervisor by key.
+  # Root of the other members may log in to the hypervisor by key.
   libvirt1:
     levels:
       - - script: {path: /etc/solevip/fence-virsh.sh, args: [hypervisor1, libvirt1]}

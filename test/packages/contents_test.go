@@ -51,7 +51,7 @@ func modeFor(path string, directory bool) string {
 		return "drwxr-x---"
 	case directory:
 		return "drwxr-xr-x"
-	case path == "/usr/sbin/solevip", strings.HasSuffix(path, ".sh"):
+	case path == "/usr/sbin/solevip", strings.HasSuffix(path, ".sh"), strings.HasSuffix(path, ".py"):
 		return "-rwxr-xr-x"
 	}
 	return "-rw-r--r--"
