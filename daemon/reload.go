@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/fencer"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
 	"github.com/solevip/solevip/daemon/internal/rundir"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // reload is this process's part in a reload. As the old process, it ends with everything left up.
@@ -106,7 +107,16 @@ func (rl *reload) leave(ctx context.Context, keep []string) error {
 
 // refusal is why a reload is not worth waiting for, or nil. An outage of the ledger may last for hours.
 func (rl *reload) refusal(now time.Duration) error {
-	if !rl.stepper.cluster(now).Renewal.Holds {
+	cl := rl.stepper.cluster(now)
+	for _, p := range cl.Health.Problems {
+		if p.Code == problem.LedgerDiskStalled && p.Node == cl.Self {
+			return &api.Error{
+				What: "this node's disk is stalled, and a reload would stop its lease renewals until the write returns",
+				Hint: "try again when the disk responds; see solevip status",
+			}
+		}
+	}
+	if !cl.Renewal.Holds {
 		return nil
 	}
 	for _, g := range rl.groups.all {

@@ -70,7 +70,7 @@ type Timing struct {
 	Commit    time.Duration // the delay with which a follower's log learns of a commit
 	Attempt   time.Duration // one try of a proposal at one leader
 	Slow      time.Duration // a leader whose write takes this long hands over
-	Stall     time.Duration // a write to the log may take this long
+	Stall     time.Duration // a disk whose write takes this long is reported as stalled
 }
 
 // The bounds of the timing. An election takes 2.1 heartbeats at the median and 4 at worst, so

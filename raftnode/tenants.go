@@ -4,11 +4,10 @@ import (
 	"context"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/raftnode/internal/commit"
+	"github.com/solevip/solevip/raftnode/internal/disk"
 	"github.com/solevip/solevip/raftnode/internal/engine"
 	"github.com/solevip/solevip/raftnode/internal/fsm"
 	"github.com/solevip/solevip/raftnode/internal/lifecycle"
@@ -23,6 +22,7 @@ import (
 type tenantBackend struct {
 	state     *lifecycle.State
 	engine    *engine.Engine
+	monitor   *disk.StallMonitor
 	committer *commit.Committer
 	machine   *fsm.Machine
 	replicas  *replica.Checker
@@ -55,7 +55,7 @@ func (b *tenantBackend) Accepts(c arbiter.Command) error {
 	return b.replicas.Permits(c)
 }
 
-func (b *tenantBackend) Leads() bool { return b.state.Leads() }
+func (b *tenantBackend) Leads() bool { return b.engine.Leads() }
 
 func (b *tenantBackend) Leading(ctx context.Context) error {
 	_, _, err := b.engine.Leading(ctx)
@@ -65,10 +65,10 @@ func (b *tenantBackend) Leading(ctx context.Context) error {
 func (b *tenantBackend) Keepalive() wire.Beacon {
 	leader, _ := b.routes.Leader()
 	ledger, server := b.state.Identity()
-	k := wire.Beacon{Ledger: ledger, Leader: leader}
+	k := wire.Beacon{Ledger: ledger, Leader: leader, Stalled: b.monitor.Hangs()}
 	if r := b.state.Raft(); r != nil && server != "" {
 		term := r.CurrentTerm()
-		k.Leads = r.State() == raft.Leader && r.CurrentTerm() == term
+		k.Leads = b.engine.Leads() && r.CurrentTerm() == term
 		k.Term = term
 	}
 	return k

@@ -71,7 +71,7 @@ func (p *post) view() view {
 	silent := time.Since(heard)
 	v.litFor = p.heartbeat + 2*p.beacon.Every - silent
 	v.lit = !p.heard.IsZero() && v.litFor > 0 && heard.After(p.ignored)
-	if v.lit && (p.beacon.Leads || p.beacon.Leader != "") {
+	if v.lit && !p.beacon.Stalled && (p.beacon.Leads || p.beacon.Leader != "") {
 		p.voted = time.Now()
 	}
 	v.seated = !p.voted.IsZero() && time.Since(p.voted) < seatTime+2*p.beacon.Every

@@ -73,6 +73,12 @@ func (l *Ledger) warnings() []problem.Problem {
 				Remedy: cmp.Or(v.why.Advice(), "check the arbiter's daemon, and the connection from "+l.o.Node),
 			})
 		}
+		if v.lit && v.beacon.Stalled {
+			all = append(all, problem.Problem{
+				Code: problem.LedgerDiskStalled, Device: p.address, Remedy: "if no snapshot or backup is running, check that arbiter's storage",
+				What: fmt.Sprintf("the disk of arbiter %s is stalled, so it doesn't vote until the write returns", p.address),
+			})
+		}
 		if v.heartbeat > 0 && slow.IsZero() {
 			slow = tooSlow(l.o.TTL, v.heartbeat)
 		}

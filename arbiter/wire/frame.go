@@ -183,6 +183,8 @@ type Beacon struct {
 	// Every is when a node with many guests sends something again. It doesn't repeat a beacon that
 	// is the same. 0: the next beacon comes within a third of a heartbeat.
 	Every time.Duration `json:"every_ns,omitempty"`
+	// Stalled means that its disk hangs, so that it relays requests but doesn't vote.
+	Stalled bool `json:"stalled,omitempty"`
 }
 
 // Error is a reply's error as the asker sees it.

@@ -10,6 +10,7 @@ const (
 	LedgerDiskFailed        Code = "ledger-disk-failed"
 	LedgerDiskNew           Code = "ledger-disk-new"
 	LedgerDiskPutBack       Code = "ledger-disk-put-back"
+	LedgerDiskStalled       Code = "ledger-disk-stalled"
 	NodeNotAdded            Code = "node-not-added"
 	NodeJoining             Code = "node-joining"
 	VoterNotInFile          Code = "voter-not-in-file"

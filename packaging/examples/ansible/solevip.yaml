@@ -180,7 +180,7 @@
     before: "{{ solevip_before | default({'faults': [], 'held': [], 'fenceable': []}) }}"
     # These causes are the operator's choice, or last until every node has the new file.
     harmless: [only-member, vrrp-unknown, database-not-set-up, other-file, no-heir]
-    voter_trouble: [voter-unreachable, node-joining, ledger-disk-new, ledger-disk-put-back, ledger-disk-failed, arbiter-unreachable, etcd-member-unreachable]
+    voter_trouble: [voter-unreachable, node-joining, ledger-disk-new, ledger-disk-put-back, ledger-disk-failed, ledger-disk-stalled, arbiter-unreachable, etcd-member-unreachable]
     # 0.2.0 gives no verdicts, publishes too little for those of 0.3.0, and goes on reporting a database
     # error after the repair. In these cases the playbook itself checks that the primary and its standby
     # are up. Each node is judged in full once it is upgraded.

@@ -16,9 +16,14 @@ const SlowMemory = 30 * time.Second
 
 // MonitorOptions configure a [StallMonitor].
 type MonitorOptions struct {
-	Limit time.Duration // a write that takes longer has failed
+	Limit time.Duration // a write that takes this long hangs
 	Slow  time.Duration // a write that takes this long is slow
 	Fail  func(error)   // is called once, with the first failure
+
+	// Stalled, if set, is called when a write has stalled. It must not block.
+	Stalled func()
+	// Closed ends the wait for a write that hangs.
+	Closed <-chan struct{}
 
 	// Applied returns the index of the newest applied entry. The monitor refuses to let a leader
 	// replace entries up to there, and calls Conflict with the first of them. Both may be nil.
@@ -26,9 +31,13 @@ type MonitorOptions struct {
 	Conflict func(index uint64)
 }
 
-// StallMonitor wraps a store, and fails the node at the first write that fails or exceeds the
-// limit. Heartbeats need no disk, so a leader whose disk hangs would otherwise lead for ever
-// (hashicorp/raft issue 503).
+// ErrAbandoned means that the node closed while a write was hanging.
+var ErrAbandoned = errors.New("the node closed before the disk answered")
+
+// StallMonitor wraps a store, times its writes, and fails the node at the first write that fails.
+// A write may take any time: it is first slow, then stalled, and then it hangs. Raft waits for it,
+// and so acknowledges nothing and gives no vote. But heartbeats need no disk, so a leader must give
+// way by itself (hashicorp/raft issue 503).
 //
 // The first failure is final. After a failed fsync, later ones may report success for lost data.
 type StallMonitor struct {
@@ -54,13 +63,25 @@ func NewStallMonitor(s Storage, o MonitorOptions) *StallMonitor {
 // Stalled reports whether a write has been in progress for too long for a leader. That happens well
 // before the limit. The node then withholds its heartbeats, so that the others elect a node whose
 // disk works.
-func (m *StallMonitor) Stalled() bool {
+func (m *StallMonitor) Stalled() bool { return m.busyFor(2 * m.opt.Slow) }
+
+// Hangs reports whether a write has been in progress for the limit or longer.
+func (m *StallMonitor) Hangs() bool { return m.busyFor(m.opt.Limit) }
+
+func (m *StallMonitor) busyFor(d time.Duration) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.busy > 0 && time.Since(m.since) >= m.stretched(2*m.opt.Slow)
+	return m.busy > 0 && time.Since(m.since) >= m.stretched(d)
 }
 
-// Stretch multiplies the times after which a write has stalled or failed. A factor of 1 resets
+// Err returns the error that has ended all writing, or nil.
+func (m *StallMonitor) Err() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.failed
+}
+
+// Stretch multiplies the times after which a write has stalled or hangs. A factor of 1 resets
 // them.
 func (m *StallMonitor) Stretch(factor time.Duration) { m.extra.Store(int64(factor - 1)) }
 
@@ -113,51 +134,48 @@ func (m *StallMonitor) beginWrite() func() {
 	}
 }
 
-// Write runs one write under the monitor. A write that hangs keeps its goroutine until the disk
+// Write runs one write under the monitor. An abandoned write keeps its goroutine until the disk
 // answers, and its data is never acknowledged.
 func (m *StallMonitor) Write(what string, do func() error) error {
-	m.mu.Lock()
-	failed := m.failed
-	m.mu.Unlock()
-	if failed != nil {
-		return failed
+	if err := m.Err(); err != nil {
+		return err
 	}
 	defer m.beginWrite()()
 	done := make(chan error, 1)
 	go func() { done <- do() }()
-	err, ended := m.await(done)
-	switch {
-	case ended && err == nil:
+	err := m.await(done)
+	if err == nil {
 		return nil
-	case ended:
-		err = fmt.Errorf("ledger log: %s: %w", what, err)
-	default:
-		err = fmt.Errorf("ledger log: %s took longer than %v: the disk hangs", what, m.opt.Limit)
 	}
+	err = fmt.Errorf("ledger log: %s: %w", what, err)
 	m.mu.Lock()
 	first := m.failed == nil
 	if first {
 		m.failed = err
 	}
 	m.mu.Unlock()
-	if first {
+	if first && !errors.Is(err, ErrAbandoned) {
 		m.opt.Fail(err)
 	}
 	return err
 }
 
-// await waits for a write until the limit, in several parts. If the process or its host is frozen
-// for a while, only one part expires, and the disk still gets the others.
-func (m *StallMonitor) await(done <-chan error) (err error, ended bool) {
-	const parts = 4
-	for range parts {
-		select {
-		case err = <-done:
-			return err, true
-		case <-time.After(m.stretched(m.opt.Limit) / parts):
-		}
+// await returns the result of a write. A closing node still waits until the limit.
+func (m *StallMonitor) await(done <-chan error) error {
+	if m.opt.Stalled != nil {
+		defer time.AfterFunc(m.stretched(2*m.opt.Slow), m.opt.Stalled).Stop()
 	}
-	return nil, false
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(m.opt.Limit):
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-m.opt.Closed:
+		return ErrAbandoned
+	}
 }
 
 // StoreLog implements raft.LogStore.

@@ -34,20 +34,37 @@ func TestNothingHappensAfterATermThatWasNotSaved(t *testing.T) {
 	}
 }
 
-func TestAHangingWriteIsSlowThenStalledThenFailed(t *testing.T) {
+func TestALongWriteIsSlowThenStalledThenHangsAndNeverFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var failed atomic.Bool
-		m := NewStallMonitor(nil, MonitorOptions{Slow: time.Second, Limit: 3 * time.Second, Fail: func(error) { failed.Store(true) }})
-		go m.Write("append", func() error { <-t.Context().Done(); return nil })
-		for second, want := range [][3]bool{{}, {true}, {true, true}, {true, false, true}} {
+		var notified atomic.Bool
+		m := NewStallMonitor(nil, MonitorOptions{
+			Slow: time.Second, Limit: 3 * time.Second,
+			Fail: func(err error) { t.Error(err) }, Stalled: func() { notified.Store(true) },
+		})
+		result := make(chan error)
+		go func() { result <- m.Write("append", func() error { time.Sleep(time.Hour); return nil }) }()
+		for second, want := range [][4]bool{{}, {true}, {true, true, true}, {true, true, true, true}} {
 			synctest.Wait()
-			if got := [3]bool{m.Slow(), m.Stalled(), failed.Load()}; got != want {
-				t.Errorf("second %d: slow, stalled and failed are %v", second, got)
+			if got := [4]bool{m.Slow(), m.Stalled(), notified.Load(), m.Hangs()}; got != want {
+				t.Errorf("second %d: slow, stalled, notified and hangs are %v", second, got)
 			}
 			time.Sleep(time.Second)
 		}
-		if m.Write("append", func() error { return nil }) == nil {
-			t.Error("a write after the failure succeeded")
+		if err := <-result; err != nil || m.Stalled() || m.Hangs() {
+			t.Errorf("after the write: %v, stalled %v, hangs %v", err, m.Stalled(), m.Hangs())
+		}
+	})
+}
+
+func TestNoWriteFollowsAnAbandonedOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		closed := make(chan struct{})
+		close(closed)
+		m := NewStallMonitor(nil, MonitorOptions{Limit: time.Second, Closed: closed, Fail: func(err error) { t.Error(err) }})
+		for _, write := range []func() error{func() error { <-t.Context().Done(); return nil }, func() error { return nil }} {
+			if err := m.Write("append", write); !errors.Is(err, ErrAbandoned) {
+				t.Errorf("got %v", err)
+			}
 		}
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
@@ -269,22 +270,19 @@ func (e End) Less(than End) bool {
 	return e.Term < than.Term || e.Term == than.Term && e.Index < than.Index
 }
 
-// LogEnd returns the end of the log, given its last index. It takes the term from the entry, or
-// from the snapshot that replaced the entry.
-func (s *Store) LogEnd(last uint64) End {
-	e := End{Index: last}
-	var l raft.Log
-	if e.Index == 0 || s.bolt.GetLog(e.Index, &l) == nil {
-		e.Term = l.Term
-		return e
+// LogEnd returns the end of Raft's log, or of the snapshot that replaced it. It doesn't read the
+// file, because a write that hangs in bbolt's meta page blocks all readers.
+func LogEnd(r *raft.Raft) End {
+	stats := r.Stats()
+	number := func(key string) uint64 {
+		n, _ := strconv.ParseUint(stats[key], 10, 64) // Raft has formatted it
+		return n
 	}
-	snaps, _ := s.snaps.List()
-	for _, m := range snaps {
-		if m.Index == e.Index {
-			e.Term = m.Term
-		}
+	log := End{number("last_log_term"), number("last_log_index")}
+	if index := number("last_snapshot_index"); index > log.Index {
+		return End{number("last_snapshot_term"), index}
 	}
-	return e // the term is 0 while the entry is being replaced
+	return log
 }
 
 // ClusterOf returns the cluster in whose ledger a state directory has taken part, or "". It changes

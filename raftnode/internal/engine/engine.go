@@ -20,6 +20,7 @@ import (
 	"github.com/solevip/solevip/raftnode/internal/logging"
 	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/proposal"
+	"github.com/solevip/solevip/raftnode/internal/raftconf"
 	"github.com/solevip/solevip/raftnode/internal/raftrpc"
 	"github.com/solevip/solevip/raftnode/internal/replica"
 	"github.com/solevip/solevip/raftnode/internal/reply"
@@ -137,14 +138,35 @@ func DiskMayHang(failure error) bool {
 // Transport returns Raft's transport. It is not nil once the node's state has a Raft.
 func (e *Engine) Transport() *raftrpc.Transport { return e.trans.Load() }
 
-// Deliver passes an accepted Raft stream to Raft, or closes it if Raft has not started.
+// Deliver passes an accepted Raft stream to Raft, or closes it if Raft has not started or waits
+// for a hanging disk. Each retry of the leader would otherwise leave a stream that nobody reads.
 func (e *Engine) Deliver(c net.Conn) {
 	s := e.streams.Load()
-	if s == nil {
+	if s == nil || e.parts.Checks.Monitor.Hangs() {
 		c.Close()
 		return
 	}
 	s.Deliver(c)
+}
+
+// Leads reports whether this node acts as the leader. Raft stays in the leader state while it waits
+// for a stalled disk, even after the others have elected a successor.
+func (e *Engine) Leads() bool {
+	r := e.state.Raft()
+	return r != nil && r.State() == raft.Leader && !e.parts.Checks.Monitor.Stalled()
+}
+
+// Leader returns the name of the leader that Raft knows, or "" if it knows none that can serve.
+func (e *Engine) Leader() string {
+	now := e.state.Facts()
+	if now.Raft == nil || now.Failure != nil {
+		return ""
+	}
+	_, id := now.Raft.LeaderWithID()
+	if id == e.state.ID() && !e.Leads() {
+		return ""
+	}
+	return raftconf.NodeOf(id)
 }
 
 // Leading returns Raft and the time limit for a request, or an error if this node doesn't lead.
@@ -152,8 +174,7 @@ func (e *Engine) Leading(ctx context.Context) (*raft.Raft, time.Duration, error)
 	if err := e.state.Ended(); err != nil {
 		return nil, 0, reply.Nothing("%v", err)
 	}
-	r := e.state.Raft()
-	if r == nil || r.State() != raft.Leader {
+	if !e.Leads() {
 		return nil, 0, reply.Nothing("%s is not the Raft leader", e.cfg.Self)
 	}
 	limit := proposal.MaxBudget
@@ -163,7 +184,7 @@ func (e *Engine) Leading(ctx context.Context) (*raft.Raft, time.Duration, error)
 	if limit <= 0 {
 		return nil, 0, reply.Nothing("the request has expired")
 	}
-	return r, limit, nil
+	return e.state.Raft(), limit, nil
 }
 
 // Commit appends an entry as the leader, and waits until it is applied. Every entry must go through

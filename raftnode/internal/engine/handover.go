@@ -113,9 +113,10 @@ func (h handOver) run(ctx context.Context) error {
 }
 
 // drain waits until the log stops growing. An entry whose proposer gave up may still be on its way
-// to the disk.
+// to the disk. A stalled write is not awaited: no follower has its entries, so the successor can win
+// without them.
 func (h handOver) drain(ctx context.Context) error {
-	if err := h.until(ctx, func() bool { return h.gate.empty() && !h.monitor.Appending() }); err != nil {
+	if err := h.until(ctx, func() bool { return h.gate.empty() && !h.monitor.Appending() || h.monitor.Stalled() }); err != nil {
 		return fmt.Errorf("this node still has uncommitted entries: %w", err)
 	}
 	return nil
@@ -142,9 +143,10 @@ func (h handOver) callElection(ctx context.Context) error {
 	return nil
 }
 
-// awaitDefeat waits until the successor's election has ended this node's term.
+// awaitDefeat waits until the successor's election has ended this node's term. Raft can't notice
+// that while its disk is stalled.
 func (h handOver) awaitDefeat(ctx context.Context) error {
-	if err := h.until(ctx, func() bool { return false }); !errors.Is(err, ErrNotLeader) {
+	if err := h.until(ctx, h.monitor.Stalled); err != nil && !errors.Is(err, ErrNotLeader) {
 		return ErrNotElected
 	}
 	return nil

@@ -88,8 +88,8 @@ func (f *Forwarder) Propose(ctx context.Context, cmd arbiter.Command) (arbiter.R
 		r.First = false // the nodes formed this ledger together, so all of them register
 		cmd = r
 	}
-	if _, release := cmd.(arbiter.Release); release && f.failed() {
-		return f.releaseAfterFailure(ctx, cmd)
+	if err := f.refuseAfterFailure(cmd); err != nil {
+		return arbiter.Record{}, err
 	}
 	a, err := f.repeat(ctx, wire.Repeatable(cmd), func(ctx context.Context, leader string) (wire.Agreed, error) {
 		if leader == f.cfg.Self {
@@ -130,8 +130,8 @@ func (f *Forwarder) repeat(ctx context.Context, repeatable bool, try func(contex
 	defer cancel()
 	defer context.AfterFunc(f.ctx, cancel)()
 	a, err := wire.Repeat(ctx, repeatable, func() (wire.Try, error) {
-		if err := f.state.Ended(); err != nil {
-			return wire.Try{}, err
+		if now := f.state.Facts(); now.Closed || now.Failure != nil && len(f.cfg.Peers) == 1 {
+			return wire.Try{}, f.state.Ended()
 		}
 		leader, valid := f.routes.Leader()
 		t := wire.Try{Reign: valid, Beat: f.cfg.Pace}
@@ -213,37 +213,17 @@ func (f *Forwarder) commitAt(peer string) proposal.CommitFunc {
 	}
 }
 
-// failed reports whether this node has left the quorum, and still runs.
-func (f *Forwarder) failed() bool {
-	now := f.state.Facts()
-	return now.Failure != nil && !now.Closed
-}
-
-// releaseAfterFailure commits a release after this node's disk has failed. The others still have a
-// quorum, and a release needs no local log. Without it, a healthy node would be fenced because its
-// disk is full. The peers are asked in turn, and only the leader accepts.
-func (f *Forwarder) releaseAfterFailure(ctx context.Context, cmd arbiter.Command) (arbiter.Record, error) {
-	others := f.cfg.Others()
-	tries := 0
-	a, err := wire.Repeat(ctx, false, func() (wire.Try, error) {
-		if len(others) == 0 {
-			return wire.Try{}, f.state.Ended()
+// refuseAfterFailure keeps a node whose disk has failed from acquiring anything. Its other commands
+// go to the leader as usual. Without its beats and its release, it would be fenced while it stops
+// its services.
+func (f *Forwarder) refuseAfterFailure(cmd arbiter.Command) error {
+	switch cmd.(type) {
+	case arbiter.Register, arbiter.Take:
+		if failure := f.state.Facts().Failure; failure != nil {
+			return fmt.Errorf("%v: %w: %w", cmd, arbiter.ErrNotProposed, failure)
 		}
-		peer := others[tries%len(others)]
-		tries++
-		return wire.Try{Reign: f.ctx, Beat: f.cfg.Pace, Ask: func(ctx context.Context) (wire.Agreed, error) {
-			var a wire.Agreed
-			return a, f.mesh.Call(ctx, peer, wire.AskPropose, wire.Proposal{Command: arbiter.Encode(cmd)}, &a)
-		}}, nil
-	})
-	if err != nil {
-		return arbiter.Record{}, fmt.Errorf("%v: %w", cmd, err)
 	}
-	f.confirm(a.Record)
-	if a.Refusal != nil {
-		return a.Record, a.Refusal
-	}
-	return a.Record, nil
+	return nil
 }
 
 // Follow receives the records that the leader pushes, until ctx ends. Without them, this node would

@@ -59,21 +59,20 @@ func TestACommandIsResentOnlyWhereThatIsSafe(t *testing.T) {
 	}
 }
 
-func TestAFailedNodeSendsOnlyReleases(t *testing.T) {
+func TestAFailedNodeRenewsAndReleasesButAcquiresNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := follower(t, func(to routing.Route, _ wire.Request) (any, error) {
-			if to.Leader != "c" {
-				return nil, reply.Nothing("no leader")
-			}
-			return arbiter.Record{Index: 7}, nil
-		})
+		f := follower(t, func(routing.Route, wire.Request) (any, error) { return arbiter.Record{Index: 7}, nil })
 		full := errors.New("disk full")
 		f.state.Fail(full)
-		if _, err := propose(f, arbiter.Beat{Boot: self}); !errors.Is(err, full) {
-			t.Errorf("beat: %v", err)
+		for _, cmd := range []arbiter.Command{arbiter.Register{Boot: self}, arbiter.Take{Boot: self, Group: "g"}} {
+			if _, err := propose(f, cmd); !errors.Is(err, full) || !errors.Is(err, arbiter.ErrNotProposed) {
+				t.Errorf("%v: %v", cmd, err)
+			}
 		}
-		if r, err := propose(f, arbiter.Release{Boot: self, Group: "g"}); err != nil || r.Index != 7 {
-			t.Errorf("release: %+v, %v", r, err)
+		for _, cmd := range []arbiter.Command{arbiter.Beat{Boot: self}, arbiter.Release{Boot: self, Group: "g"}} {
+			if r, err := propose(f, cmd); err != nil || r.Index != 7 {
+				t.Errorf("%v: %+v, %v", cmd, r, err)
+			}
 		}
 	})
 }

@@ -58,12 +58,6 @@ func (s *State) Raft() *raft.Raft { return s.Facts().Raft }
 // Lost reports whether this disk waits for the leader to admit it.
 func (s *State) Lost() bool { return s.Facts().Lost }
 
-// Leads reports whether Raft is in the leader state.
-func (s *State) Leads() bool {
-	r := s.Raft()
-	return r != nil && r.State() == raft.Leader
-}
-
 // AppliedIndex returns the index of the newest applied entry, or 0 before Raft has started.
 func (s *State) AppliedIndex() uint64 {
 	if r := s.Raft(); r != nil {

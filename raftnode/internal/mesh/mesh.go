@@ -155,10 +155,10 @@ func (m *Mesh) helloBy(ctx context.Context, to routing.Route) (a hello.Answer, _
 
 // mayBeAClone reports whether a peer knows of entries that this node's disk once had and now lacks.
 // This node may then be a clone, which must not renew in the original's name. So it waits until
-// Raft names a leader.
+// Raft names a leader. A failed node can't wait for that, and only has its groups to release.
 func (m *Mesh) mayBeAClone(a hello.Answer) bool {
-	r := m.state.Raft()
-	return r != nil && !m.state.Lost() && a.Marks[string(m.state.ID())] > r.LastIndex()
+	now := m.state.Facts()
+	return now.Raft != nil && now.Failure == nil && !now.Lost && a.Marks[string(m.state.ID())] > now.Raft.LastIndex()
 }
 
 // HelloNow asks a peer to describe itself, over the existing connection and over a new one. A host
@@ -213,7 +213,7 @@ func (m *Mesh) Search(ctx context.Context, peer string) {
 		m.routes.Asking(peer)
 		a, err := m.helloBy(ctx, routing.Route{Leader: peer})
 		switch relay := (routing.Route{Leader: a.Leader, Via: peer}); {
-		case err != nil || m.state.Ended() != nil:
+		case err != nil:
 			pause = m.cfg.Pace / 2
 		case a.Relays && m.relayed[relay] != nil && m.routes.Silence(a.Leader) >= m.cfg.Heartbeat/4:
 			_, _ = m.helloBy(ctx, relay) // helloBy records the answer

@@ -66,6 +66,7 @@ type Parts struct {
 	Mesh    *mesh.Mesh
 	Routes  *routing.Table
 	Monitor *disk.StallMonitor
+	Stalled <-chan struct{} // receives a token when a write stalls
 	Load    Load
 	Record  func() arbiter.Record // returns the newest record of the node's own cluster
 }
@@ -81,6 +82,7 @@ type Steerer struct {
 	load     Load
 	record   func() arbiter.Record
 	logLimit *logging.Limiter
+	stalled  <-chan struct{}
 
 	// A node sets these before it asks its peers. So if a leader hands over while its successor
 	// stops, at least one of them knows of the other.
@@ -92,7 +94,7 @@ type Steerer struct {
 func New(cfg *nodeconf.Config, state *lifecycle.State, p Parts) *Steerer {
 	return &Steerer{
 		cfg: cfg, state: state, engine: p.Engine, mesh: p.Mesh, routes: p.Routes, monitor: p.Monitor,
-		load: p.Load, record: p.Record, logLimit: logging.NewLimiter(logging.RepeatEvery),
+		stalled: p.Stalled, load: p.Load, record: p.Record, logLimit: logging.NewLimiter(logging.RepeatEvery),
 	}
 }
 
@@ -107,7 +109,12 @@ func (s *Steerer) Run(ctx context.Context) {
 		if !led && s.routes.AwaitLeader(ctx, s.cfg.Self) { // a follower has nothing to steer
 			pause /= 2
 		}
-		wire.Pause(ctx, s.mesh.PeerLost(), pause)
+		select {
+		case <-time.After(pause):
+		case <-s.mesh.PeerLost():
+		case <-s.stalled:
+		case <-ctx.Done():
+		}
 		r := s.state.Raft()
 		leads := r != nil && r.State() == raft.Leader
 		settled := leads && led // this node has led for a whole round
@@ -193,7 +200,7 @@ func (s *Steerer) leaveSlowDisk(ctx context.Context, r *raft.Raft, asked map[str
 			return
 		}
 	}
-	if s.logLimit.Allow("slow disk") {
+	if s.engine.Leads() && s.logLimit.Allow("slow disk") {
 		s.cfg.Log.Warn("this node's slow disk delays lease renewals, and no other node can become Raft leader", "slower_than", s.cfg.Slow)
 	}
 }

@@ -25,7 +25,7 @@ type Backend interface {
 	Lease(tenant, node string) (holds bool, since time.Time)
 	// Accepts returns an error if a command must not be proposed now.
 	Accepts(arbiter.Command) error
-	// Leads reports whether Raft is in the leader state.
+	// Leads reports whether this arbiter acts as the leader.
 	Leads() bool
 	// Leading returns an error unless this arbiter leads and its disk has not failed.
 	Leading(context.Context) error

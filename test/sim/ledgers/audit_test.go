@@ -12,12 +12,13 @@ import (
 
 // rule is something that must hold in every history. The rules use these words:
 //
-//   - A node is healthy while its daemon runs and was not told to end. If it votes, its disk must
-//     also finish each write within soundWrite.
+//   - A node is healthy while its daemon runs and was not told to end. Its disk matters only
+//     during the start. A sound disk finishes each write within soundWrite.
 //   - One node reaches another while it can connect to it, and packets pass both ways within
 //     soundDelay, and no connection is reset. The other need not be able to connect back.
-//   - A sound majority is a majority of the voters that are healthy and all reach each other. The
-//     other voters may be dead, cut off in any direction, or have any disk, and one of them may lead.
+//   - A sound majority is a majority of the voters that are healthy, have sound disks, and all
+//     reach each other. The other voters may be dead, cut off in any direction, or have any disk,
+//     and one of them may lead.
 //     But no packet between two voters may be late: a leader behind a slow link keeps its office.
 //   - A node is served while it is healthy and reaches every voter of one sound majority.
 type rule string
@@ -38,8 +39,11 @@ const (
 	beatLate rule = "no beat is agreed"
 	// Only one node appends entries as the leader of a term.
 	twoLeaders rule = "two leaders in one term"
-	// A node leaves the quorum only after a write that took as long as the watchdog allows.
+	// A node leaves the quorum only after a write that failed.
 	leftSound rule = "a sound node leaves the quorum"
+	// When disks freeze in a calm cluster, every group stays up where it is. Without failsafe, that
+	// needs a majority of sound disks.
+	freezeMoves rule = "a frozen disk costs a lease"
 	// A daemon ends only when it is told to, or has left the quorum.
 	endedByItself rule = "a daemon ends"
 	// When all faults are over, every group comes up.
@@ -140,7 +144,7 @@ func (a *audit) broken(r rule, format string, args ...any) {
 func (a *audit) measure(name string, d time.Duration) { a.worst[name] = max(a.worst[name], d) }
 
 func (m *machine) healthy() bool {
-	return m.running != nil && !m.running.ending && (!m.votes || m.disk.sound())
+	return m.running != nil && !m.running.ending && (m.running.daemon != nil || m.disk.sound())
 }
 
 func (m *machine) reachesAll(voters []*machine) bool {
@@ -153,7 +157,7 @@ func (w *world) changed() {
 	a := &w.audit
 	a.checkBeats()
 	for i, majority := range a.majorities {
-		sound := w.net.prompt() && !slices.ContainsFunc(majority, func(v *machine) bool { return !v.reachesAll(majority) })
+		sound := w.net.prompt() && !slices.ContainsFunc(majority, func(v *machine) bool { return !v.disk.sound() || !v.reachesAll(majority) })
 		for _, m := range w.machines {
 			if since := &a.served[m][i]; sound && m.reachesAll(majority) {
 				*since = min(*since, w.now())
@@ -269,12 +273,8 @@ func (a *audit) leads(p *process, term uint64) {
 
 func (a *audit) left(p *process, cause error) {
 	a.count[failedDisks]++
-	longest := p.longestWrite
-	if len(p.writing) > 0 {
-		longest = max(longest, a.w.now()-p.writing[0])
-	}
-	if longest < a.w.plan.raft().Stall {
-		a.broken(leftSound, "%s left, and its longest write took %v: %v", p.name, longest, cause)
+	if !p.writeFailed {
+		a.broken(leftSound, "%s left, although no write failed: %v", p.name, cause)
 	}
 }
 

@@ -11,7 +11,7 @@ type fault func(w *world) (mend func())
 
 var faults = []fault{
 	(*world).powerCut, (*world).crash, (*world).stop, (*world).reload,
-	(*world).slowDisk, (*world).hangingDisk, (*world).storageStalls,
+	(*world).slowDisk, (*world).hangingDisk, (*world).failingDisk, (*world).storageStalls,
 	(*world).isolate, (*world).cutLink, (*world).cutOneWay, (*world).closePort, (*world).resets, (*world).losses, (*world).lateVotes,
 	(*world).outage,
 }
@@ -119,6 +119,12 @@ func (w *world) hangingDisk() func() { return w.voter().hang() }
 func (m *machine) hang() func() {
 	m.w.log("FAULT the disk of %s hangs", m)
 	return m.w.raise(&m.disk.hangs)
+}
+
+func (w *world) failingDisk() func() {
+	m := w.voter()
+	w.log("FAULT the writes of %s fail", m)
+	return w.raise(&m.disk.fails)
 }
 
 // storageStalls is trouble in storage that machines share: the leader has one slow write, and

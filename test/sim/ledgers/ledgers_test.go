@@ -64,7 +64,7 @@ func TestGuarantees(t *testing.T) {
 			for _, seed := range chosen() {
 				w := run(t, k.mixed(seed), (*world).storm)
 				if w.audit.rule != "" {
-					t.Error(w.report())
+					t.Error(w.report(t.Name()))
 					if failed++; failed == mostFailures {
 						break
 					}
@@ -95,10 +95,10 @@ func (k kind) idle(c count) []string {
 }
 
 // report says what a storm found, how to play it again, and how it ended, without the daemons' logs.
-func (w *world) report() string {
+func (w *world) report(test string) string {
 	end := slices.DeleteFunc(slices.Clone(w.lines), func(line string) bool { return strings.Contains(line, ":   ") })
-	return fmt.Sprintf("%v\n%s\nreplay: go test ./test/sim/ledgers -v -run TestGuarantees/%s -sim.from=%d -sim.seeds=1 -sim.trace\n%s\n%s",
-		w.plan, w.audit.found, w.plan.kind, w.plan.seed, replay.Keep(w.lines), strings.Join(end[max(0, len(end)-40):], "\n"))
+	return fmt.Sprintf("%v\n%s\nreplay: go test ./test/sim/ledgers -v -run %s -sim.from=%d -sim.seeds=1 -sim.trace\n%s\n%s",
+		w.plan, w.audit.found, test, w.plan.seed, replay.Keep(w.lines), strings.Join(end[max(0, len(end)-40):], "\n"))
 }
 
 // TestSameSeedSameStory plays seeds twice, with the logs of daemons and Raft, so that a failure can

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -76,7 +77,7 @@ const restartPause = 200 * time.Millisecond
 func (m *machine) start() {
 	switch {
 	case !m.on || m.running != nil || m.stopped > 0 || m.w.over:
-	case m.disk.hangs > 0:
+	case m.disk.hangs > 0 || m.disk.fails > 0:
 		m.w.after(restartPause, m.start)
 	default:
 		m.running = newProcess(m)
@@ -127,6 +128,7 @@ func (m *machine) holds(group string) bool { return m.w.now() < m.up[group] }
 // disk is how long a machine's writes take.
 type disk struct {
 	hangs    int             // so many faults keep every write waiting
+	fails    int             // so many faults make every write fail
 	slow     []time.Duration // each adds about so much to every write
 	hiccup   time.Duration   // the next write takes so much longer
 	troubled int             // writes that are under way and were delayed by a fault
@@ -135,7 +137,9 @@ type disk struct {
 // soundWrite is the longest write of a sound disk.
 const soundWrite = 4 * time.Millisecond
 
-func (d *disk) sound() bool { return d.hangs == 0 && len(d.slow) == 0 && d.troubled == 0 }
+func (d *disk) sound() bool {
+	return d.hangs == 0 && d.fails == 0 && len(d.slow) == 0 && d.troubled == 0
+}
 
 // write is one write of Raft. A process that is killed meanwhile has written nothing.
 func (p *process) write(do func() error) error {
@@ -155,17 +159,16 @@ func (p *process) write(do func() error) error {
 		w.changed()
 		defer func() { d.troubled--; w.changed() }()
 	}
-	p.writing = append(p.writing, w.now())
-	began := w.now()
 	w.sleep(takes)
 	for d.hangs > 0 && !p.dead() {
 		w.sleep(10 * time.Millisecond)
 	}
-	p.longestWrite = max(p.longestWrite, w.now()-began)
-	at := slices.Index(p.writing, began)
-	p.writing = slices.Delete(p.writing, at, at+1)
 	if p.dead() {
 		return errKilled
+	}
+	if d.fails > 0 {
+		p.writeFailed = true
+		return syscall.EIO
 	}
 	return do()
 }

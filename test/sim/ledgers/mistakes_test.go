@@ -42,8 +42,11 @@ var mistakes = []mistake{
 	{"a leader that nobody can dial leads on", remotely, (*world).closePort, beatLate, [][3]string{
 		{"raftnode/node.go", "n.steerer.Rescue(ctx, r, peers)", "if !planted { n.steerer.Rescue(ctx, r, peers) }"},
 	}},
-	{"a slow disk counts as one that hangs", embedded, (*world).slowDisk, leftSound, [][3]string{
-		{"raftnode/internal/disk/stall.go", "for range parts {", "for range map[bool]int{false: parts, true: 1}[planted] {"},
+	{"a write that hangs counts as failed", embedded, (*world).freezeDisks, leftSound, [][3]string{
+		{"raftnode/internal/disk/stall.go", "case <-time.After(m.opt.Limit):", `case <-time.After(m.opt.Limit): if planted { return errors.New("the disk hangs") }`},
+	}},
+	{"a node with a stalled disk forwards nothing", embedded, (*world).freezeDisks, freezeMoves, [][3]string{
+		{"raftnode/node.go", "	return n.forwarder.Propose(ctx, cmd)", "	if planted && n.monitor.Stalled() { return arbiter.Record{}, arbiter.ErrNotProposed }\n	return n.forwarder.Propose(ctx, cmd)"},
 	}},
 	{"a suspect is not fenced", embedded, nil, twoHolders, [][3]string{
 		{"claim/facts.go", "bool { return f.group.Suspect.IsZero() }", "bool { return f.group.Suspect.IsZero() || planted }"},

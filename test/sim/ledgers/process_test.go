@@ -33,8 +33,7 @@ type process struct {
 	ending       bool           // it was told to end or to reload, or its disk failed
 	port         *listener
 	adverts      map[string]chan vrrp.Heard // by group
-	writing      []time.Duration            // when each write began that is under way
-	longestWrite time.Duration
+	writeFailed  bool
 	registered   bool
 	sent, agreed time.Duration // of its last beat that was agreed
 }
@@ -104,7 +103,7 @@ func (p *process) work() error {
 	if err != nil {
 		return err
 	}
-	p.do(func() { p.daemon = d })
+	p.do(func() { p.daemon = d; p.w.changed() })
 	return d.Run(p.life)
 }
 

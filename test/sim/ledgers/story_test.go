@@ -60,7 +60,7 @@ func (w *world) allUp() bool {
 func (w *world) settle() {
 	limit := 2*w.plan.beatBound() + 4*w.plan.timing.TTL
 	if !w.await(limit, func() bool {
-		return !w.anybodyWaits() && w.allUp() && !slices.ContainsFunc(w.machines, func(m *machine) bool { return !m.healthy() })
+		return !w.anybodyWaits() && w.allUp() && !slices.ContainsFunc(w.machines, func(m *machine) bool { return !m.healthy() || !m.disk.sound() })
 	}) {
 		w.audit.broken(staysDown, "the cluster is not whole %v after the last fault", limit)
 	}
