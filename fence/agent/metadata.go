@@ -75,6 +75,9 @@ func Read(ctx context.Context, name string) (*Metadata, error) {
 	return m, m.cutsPower()
 }
 
+// CanPowerOn reports whether the agent has the action on.
+func (m *Metadata) CanPowerOn() bool { return m.actions["on"] }
+
 // find is the path of an agent.
 func find(name string) (string, error) {
 	switch {

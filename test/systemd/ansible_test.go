@@ -53,14 +53,33 @@ func TestAnsible(t *testing.T) {
 	}
 }
 
-func (s *site) installByPlaybook() {
+// TestAnsibleDeploysAFenceScript has the daemons run a script that reads a file of its own.
+func TestAnsibleDeploysAFenceScript(t *testing.T) {
+	tier.Long(t)
+	need.Available(t, nspawn.Available(nspawn.Ansible))
+	t.Parallel()
+	newSite(t, engine{kind: nspawn.Ansible, unit: "ssh.service"}).play(t, func(s *site) {
+		s.run(nspawn.Client, `printf '#!/bin/sh\ngrep -qx "$1" /etc/solevip/outlets || exit 1\n' >pdu.sh; seq 2 >outlets`)
+		s.initForPlaybook(" --script pdu.sh --script-args db1=1,db2=2 --script-files outlets")
+		s.playbook("")
+		s.run("db1", "solevip fence test db2 | grep -F /etc/solevip/pdu.sh | grep -w on")
+		s.repeatPlaybook()
+	})
+}
+
+// initForPlaybook does the README's first step, with other flags in place of the database.
+func (s *site) initForPlaybook(flags string) {
 	s.run(nspawn.Client, fmt.Sprintf(`deb=solevip_$(dpkg-deb --field /mnt/solevip_test.deb Version | tr "~+" ..)_%s.deb
 		cp /mnt/solevip_test.deb $deb; sha256sum $deb >SHA256SUMS
 		sudo() { command sudo "$@" </dev/null; }
 		printf '%%s\n' %s %[2]s | {
 %s
-}`, runtime.GOARCH, nspawn.BMCPassword, manual.README(s.t, databaseFlag, "").Init))
+}`, runtime.GOARCH, nspawn.BMCPassword, manual.README(s.t, databaseFlag, flags).Init))
 	s.slowDown()
+}
+
+func (s *site) installByPlaybook() {
+	s.initForPlaybook("")
 	s.run(nspawn.Client, "cp -a orders good")
 	s.playbook("--diff -v")
 

@@ -2,12 +2,15 @@ package scaffold
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 
 	"github.com/solevip/solevip/cert"
@@ -15,7 +18,6 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/cmd/solevip/internal/perm"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
-	"github.com/solevip/solevip/cmd/solevip/internal/wire/fencing"
 	"github.com/solevip/solevip/config"
 )
 
@@ -58,21 +60,15 @@ cluster:
 	if s.Protection == config.ProtectFence {
 		b.WriteString("  reconnect_grace: 30s  # after a network outage or a boot, wait this long before fencing a holder\n")
 	}
-	s.ledger.render(&b, file)
+	if s.plan.watchdog != "" {
+		fmt.Fprintf(&b, "  watchdog: {device: %s}  # the time-out is half the ttl\n", yamlText(s.plan.watchdog))
+	}
+	s.ledger.render(&b, s.ttl, file)
 	b.WriteString(`
 metrics:
   listen: 127.0.0.1:9420  # status page and Prometheus metrics
 `)
-	if len(s.BMCs) > 0 {
-		b.WriteString("\nfencing:  # how to power off each member\n")
-	}
-	for _, n := range s.BMCs {
-		fmt.Fprintf(&b, `  %s:
-    then: on  # power it on again after the failover
-    levels:
-      - - ipmi: {address: %s, username: %s, password_file: %s}
-`, yamlText(n.Name), yamlText(n.Address), yamlText(s.BMCUser), file(n.Name+".pass"))
-	}
+	s.plan.render(&b, s.Members, file)
 	if !s.ledger.arbitersOnly {
 		s.renderGroup(&b)
 	}
@@ -84,8 +80,18 @@ func (s *setup) renderGroup(b *bytes.Buffer) {
 groups:
   %s:
     protection: %s
-    priority:
 `, yamlText(s.Group), s.Protection)
+	// A list that names new-boot trusts it on every machine, so the machines must be known to be physical.
+	const accept = "    accept: [released, power-off-verified, operator-attested%s]  # what counts as fencing\n"
+	switch {
+	case s.acceptsWatchdog() && s.machines == physical:
+		fmt.Fprintf(b, accept, ", new-boot, watchdog-assumed")
+	case s.acceptsWatchdog():
+		fmt.Fprintf(b, accept, ", watchdog-assumed")
+	case s.Protection == config.ProtectFence && s.machines == virtual:
+		fmt.Fprintf(b, accept, "")
+	}
+	b.WriteString("    priority:\n")
 	for rank, n := range s.Members {
 		fmt.Fprintf(b, "      %s: %d\n", yamlText(n.Name), 200-200*rank/len(s.Members))
 	}
@@ -106,7 +112,7 @@ groups:
     # list its parts in the order of their start (docs/services.md):
     # services:
 `)
-	if config.Protection(s.Protection) == config.ProtectFence {
+	if s.Protection == config.ProtectFence && !s.acceptsWatchdog() {
 		b.WriteString("    #   - mount: {device: /dev/disk/by-label/data, path: /srv/data}\n")
 	}
 	b.WriteString("    #   - addresses\n    #   - unit: nginx.service\n")
@@ -114,7 +120,7 @@ groups:
 
 // write makes a new directory with the files of all nodes, and checks them. After an error nothing
 // is left of it.
-func (s *setup) write(dir string) (warnings []config.Problem, err error) {
+func (s *setup) write(ctx context.Context, dir string) (_ *config.Config, err error) {
 	conf, err := config.Parse("solevip.yaml", s.render(perm.ConfigDir), config.Options{})
 	if err != nil {
 		return nil, err
@@ -141,13 +147,19 @@ func (s *setup) write(dir string) (warnings []config.Problem, err error) {
 		if err := s.writeNode(own, authority, n.Name); err != nil {
 			return nil, err
 		}
-		// This is check --node, without the questions that only the node's own machine can answer.
-		o := config.Options{Node: n.Name, Files: config.NeedFiles, CheckDevice: fencing.ValidateDevice, Machine: config.Machine{Certificate: certs.Validator(n.Name)}}
-		if _, err := config.Parse("solevip.yaml", s.render(own), o); err != nil {
+		o := checkOptions(ctx, s.agents)
+		o.Node, o.Machine.Certificate = n.Name, certs.Validator(n.Name)
+		checked, err := config.Parse("solevip.yaml", s.render(own), o)
+		if err != nil {
 			return nil, err
 		}
+		for _, w := range checked.Warnings {
+			if w.Section == "fencing" && !slices.ContainsFunc(conf.Warnings, func(known config.Problem) bool { return known.What == w.What }) {
+				conf.Warnings = append(conf.Warnings, w)
+			}
+		}
 	}
-	return conf.Warnings, nil
+	return &conf, nil
 }
 
 // writeNode writes what belongs in a node's /etc/solevip. A node gets only the secrets that it uses.
@@ -162,19 +174,23 @@ func (s *setup) writeNode(dir, authority, node string) error {
 			return err
 		}
 	}
-	if err := s.ledger.addFiles(files, s.Cluster, node); err != nil {
+	if err := s.ledger.addFiles(files, s.sources, s.Cluster, node); err != nil {
 		return err
 	}
-	for target, password := range s.passwords {
-		if _, member := s.passwords[node]; member && target != node {
-			files[target+".pass"] = password
+	modes := map[string]fs.FileMode{}
+	if indexOf(s.Members, node) >= 0 {
+		for _, f := range s.plan.filesFor(node) {
+			if other, taken := files[f.name]; taken && !bytes.Equal(other, f.content) {
+				return hint.With(fmt.Errorf("%s would get two different files named %s", node, f.name), "rename yours")
+			}
+			files[f.name], modes[f.name] = f.content, f.mode
 		}
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
 	for name, content := range files {
-		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, name), content, cmp.Or(modes[name], 0o600)); err != nil {
 			return err
 		}
 	}

@@ -9,11 +9,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/internal/input"
 )
 
 // These are a node's files for etcd or for shared arbiters.
@@ -35,8 +37,7 @@ type ledger struct {
 
 	arbitersOnly bool
 
-	read   map[string][]byte // by path, because a file may be a pipe
-	issued []string          // the files that init added to the arbiters' authority
+	issued []string // the files that init added to the arbiters' authority
 }
 
 func (l *ledger) addFlags(c *cobra.Command) {
@@ -70,7 +71,8 @@ func (l *ledger) checkFlags(c *cobra.Command) error {
 	for _, flags := range [][]string{ // the first excludes the others
 		{"etcd", "arbiters", "shared-arbiters"},
 		{"shared-arbiters", "arbiters"},
-		{"arbiters-only", "etcd", "shared-arbiters", "members", "group", "vip", "vrid", "interface", "protection", "ipmi", "ipmi-user", "ipmi-password-file", "database"},
+		{"arbiters-only", "etcd", "shared-arbiters", "members", "group", "vip", "vrid", "interface", "protection", "database", "machines", "watchdog", "watchdog-evidence"},
+		append([]string{"arbiters-only"}, deviceFlags()...),
 	} {
 		if i := slices.IndexFunc(flags[1:], given); i >= 0 && given(flags[0]) {
 			return fmt.Errorf("--%s and --%s exclude each other", flags[0], flags[i+1])
@@ -93,7 +95,7 @@ func yamlList(texts []string) string {
 }
 
 // render writes the section ledger. The function file returns the path of a node's file.
-func (l *ledger) render(b *bytes.Buffer, file func(string) string) {
+func (l *ledger) render(b *bytes.Buffer, chosenTTL time.Duration, file func(string) string) {
 	const ttl = "  ttl: %s  # failover begins this long after the last lease renewal\n"
 	tls := "ca: " + file(ledgerCA)
 	if len(l.shared) > 0 || l.etcdTLS.Cert != "" {
@@ -102,11 +104,11 @@ func (l *ledger) render(b *bytes.Buffer, file func(string) string) {
 	b.WriteString("\nledger:\n")
 	switch {
 	case l.arbitersOnly:
-		b.WriteString("  ttl: 1.5s  # at most the shortest ttl of the clusters that they serve\n")
+		fmt.Fprintf(b, "  ttl: %s  # at most the shortest ttl of the clusters that they serve\n", cmp.Or(chosenTTL, 1500*time.Millisecond))
 	case len(l.shared) > 0:
-		fmt.Fprintf(b, ttl+"  failsafe: true\n  backend: remote\n  arbiters: %s\n  tls: {%s}\n", "3s", yamlList(l.shared), tls)
+		fmt.Fprintf(b, ttl+"  failsafe: true\n  backend: remote\n  arbiters: %s\n  tls: {%s}\n", cmp.Or(chosenTTL, 3*time.Second), yamlList(l.shared), tls)
 	case len(l.etcd) > 0: // with its defaults, etcd's elections take up to 2 s
-		fmt.Fprintf(b, ttl+"  failsafe: true\n  backend: etcd\n  etcd:\n    endpoints: %s\n", "4s", yamlList(l.etcd))
+		fmt.Fprintf(b, ttl+"  failsafe: true\n  backend: etcd\n  etcd:\n    endpoints: %s\n", cmp.Or(chosenTTL, 4*time.Second), yamlList(l.etcd))
 		if l.etcdTLS.CA != "" {
 			fmt.Fprintf(b, "    tls: {%s}\n", tls)
 		}
@@ -114,12 +116,12 @@ func (l *ledger) render(b *bytes.Buffer, file func(string) string) {
 			fmt.Fprintf(b, "    username: %s\n    password_file: %s\n", yamlText(l.etcdUser), file(ledgerPassword))
 		}
 	default:
-		fmt.Fprintf(b, ttl, "3s")
+		fmt.Fprintf(b, ttl, cmp.Or(chosenTTL, 3*time.Second))
 	}
 }
 
 // addFiles adds a node's credentials for the ledger to its files.
-func (l *ledger) addFiles(files map[string][]byte, cluster, node string) (err error) {
+func (l *ledger) addFiles(files map[string][]byte, user sources, cluster, node string) (err error) {
 	from := l.etcdTLS.For(node)
 	if len(l.shared) > 0 {
 		if from, err = l.admit(cluster, node); err != nil {
@@ -130,12 +132,11 @@ func (l *ledger) addFiles(files map[string][]byte, cluster, node string) (err er
 		if f.path == "" {
 			continue
 		}
-		if l.read[f.path] == nil {
-			if l.read[f.path], err = config.Read(f.path); err != nil {
-				return fmt.Errorf("credentials for the ledger: %w", cmp.Or(errors.Unwrap(err), err))
-			}
+		content, err := user.read(f.path)
+		if err != nil {
+			return fmt.Errorf("credentials for the ledger: %w", err)
 		}
-		files[strings.ReplaceAll(f.name, "{node}", node)] = l.read[f.path]
+		files[strings.ReplaceAll(f.name, "{node}", node)] = input.Decoded(content)
 	}
 	return nil
 }

@@ -10,34 +10,51 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/fencing"
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/doctor"
 	"github.com/solevip/solevip/internal/dbkind"
 )
 
 // setup holds the answers that describe a new cluster.
 type setup struct {
 	Cluster, Group, Interface string
-	Members, Arbiters, BMCs   []host
+	Members, Arbiters         []host
 	VIP                       netip.Prefix
 	VRID                      uint8
 	Protection                config.Protection
-	BMCUser                   string
 	Database                  dbkind.Kind // without a name if the group has none
 
-	guided       bool // a person at a terminal describes the group, so optional settings are asked, too
-	ledger       ledger
-	passwordFile string
-	passwords    map[string][]byte // of the BMCs, by member
+	machines  string        // physical, virtual, or "" if unknown
+	ttl       time.Duration // zero: the default
+	onlyArmed bool          // the watchdog's reset is no evidence
+
+	terminal bool
+	guided   bool // a person at a terminal describes the group, so optional settings are asked, too
+	ledger   ledger
+	plan     plan
+	sources  sources
+	agents   *fencing.Agents
 }
 
-// host is a node, and its own address or that of its BMC.
+const (
+	physical = "physical"
+	virtual  = "virtual"
+)
+
+// host is a node and its address.
 type host struct{ Name, Address string }
+
+func (s *setup) acceptsWatchdog() bool {
+	return s.Protection == config.ProtectFence && s.plan.watchdog != "" && !s.onlyArmed
+}
 
 // Nodes are the members and the arbiters.
 func (s *setup) Nodes() []host { return slices.Concat(s.Members, s.Arbiters) }
@@ -45,6 +62,7 @@ func (s *setup) Nodes() []host { return slices.Concat(s.Members, s.Arbiters) }
 // question is one setting of init. Its flag and its answer are written alike.
 type question struct {
 	flag, text string
+	intro      string      // shown before the question at a terminal
 	suggested  string      // what an empty answer means
 	needed     func() bool // nil: always
 	parse      func(answer string) error
@@ -63,10 +81,10 @@ func (s *setup) questions() []question {
 		{flag: "group", text: "name of the service behind the VIP, such as mysql", parse: parseName(&s.Group)},
 		{flag: "vip", text: "virtual IP, such as 10.0.0.100/24", parse: s.parseVIP},
 		{flag: "interface", text: "network interface on the members, such as eth0", parse: func(text string) error { s.Interface = text; return nil }},
-		{flag: "protection", text: "protection: fence (powers off a failed node by IPMI) or lease (needs no device, not for databases)", suggested: "fence", parse: s.parseProtection, needed: func() bool { return s.Protection == "" }},
-		{flag: "ipmi", text: "each member's BMC, as HOSTNAME=IP,HOSTNAME=IP", parse: s.parseBMCs, needed: fenced},
-		{flag: "ipmi-user", text: "user name on the BMCs", parse: func(text string) error { s.BMCUser = text; return nil }, needed: fenced},
-		{flag: "database", text: "database behind the VIP: " + strings.Join(dbkind.Names(), ", ") + " or " + noDatabase, suggested: noDatabase, parse: s.parseDatabase, needed: func() bool { return s.guided && fenced() }},
+		{flag: "protection", intro: protectionMenu, text: "protection: fence, or its devices (ipmi, redfish, webhook, script, agent, watchdog), or lease", suggested: "fence", parse: s.parseProtection, needed: func() bool { return s.Protection == "" }},
+		{flag: "watchdog-evidence", text: "count the watchdog's reset as fencing: yes, or no to only arm it", suggested: "yes", parse: s.parseEvidence, needed: func() bool { return s.guided && s.plan.watchdog != "" && len(s.plan.levels) > 0 }},
+		{flag: "machines", intro: machinesIntro, text: "type of the members' machines: physical or virtual", parse: s.parseMachines, needed: func() bool { return s.guided }},
+		{flag: "database", text: "database behind the VIP: " + strings.Join(dbkind.Names(), ", ") + " or " + none, suggested: none, parse: s.parseDatabase, needed: func() bool { return s.guided && fenced() }},
 	}
 }
 
@@ -75,8 +93,9 @@ func (s *setup) addFlags(c *cobra.Command) {
 	for _, q := range s.questions() {
 		c.Flags().Var(new(listFlag), q.flag, q.text)
 	}
-	c.Flags().StringVar(&s.passwordFile, "ipmi-password-file", "", "file with the BMCs' password; {node} in its name stands for each member")
+	c.Flags().DurationVar(&s.ttl, "ttl", 0, "how long a holder may pause before a failover begins (default: 3s, 4s on etcd, 10s on virtual machines or with a watchdog)")
 	c.Flags().Uint8Var(&s.VRID, "vrid", 0, "VRRP router ID, unique on the network (default: the last byte of the virtual IP)")
+	s.plan.addFlags(c)
 	s.ledger.addFlags(c)
 }
 
@@ -94,9 +113,9 @@ func (s *setup) complete(c *cobra.Command) error {
 	if err := s.ledger.checkFlags(c); err != nil {
 		return cli.UsageError(err)
 	}
-	terminal := cli.IsTerminal(c.InOrStdin()) // before ask puts a buffer in front of it
-	s.guided = terminal && !c.Flags().Changed("group")
-	if c.Flags().Changed("ipmi") {
+	s.terminal = cli.IsTerminal(c.InOrStdin()) // before ask puts a buffer in front of it
+	s.guided = s.terminal && !c.Flags().Changed("group")
+	if s.plan.chosen() {
 		s.Protection = config.ProtectFence
 	}
 	for _, q := range s.questions() {
@@ -105,12 +124,19 @@ func (s *setup) complete(c *cobra.Command) error {
 				return cli.UsageError(fmt.Errorf("--%s: %w", q.flag, err))
 			}
 		} else if q.needed == nil || q.needed() {
+			if s.terminal {
+				fmt.Fprint(c.ErrOrStderr(), q.intro)
+			}
 			if err := q.ask(c); err != nil {
 				return err
 			}
 		}
 	}
-	return s.readPasswords(c, terminal)
+	// A watchdog gets half the ttl. Many can't be set to a second, and a stall must not trigger one.
+	if s.machines == virtual || s.plan.watchdog != "" {
+		s.ttl = cmp.Or(s.ttl, doctor.VirtualTTL)
+	}
+	return s.plan.complete(c, s)
 }
 
 // ask repeats a question until the answer is usable.
@@ -151,14 +177,19 @@ func parseName(to *string) func(string) error {
 	}
 }
 
+// isAddress reports whether a text is an IP address, with or without a port.
+func isAddress(text string) bool {
+	_, alone := netip.ParseAddr(text)
+	_, withPort := netip.ParseAddrPort(text)
+	return alone == nil || withPort == nil
+}
+
 func parseHosts(to *[]host) func(string) error {
 	return func(text string) error {
 		*to = nil
 		for pair := range strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")) {
 			name, address, _ := strings.Cut(pair, "=")
-			_, alone := netip.ParseAddr(address)
-			_, withPort := netip.ParseAddrPort(address)
-			if !plainName.MatchString(name) || alone != nil && withPort != nil {
+			if !plainName.MatchString(name) || !isAddress(address) {
 				return fmt.Errorf("%q is not a host name and an IP address, such as db1=10.0.0.5", pair)
 			}
 			*to = append(*to, host{name, address})
@@ -177,24 +208,6 @@ func (s *setup) parseMembers(text string) error {
 	return nil
 }
 
-func (s *setup) parseBMCs(text string) error {
-	if s.Protection != config.ProtectFence {
-		return errors.New("protection lease uses no BMC; leave out one of the two flags")
-	}
-	if err := parseHosts(&s.BMCs)(text); err != nil {
-		return err
-	}
-	for _, m := range s.Members {
-		if !slices.ContainsFunc(s.BMCs, func(bmc host) bool { return bmc.Name == m.Name }) {
-			return fmt.Errorf("the BMC of %s is missing", m.Name)
-		}
-	}
-	if len(s.BMCs) != len(s.Members) {
-		return errors.New("name one BMC for each member, and none for other nodes")
-	}
-	return nil
-}
-
 func (s *setup) parseVIP(text string) (err error) {
 	if a, err := netip.ParseAddr(text); err == nil {
 		text += "/" + strconv.Itoa(a.BitLen())
@@ -206,18 +219,38 @@ func (s *setup) parseVIP(text string) (err error) {
 	return nil
 }
 
-func (s *setup) parseProtection(text string) error {
-	s.Protection = config.Protection(strings.ToLower(text))
-	if s.Protection != config.ProtectFence && s.Protection != config.ProtectLease {
-		return fmt.Errorf("write fence or lease, not %q", text)
+func (s *setup) parseProtection(text string) (err error) {
+	s.Protection, err = s.plan.choose(text)
+	return err
+}
+
+func (s *setup) parseEvidence(text string) error {
+	text = strings.ToLower(text)
+	s.onlyArmed = slices.Contains([]string{"no", "n", "false", "off"}, text)
+	switch {
+	case !s.onlyArmed && !slices.Contains([]string{"yes", "y", "true", "on"}, text):
+		return fmt.Errorf("write yes or no, not %q", text)
+	case s.plan.watchdog == "":
+		return errors.New("needs --watchdog")
 	}
 	return nil
 }
 
-const noDatabase = "none"
+const machinesIntro = `
+A holder that pauses for longer than the ttl counts as failed. Snapshots and live migrations pause
+virtual machines, so these get a ttl of 10s instead of 3s. A failover after a crash takes that long.
+
+`
+
+func (s *setup) parseMachines(text string) error {
+	if s.machines = strings.ToLower(text); s.machines != physical && s.machines != virtual {
+		return fmt.Errorf("write physical or virtual, not %q", text)
+	}
+	return nil
+}
 
 func (s *setup) parseDatabase(text string) error {
-	if text = strings.ToLower(text); text == noDatabase {
+	if text = strings.ToLower(text); text == none {
 		return nil
 	}
 	kind, err := dbkind.Lookup(text)
@@ -225,31 +258,9 @@ func (s *setup) parseDatabase(text string) error {
 		return err
 	}
 	if s.Protection != config.ProtectFence {
-		return errors.New("a database needs protection fence: give --ipmi, or add another fence device and the database to the configuration afterwards")
+		return errors.New("a database needs protection fence: give --ipmi, --redfish, --webhook, --script, --agent or --watchdog")
 	}
 	s.Database = kind
-	return nil
-}
-
-// readPasswords reads each file once, because it may be a pipe.
-func (s *setup) readPasswords(c *cobra.Command, terminal bool) (err error) {
-	s.passwords = map[string][]byte{}
-	files := map[string][]byte{}
-	for _, bmc := range s.BMCs {
-		path := strings.ReplaceAll(s.passwordFile, "{node}", bmc.Name)
-		password, read := files[path]
-		switch {
-		case path == "":
-			if password, err = askSecret(c, terminal, fmt.Sprintf("Password of %s on the BMC of %s:", s.BMCUser, bmc.Name)); err != nil {
-				return unanswered(c, "ipmi-password-file")
-			}
-		case !read:
-			if password, err = config.Read(path); err != nil {
-				return fmt.Errorf("--ipmi-password-file: %w", cmp.Or(errors.Unwrap(err), err))
-			}
-		}
-		files[path], s.passwords[bmc.Name] = password, password
-	}
 	return nil
 }
 

@@ -63,6 +63,12 @@ func (a *Agents) OffTime(ctx context.Context) func(config.Agent) time.Duration {
 	}
 }
 
+// CannotPowerOn reports whether an agent is known to lack the action on.
+func (a *Agents) CannotPowerOn(ctx context.Context, name string) bool {
+	m, err := a.metadata(ctx, name)
+	return err == nil && !m.CanPowerOn()
+}
+
 func (a *Agents) device(ctx context.Context, c config.Agent) (fence.Device, error) {
 	m, err := a.metadata(ctx, c.Name)
 	if err != nil {

@@ -1,0 +1,65 @@
+package scaffold
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/fencing"
+	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/doctor"
+)
+
+// notes says what the new cluster will not survive, and what its devices need.
+func notes(s *setup, conf config.Config) []string {
+	all := []string{}
+	add := func(applies bool, format string, args ...any) {
+		if applies {
+			all = append(all, fmt.Sprintf(format, args...))
+		}
+	}
+	var order []string
+	for _, l := range s.plan.levels {
+		order = append(order, l.name)
+	}
+	add(len(order) > 1, "Fencing tries %s. Each level alone must cut all power of a machine.", strings.Join(order, ", then "))
+	add(s.Protection == config.ProtectLease, `With protection: lease, a holder that loses quorum takes down the VIP before another node
+takes it. But the holder is not fenced. Its service may go on writing to shared storage or replicas,
+and a paused virtual machine may answer for a few seconds when it resumes. Databases need fence.`)
+	add(len(fencing.OnlyByBMC(conf)) > 0, `A BMC loses power with its machine. If a holder loses all power, the VIP stays down until you run
+solevip fence confirm. To fail over then, add a switched PDU as a second level (--webhook, --script
+or --agent), or add --watchdog.`)
+	effect := "loses the VIP"
+	if s.Protection == config.ProtectFence {
+		effect = "is fenced"
+	}
+	add(len(s.Members) > 0 && s.machines != physical && conf.Timing.TTL < doctor.VirtualTTL, `The ttl is %v: a holder that pauses for longer %s. A snapshot or a live migration can pause
+a virtual machine that long, so use --ttl %v there. A failover after a crash takes about one ttl.`, conf.Timing.TTL, effect, doctor.VirtualTTL)
+	add(s.machines == virtual && conf.Timing.TTL >= doctor.VirtualTTL, `The ttl is %v, because a virtual machine that pauses for longer than the ttl %s.
+A failover after a crash takes about one ttl.`, conf.Timing.TTL, effect)
+	add(s.acceptsWatchdog(), `The watchdog counts as fencing: a failed holder is taken for reset, without a check, after the ttl
+of %v and half as long again. That is unsafe with shared storage, or if a machine may be paused.
+Each member needs %s (see wdctl); softdog does not count.`, conf.Timing.TTL, s.plan.watchdog)
+	add(s.acceptsWatchdog() && s.machines != physical && len(order) == 0, `A reboot does not count as fencing, because a hypervisor could run a machine twice. If a holder boots
+before the failover, run solevip fence confirm. To avoid that, add a power device, or give
+--machines physical if that is true.`)
+	add(len(s.plan.staysOff) > 0, "A fenced machine stays off, because a device can't power it on. A webhook needs {action} for that.")
+	for _, l := range s.plan.levels {
+		add(l.name == "agent", "Install the fence agent on every member. Debian's package is fence-agents.")
+		add(l.name == "script" && ignoresTarget(l), `The script gets the same arguments for two members, and does not mention SOLEVIP_TARGET. It may
+switch the wrong machine. Give --script-args HOSTNAME=ARG,HOSTNAME=ARG.`)
+		add(l.usesSystemCAs(), `The members will refuse a self-signed certificate of the %s device. For such a one give --%[1]s-ca,
+or --%[1]s-fingerprint with what this prints after the =:
+  openssl s_client -connect ADDRESS:443 </dev/null | openssl x509 -noout -fingerprint -sha256`, l.name)
+	}
+	return all
+}
+
+// ignoresTarget reports whether a level's script has no apparent way to tell two members apart.
+func ignoresTarget(l *level) bool {
+	return slices.ContainsFunc(l.devices, func(d *device) bool {
+		twin := func(other *device) bool { return other.target != d.target && slices.Equal(other.fields, d.fields) }
+		return slices.ContainsFunc(l.devices, twin) && !bytes.Contains(d.files[0].content, []byte("SOLEVIP_TARGET"))
+	})
+}
