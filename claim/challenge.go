@@ -27,6 +27,8 @@ func (m *Machine) challenge(now time.Duration) (Action, reason) {
 		return nil, becausef(problem.ReasonClaimedElsewhere, "%s is taking over the group", g.Holder.Node)
 	case !g.Holder.IsZero() && now < m.silentAt():
 		return nil, because(problem.ReasonHeldElsewhere, g.Holder.Node+" holds the group and renews its lease")
+	case m.keptStopped().given():
+		return nil, m.keptStopped()
 	case m.rec.HeirsOf(g).Exclude(m.cfg.Self.Node):
 		return nil, reasonOf(WhyNoHeir(m.rec, g, m.cfg.Self.Node))
 	case now < m.heldBack && m.shotNeeded():

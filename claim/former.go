@@ -62,7 +62,7 @@ func (f *facts) spared(now time.Duration) reason {
 		return reason{}
 	}
 	silent := f.expired(s.Node, now)
-	is, patience := f.rec.Nodes[s.Node].Boot, f.cfg.Grace
+	is, patience := f.rec.Nodes[s.Node].Boot, f.grace(s.Node)
 	if is.Space() != s.Space() {
 		patience += f.takeover(s.Node)
 	}

@@ -87,7 +87,7 @@ func (m *Machine) Grip() (permit, any, hung bool) {
 		return false, false, false
 	}
 	_, permit = m.permit(m.now)
-	return permit, m.any(), m.strays && m.cfg.Patience > 0 && m.now >= m.strayAt+m.cfg.Patience
+	return permit, m.any(), m.strays && m.cfg.Patience > 0 && m.now >= m.strayAt+m.patience()
 }
 
 // Permit is the right to have the addresses up, if there is one now.

@@ -28,7 +28,7 @@ func (f *facts) mayRelease(now time.Duration) bool {
 // would take down as well. A suspect whose demote hook failed gets one more attempt, and no more
 // time than that.
 func (f *facts) releasesUntil() time.Duration {
-	grace := f.cfg.Grace
+	grace := f.grace(f.group.Suspect.Node)
 	if f.dirty && grace > 0 {
 		grace = DemotePause + min(grace, DemotePause)
 	}

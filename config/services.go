@@ -21,19 +21,22 @@ type Service struct {
 	Mount  *Mount         `mapstructure:"mount" hint:"write mount: {device: /dev/san/files, path: /srv/files}"`
 	Agent  *ResourceAgent `mapstructure:"agent" short:"name" hint:"write agent: {name: LVM-activate, options: {vgname: san}}"`
 
-	StartTimeout time.Duration `mapstructure:"start_timeout" computed:"90s, or the agent's own" range:"100ms-2h"`
-	StopTimeout  time.Duration `mapstructure:"stop_timeout" computed:"90s, or the agent's own" range:"100ms-2h"`
+	StartTimeout time.Duration `mapstructure:"start_timeout" computed:"90s, or the unit's or agent's own" range:"100ms-2h"`
+	StopTimeout  time.Duration `mapstructure:"stop_timeout" computed:"90s, or the unit's or agent's own" range:"100ms-2h"`
 	// LookTimeout limits one look at the item's state.
 	LookTimeout time.Duration `mapstructure:"-"`
 	Interval    time.Duration `mapstructure:"interval" computed:"2s; for an agent 10s" range:"100ms-1h"`
 	// Restarts is how often the holder restarts the item within ten minutes before it hands over.
 	Restarts int `mapstructure:"restarts" computed:"2; for a mount 0" range:"0-100"`
+
+	// These say that the file sets no time-out for a unit; see [service.Timing].
+	ExtendStart, ExtendStop bool `mapstructure:"-"`
 }
 
 const (
 	maxServices = 32 // in one group, without the marker
 
-	serviceTimeout   = 90 * time.Second // as in systemd
+	serviceTimeout   = service.DefaultTimeout
 	serviceLook      = 10 * time.Second
 	serviceInterval  = 2 * time.Second
 	serviceRestarts  = 2
@@ -48,6 +51,7 @@ func (s Service) spec() service.Spec {
 	switch {
 	case s.Unit != "":
 		out.Kind, out.Name = service.KindUnit, s.Unit
+		out.Timing.ExtendStart, out.Timing.ExtendStop = s.ExtendStart, s.ExtendStop
 	case s.Mount != nil:
 		out.Kind, out.Name = service.KindMount, s.Mount.Path
 		out.Mount = service.Mount{Device: s.Mount.Device, Type: s.Mount.Type, Options: s.Mount.Options}
@@ -156,6 +160,7 @@ func validateService(rep *report.Report, g *Group, s *Service, path string) {
 		rep.Error(path, "has "+strings.Join(kinds, " and ")+", but an item is of one kind", "begin each with a dash of its own, in the order in which they start")
 	case s.Unit != "":
 		s.Unit = validateUnit(rep, s.Unit, path+".unit")
+		s.ExtendStart, s.ExtendStop = s.StartTimeout == 0, s.StopTimeout == 0
 	case s.Mount != nil:
 		validateMount(rep, s.Mount, path+".mount")
 		restarts = 0

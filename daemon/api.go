@@ -31,6 +31,16 @@ func (d *Daemon) LedgerInForce(ctx context.Context) (int, error) {
 	return mailbox.Ask(ctx, d.mailbox, func(time.Duration) int { return d.ledger.Record().Version })
 }
 
+// ExtraServiceTime is how much longer a group's start or stop may take here than the options say.
+func (d *Daemon) ExtraServiceTime(ctx context.Context) (time.Duration, error) {
+	return mailbox.Ask(ctx, d.mailbox, func(time.Duration) (extra time.Duration) {
+		for _, g := range d.loop.groups.all {
+			extra = max(extra, g.services.state.Extra.Start, g.services.extraStopTime(g.o))
+		}
+		return extra
+	})
+}
+
 // Promise answers a holder that renews without the ledger. The caller has authenticated the node
 // that the request names.
 func (d *Daemon) Promise(ctx context.Context, req claim.PromiseRequest) (claim.Promise, error) {

@@ -186,7 +186,7 @@ func (t *groupTable) updateSession(cl *snapshot.Cluster, s *claim.Session) (news
 		}
 	}
 	unfit, served, probes := map[string]string{}, map[string]arbiter.Served{}, map[string]arbiter.Probe{}
-	var replicas strings.Builder
+	var replicas, notes strings.Builder
 	for _, g := range t.all {
 		if g.o.Member && !g.unfit.IsZero() {
 			unfit[g.o.Name] = g.unfit.What
@@ -196,6 +196,9 @@ func (t *groupTable) updateSession(cl *snapshot.Cluster, s *claim.Session) (news
 		}
 		if p := g.probe(); p != "" {
 			probes[g.o.Name] = p
+		}
+		if g.o.Member && g.protected() {
+			notes.WriteString(g.machine.ServiceNotes(cl.Record).Lines(g.o.Name))
 		}
 		if g.keeper != nil { // by the ledger's name, because other nodes may configure another
 			is := g.snapshot(cl)
@@ -208,7 +211,7 @@ func (t *groupTable) updateSession(cl *snapshot.Cluster, s *claim.Session) (news
 		s.ReportEvery(proof.Every)
 	}
 	news = s.TellServers(servers) || news
-	news = s.TellProbes(arbiter.Probes(probes)) || news
+	news = s.TellProbes(arbiter.Probes(probes)+notes.String()) || news
 	return s.TellUnfit(arbiter.Unfit(unfit)+replicas.String()) || news
 }
 

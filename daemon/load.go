@@ -77,7 +77,7 @@ func (ld *loader) addGroup(now time.Duration, o Group) *group {
 	if o.Member {
 		c.Inherited, c.Abandoned = ld.o.inheritance(now, o, ld.log), ld.o.abandoned(o)
 		sv = formerServices(ld.o, o, ld.log)
-		c.Patience += 2 * sv.formerStopTime(o)
+		c.Patience += 2 * sv.formerHookTime(o)
 		if c.Inherited == nil {
 			c.Abandoned = cmp.Or(c.Abandoned, sv.formerEpoch)
 		}

@@ -49,9 +49,10 @@ type eventLoop struct {
 	reporter  *reporter
 
 	// This is its own state.
-	standby string // why this node is on standby, by the last delivered record
-	dangers alert.DangerLog
-	stopBy  time.Duration // when a stop gives up waiting
+	standby   string // why this node is on standby, by the last delivered record
+	dangers   alert.DangerLog
+	stopBy    time.Duration // when a stop gives up waiting
+	extraStop time.Duration // the sum of the services' extra time that stopBy allows for
 }
 
 // never is the time of a timer that is not set.
@@ -251,6 +252,7 @@ func (l *eventLoop) tick(now time.Duration) {
 // and the end of a maintenance.
 func (l *eventLoop) checkOncePerSecond(now time.Duration) {
 	l.proposer.expireMaintenance(now)
+	l.extendStop(now)
 	l.power.closeForgotten(now)
 	l.power.tendCycles(now)
 	l.loader.dropLeftovers(now)
@@ -280,8 +282,9 @@ func (l *eventLoop) stop(now time.Duration, why string) {
 	l.stopBy = now + l.o.TTL
 	l.log.Info("solevip is stopping", "reason", why)
 	for _, g := range l.groups.all {
-		l.stopBy = max(l.stopBy, now+l.o.TTL+g.o.handOverTime()+g.services.formerStopTime(g.o))
+		l.stopBy = max(l.stopBy, now+l.o.TTL+g.o.handOverTime()+g.services.extraStopTime(g.o))
 	}
+	l.extraStop = extraStopOf(l.groups.all)
 	l.stepper.stopGroups(now)
 	l.stopBy += time.Duration(len(l.groups.all)/groupsPerSecond) * time.Second
 	if l.cycler.Pending() {
@@ -289,6 +292,16 @@ func (l *eventLoop) stop(now time.Duration, why string) {
 	}
 	if l.o.Stopping != nil {
 		l.o.Stopping(l.stopBy - now)
+	}
+}
+
+// extendStop allows for a unit's longer time-out that was first read during the stop.
+func (l *eventLoop) extendStop(now time.Duration) {
+	if more := extraStopOf(l.groups.all) - l.extraStop; l.stepper.stopping && more > 0 {
+		l.stopBy, l.extraStop = l.stopBy+more, l.extraStop+more
+		if l.o.Stopping != nil {
+			l.o.Stopping(l.stopBy - now)
+		}
 	}
 }
 

@@ -43,12 +43,30 @@ func formerServices(o *Options, g Group, log *slog.Logger) (sv services) {
 	return sv
 }
 
-// formerStopTime is how much longer a stop may take than the file says, for what it no longer lists.
-func (sv *services) formerStopTime(g Group) time.Duration {
+// formerHookTime is how much longer the demote hook of a former file may take than the present one.
+func (sv *services) formerHookTime(g Group) time.Duration {
 	if sv.former == nil {
 		return 0
 	}
-	return max(0, sv.former.List.StopTime()-g.Services.StopTime()) + max(0, sv.former.Demote.Timeout-g.Demote.Timeout)
+	return max(0, sv.former.Demote.Timeout-g.Demote.Timeout)
+}
+
+// extraStopTime is how much longer a stop may take than the file says.
+func (sv *services) extraStopTime(g Group) time.Duration {
+	return sv.state.Extra.Stop + sv.formerHookTime(g)
+}
+
+func extraStopOf(groups []*group) (sum time.Duration) {
+	for _, g := range groups {
+		sum += g.services.state.Extra.Stop
+	}
+	return sum
+}
+
+// inspected is the runner's state as the group's machine needs it.
+func (sv *services) inspected() claim.Inspected {
+	is := &sv.state
+	return claim.Inspected{ExtraStart: is.Extra.Start, ExtraStop: is.Extra.Stop, Epoch: is.Inspection.Epoch, Stopped: is.Inspection.Stopped}
 }
 
 // begin creates the runner, which calls changed outside of the loop.

@@ -90,7 +90,7 @@ func (s *stepper) startGroup(now time.Duration, g *group) {
 			s.step(now, g, claim.Wanted{Up: true, Why: "the previous daemon was the active router"})
 		}
 	}
-	s.step(now, g, claim.Ticked{})
+	s.step(now, g, g.services.inspected())
 }
 
 // stopGroups makes every group begin its hand-over. No group is claimed afterwards.
@@ -277,7 +277,7 @@ func (s *stepper) runnerChanged(now time.Duration, g *group, is runner.State) {
 	s.publisher.Hurry()
 	s.watchers.wake()
 	s.assess(now, g)
-	s.step(now, g, claim.Ticked{})
+	s.step(now, g, g.services.inspected())
 }
 
 // tendServices follows a maintenance, and ends the rest of a node whose service has failed.

@@ -49,6 +49,8 @@ type Result struct {
 	Why string
 	// NoDevice says of a stopped mount that its device does not exist. An item above may make it.
 	NoDevice bool
+	// Own are a unit's own time-outs. An infinite one is 0.
+	Own Limits
 }
 
 // Env is what an item gets from the daemon.

@@ -32,6 +32,8 @@ type Spec struct {
 	Mount  Mount  `json:"mount,omitzero"`
 	Agent  Agent  `json:"agent,omitzero"`
 	Timing Timing `json:"timing,omitzero"`
+	// Own are the item's own time-outs, as of its last look. See [Spec.Limits].
+	Own Limits `json:"own,omitzero"`
 }
 
 // Mount is a file system.
@@ -55,6 +57,9 @@ type Timing struct {
 	Look     time.Duration `json:"look"`  // limits Item.Look
 	Interval time.Duration `json:"interval"`
 	Restarts int           `json:"restarts"` // within RestartWindow; one more failure hands the group over
+	// These say that the file sets no time-out for a unit, so its own counts if that is longer.
+	ExtendStart bool `json:"extend_start,omitempty"`
+	ExtendStop  bool `json:"extend_stop,omitempty"`
 }
 
 // RestartWindow is how long a restart is counted.
@@ -73,7 +78,7 @@ type List []Spec
 // StartTime is how long it may take to start all items, with a look before and after each.
 func (l List) StartTime() (sum time.Duration) {
 	for _, s := range l {
-		sum += s.Timing.Start + 2*s.Timing.Look
+		sum += s.Limits().Start + 2*s.Timing.Look
 	}
 	return sum
 }
@@ -81,7 +86,7 @@ func (l List) StartTime() (sum time.Duration) {
 // StopTime is how long it may take to stop all items, and to see each of them stopped.
 func (l List) StopTime() (sum time.Duration) {
 	for _, s := range l {
-		sum += s.Timing.Stop + s.Timing.Look
+		sum += s.Limits().Stop + s.Timing.Look
 	}
 	return sum
 }

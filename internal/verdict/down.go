@@ -18,6 +18,8 @@ func (c *Cluster) whyDown(g *Group) Cause {
 		return Cause{Problem: c.Halted}
 	case claimed && !g.Services.Down.IsZero():
 		return g.Services.Down
+	case !claimed && !g.Services.Stopped.IsZero():
+		return g.Services.Stopped
 	case former == "" && !g.Services.Blocked.IsZero() && !g.Services.Blocked.Passing:
 		return g.Services.Blocked
 	case able == "" && len(obstacles) > 0:

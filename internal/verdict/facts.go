@@ -81,6 +81,7 @@ type Services struct {
 	Unsure  Cause  // the holder can't tell whether an item runs
 	Unheard bool   // there is no report from the holder
 	Blocked Cause  // another member has not seen its items stopped, so nobody starts one
+	Stopped Cause  // an item was stopped in the maintenance, so only a switchover moves the group
 }
 
 // Member is a node that the file lets hold a group.

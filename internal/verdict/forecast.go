@@ -88,6 +88,8 @@ func (c *Cluster) handover(g *Group, n Node, m Member) (api.Handover, problem.Pr
 		return api.HandoverDelayed, m.HandoverData.Problem
 	case !m.HandoverData.IsZero():
 		return api.HandoverImpossible, m.HandoverData.Problem
+	case !g.Services.Stopped.IsZero():
+		return api.HandoverImpossible, g.Services.Stopped.Problem
 	case !doubt.IsZero() && !doubt.Passing && doubt.Code != problem.FencePathBroken: // nothing is fenced
 		return api.HandoverDoubtful, doubt.Problem
 	}

@@ -39,7 +39,8 @@ type Audit struct {
 	tenancies map[arbiter.Boot]*tenancy
 
 	met       map[situation]int
-	itemCalls int // starts and stops
+	stopped   map[string]*stoppedItem // by group
+	itemCalls int                     // starts and stops
 
 	Count
 }
@@ -74,7 +75,7 @@ func newAudit(w *World) *Audit {
 		w: w, holders: map[epochOf]arbiter.Boot{}, owned: map[epochOf]time.Duration{}, unproved: map[string]map[arbiter.Boot]bool{}, copied: map[string]bool{},
 		granted: map[arbiter.Boot]time.Duration{}, leases: map[lease]time.Duration{}, settled: map[string]arbiter.Group{},
 		stirred: map[string]time.Duration{}, intents: map[string]*intent{}, words: map[string]bool{}, barred: map[string]bool{},
-		cycled: map[arbiter.Boot]int{}, owed: map[string]bool{}, met: map[situation]int{}, tenancies: map[arbiter.Boot]*tenancy{},
+		cycled: map[arbiter.Boot]int{}, owed: map[string]bool{}, met: map[situation]int{}, stopped: map[string]*stoppedItem{}, tenancies: map[arbiter.Boot]*tenancy{},
 		offs: map[reading]offReadings{}, lies: map[reading]bool{}, lied: map[life]bool{}, heard: map[*Process]bool{}, accused: map[lease]time.Duration{},
 	}
 }

@@ -63,6 +63,13 @@ func (w *World) itemFault() {
 		w.switchover(n, w.nodes[(n.index+1)%w.plan.Members], group)
 		return
 	}
+	if it.ours && w.chance(5) {
+		it.stopForMaintenance()
+		return
+	}
+	if w.chance(15) {
+		it.editTimeouts(6*time.Second, w.between(2*time.Second, 25*time.Second))
+	}
 	if w.chance(65) {
 		it.ail(oneOf(w, itemMoods...), w.between(2*time.Second, 25*time.Second))
 	}
@@ -114,6 +121,7 @@ func (it *Item) die() {
 func (it *Item) startByHand(how situation) {
 	if w := it.stack.n.w; it.state == service.Stopped {
 		w.audit.met[how]++
+		delete(w.audit.stopped, it.stack.group)
 		it.become(service.Running, string(how))
 		it.stray = &stray{since: w.now}
 	}

@@ -34,13 +34,14 @@ const (
 	itemRemoved       situation = "a file removes an item"
 	hooksEdited       situation = "a file adds or removes the hooks"
 	unlistedStopped   situation = "an item of a former file is stopped"
+	ownTimeout        situation = "a unit has its own time-out"
 )
 
 func serviceSituations() []situation {
 	all := []situation{
 		strayByHand, strayAtBoot, strayReported, strayStopped, restartedByHand, died, diedInMaintenance, restarted,
 		lateEffect, releasedDirty, shotWithItems, killedInStep, reloadedInStep, faultInStep,
-		itemAdded, itemChanged, itemMoved, itemRemoved, hooksEdited, unlistedStopped,
+		itemAdded, itemChanged, itemMoved, itemRemoved, hooksEdited, unlistedStopped, ownTimeout,
 	}
 	for _, mood := range itemMoods {
 		all = append(all, situation(mood))
@@ -57,6 +58,7 @@ func unmet(all []situation, met map[situation]int) []situation {
 type itemNotes struct {
 	stray     *stray        // nil unless somebody else started it
 	pushed    uint64        // the newest record that the daemon had when it last began a look
+	ownReadBy *Process      // the last daemon that could read its own time-out
 	blindAt   time.Duration // when a look last failed
 	busyUntil time.Duration // when its last slow call ended, or would have
 	touched   bool          // a daemon has begun to start it, or has seen it run
@@ -207,6 +209,8 @@ func (a *Audit) sees(p *Process, it *Item, state service.State) {
 		it.stack.fenceable = true
 	}
 	switch state {
+	case service.Stopped, service.Failed:
+		a.seesStopped(p, it)
 	case service.Unknown:
 		it.blindAt = a.w.now
 	case service.Running:
@@ -250,6 +254,11 @@ func (a *Audit) couldReport(p *Process, sent time.Duration, r arbiter.Record) {
 			round := itemTiming.Interval + time.Second
 			if s.first(func(o *Item) bool { return max(o.blindAt, o.busyUntil) > it.stray.since }) != nil {
 				round += p.file.listing.list(group).StopTime()
+				for _, o := range s.items {
+					if o.own > 0 {
+						round += o.own + service.KillReserve - itemTiming.Stop
+					}
+				}
 			}
 			if it.stray.since < p.began || sent > p.n.clock.At(max(it.stray.since, p.thawed)+round) {
 				it.stray.by, it.stray.reported = p, r.Index
@@ -283,6 +292,7 @@ func (a *Audit) itemsAgreed(p *Process, c arbiter.Command, sent time.Duration, b
 	case arbiter.Beat:
 		if c.Seen == before.Nodes[c.Boot.Node].Beat { // any other may be a late copy, and reports nothing
 			a.couldReport(p, sent, after)
+			a.couldReportStop(p, sent)
 		}
 	case arbiter.Register:
 		a.couldReport(p, sent, after)
@@ -291,6 +301,7 @@ func (a *Audit) itemsAgreed(p *Process, c arbiter.Command, sent time.Duration, b
 		if was.Epoch == after.Groups[c.Group].Epoch {
 			return
 		}
+		a.staysStopped(c, before)
 		if silent := a.w.machine(was.Holder); silent != nil {
 			silent.stack(c.Group).fenceable = true
 		}

@@ -49,6 +49,24 @@ var serviceMistakes = []mistake{
 	{name: "an item is restarted in a maintenance", in: under(fenced, withServices), edits: []edit{{
 		runnerDir + "watch.go", "case c.Passive:", "case c.Passive && !planted:",
 	}}},
+	{name: "a unit's own time-out is overruled", in: under(fenced, withServices), edits: []edit{{
+		runnerDir + "entry.go", "if result.State != service.Unknown {", "if !planted && result.State != service.Unknown {",
+	}}},
+	{name: "a peer ignores a unit's own time-out", in: listed(), play: served(slowSuspectReturns), edits: []edit{{
+		"claim/services.go", "return f.cfg.Grace +", "if planted {\n return f.cfg.Grace\n}\nreturn f.cfg.Grace +",
+	}}},
+	{name: "a daemon's stop ignores a unit's own time-out", in: listed(), play: served(slowUnitsDaemonStops), edits: []edit{{
+		"daemon/loop.go", "&& more > 0", "&& more > 0 && !planted",
+	}}},
+	{name: "a stopped group is taken in a maintenance", in: listed(), play: served(stoppedInMaintenance), edits: []edit{{
+		"claim/challenge.go", "case m.keptStopped().given():", "case !planted && m.keptStopped().given():",
+	}}},
+	{name: "a stopped group is forgotten by the next daemon", in: listed(), play: served(stoppedInMaintenance), edits: []edit{{
+		"claim/services.go", "stopped := r.Nodes", "stopped := !planted && r.Nodes",
+	}}},
+	{name: "a stopped group is released unseen", in: listed(), play: served(stoppedInMaintenance), edits: []edit{{
+		runnerDir + "inspect.go", "if e.started && (", "if !planted && e.started && (",
+	}}},
 	{name: "a group counts as up with a dead item", in: listed(observed, two), play: lasting("dead item in a maintenance"), edits: []edit{{
 		runnerDir + "list.go", "if p != idle && needed(e)", "if !planted && p != idle && needed(e)",
 	}}},

@@ -1,10 +1,13 @@
 package sim
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/internal/service"
 )
 
@@ -23,6 +26,19 @@ var serviceStories = []story{
 	{"an added item fails", listed(), served(addedFails)},
 	{"the list and the hooks are removed", listed(), served(allRemoved)},
 }
+
+// operatorStories take minutes of virtual time, so they get fewer seeds.
+var operatorStories = []story{
+	{"a switchover waits for the units' own time-outs", listed(), served(slowUnitsSwitchOver)},
+	{"a daemon's stop waits for a unit's own time-out", listed(), served(slowUnitsDaemonStops)},
+	{"a peer waits for a unit's own time-out", listed(), served(slowSuspectReturns)},
+	{"a stopped group stays stopped in a maintenance", listed(), served(stoppedInMaintenance)},
+	{"so does one that needs no fence", listed(func(p *Plan) { p.Protection = arbiter.ProtectLease }), served(stoppedInMaintenance)},
+	{"a switchover starts a stopped group", listed(), served(stoppedGroupIsSwitchedOver)},
+	{"a running group moves in a maintenance", listed(), served(runningGroupMovesInMaintenance)},
+}
+
+func TestOperatorStories(t *testing.T) { playAll(t, operatorStories, *seeds/10) }
 
 func TestServiceStories(t *testing.T) { playAll(t, serviceStories, *seeds/4) }
 
@@ -75,6 +91,32 @@ func (s scene) runsAfter(long time.Duration, shots int) {
 	if s.audit.Shots != shots {
 		s.fail("G3", "%d shots, want %d", s.audit.Shots, shots)
 	}
+}
+
+// switchesOver wants a switchover to the backup, asked for on a node, to report success in time.
+func (s scene) switchesOver(on *Node, long time.Duration) {
+	done := false
+	on.operate(func(ctx context.Context, p *Process) error {
+		_, err := p.Switchover(ctx, api.SwitchoverRequest{Group: "g1", To: s.backup.name})
+		p.tell("switched over", func() { done = err == nil })
+		return err
+	})
+	s.runsAfter(long, 0)
+	s.want(done && s.backup.answers("g1"), "the switchover has succeeded")
+}
+
+// wantCause wants a node's verdict on the group to have a cause.
+func (s scene) wantCause(on *Node, want api.Code) {
+	var got api.Code
+	on.operate(func(ctx context.Context, p *Process) error {
+		status, err := p.Status(ctx)
+		if err == nil {
+			p.tell("status", func() { got = status.Groups[0].Verdict.Cause.Code })
+		}
+		return err
+	})
+	s.pass(time.Second)
+	s.want(got == want, "the status names "+string(want)+", and not "+string(got))
 }
 
 func undisturbed(s scene) {

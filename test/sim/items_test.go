@@ -19,6 +19,7 @@ type Item struct {
 	turn  int           // counts its changes; a job ends only if nothing else has changed the item
 	ours  bool          // a daemon started or adopted it, and it has not been stopped since
 	call  *itemCall     // that is under way
+	own   time.Duration // a unit's own time-out for a start and for a stop, or 0
 
 	failedToStart bool // at the last attempt, in its present mood
 	itemNotes
@@ -110,7 +111,7 @@ func (it *Item) start(limit time.Duration) itemCall {
 	c, to := itemCall{takes: w.upTo(itemTime)}, service.Running
 	switch it.shows(itemSlow, itemDenies, itemInvalid, startFails, startLies, startHangs, startSticks) {
 	case itemSlow:
-		c.takes = limit * 9 / 10
+		c.takes = max(limit, it.own) * 9 / 10
 	case itemDenies:
 		c.err = errItem
 	case itemInvalid:
@@ -139,7 +140,7 @@ func (it *Item) stop(limit time.Duration) itemCall {
 	}
 	switch it.shows(itemSlow, stopFails, stopLies, stopHangs, stopSticks) {
 	case itemSlow:
-		c.takes = limit * 9 / 10
+		c.takes = max(limit, it.own) * 9 / 10
 	case stopFails:
 		return itemCall{takes: c.takes, err: errItem}
 	case stopLies:
@@ -254,7 +255,10 @@ func (h handle) Look(ctx context.Context, _ service.State) service.Result {
 	_ = h.run(ctx, "look", func(it *Item) itemCall {
 		it.pushed = h.p.pushed
 		return it.look(func(state service.State) {
-			found.State = state
+			found.State, found.Own = state, service.Limits{Start: it.own, Stop: it.own}
+			if it.own > 0 && state != service.Unknown && ctx.Err() == nil {
+				it.ownReadBy = h.p
+			}
 			h.p.n.w.audit.sees(h.p, it, state)
 		})
 	})
@@ -270,15 +274,18 @@ func (h handle) run(ctx context.Context, verb string, begin func(*Item) itemCall
 	}
 	var it *Item
 	var c itemCall
+	deadline, limited := ctx.Deadline()
+	left := time.Until(deadline)
 	cause := p.wait(ctx, "item", h.spec.Name, func(done func()) {
 		it = p.n.stack(h.group).item(h.spec)
-		if _, limited := ctx.Deadline(); !limited || it.call != nil {
+		if !limited || it.call != nil {
 			w.fail("contract", "a %s of %v has no deadline, or overlaps another call", verb, it)
 		}
+		w.audit.allowsOwnTime(p, it, verb, left)
 		c = begin(it)
 		it.call = &c
 		if c.takes > itemTime {
-			it.busyUntil = w.now + min(c.takes, itemTiming.Start)
+			it.busyUntil = w.now + min(c.takes, max(itemTiming.Start, left))
 		}
 		w.after(c.takes, func() {
 			if it.call != &c {

@@ -45,6 +45,8 @@ func (l listing) list(group string) (list service.List) {
 		name := strings.TrimRight(word, "+")
 		spec := service.Spec{Kind: itemKinds[name], Name: group + "-" + name, Timing: itemTiming}
 		switch spec.Kind {
+		case service.KindUnit:
+			spec.Timing.ExtendStart, spec.Timing.ExtendStop = true, true
 		case service.KindMount:
 			spec.Mount.Device, spec.Timing.Restarts = word, 0
 		case service.KindAgent:

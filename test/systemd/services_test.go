@@ -33,6 +33,8 @@ func TestServices(t *testing.T) {
 		{"start by hand and upgrade on the backup", (*site).startShopOnBackup},
 		{"restart by hand and upgrade on the holder", (*site).restartShopOnHolder},
 		{"maintenance", (*site).maintainShop},
+		{"a stopped group stays stopped", (*site).keepShopStopped},
+		{"a unit's own time-out", (*site).saveShopSlowly},
 		{"crashes until the hand-over", (*site).crashShop},
 		{"slow stop of the daemon, and the last member", (*site).leaveShopAlone},
 		{"reboot of the holder", (*site).rebootShop},
@@ -91,6 +93,34 @@ func (s *site) maintainShop() {
 	s.run(before.holder, "systemctl start shop-store; systemctl is-active shop-store")
 	s.expectShop(before)
 	s.confirm(before.holder, "solevip maintenance off")
+}
+
+// keepShopStopped restarts the daemon before its next regular check of the units.
+func (s *site) keepShopStopped() {
+	before := s.awaitShop()
+	staysStopped := func() {
+		s.await("every node names the cause", func() error { return s.onAll(nodes, "{ solevip status || true; } | grep 'no node starts the group'") })
+		s.must(s.onAll(members, "sleep 4; systemctl is-active shop-store | grep -x inactive"))
+	}
+	s.confirm(before.holder, "solevip maintenance on --reason fsck")
+	s.run(before.holder, "systemctl stop shop-front shop-store; systemctl restart solevip")
+	staysStopped()
+	s.reboot(before.holder)
+	s.run(before.backup, "systemctl restart solevip")
+	staysStopped()
+	s.confirm(before.holder, "solevip maintenance off")
+	if now := s.awaitShop(); now.epoch != before.epoch+1 {
+		s.t.Errorf("got %+v after %+v", now, before)
+	}
+}
+
+// saveShopSlowly edits the holder's unit under a running daemon. Its stop outlasts the default.
+func (s *site) saveShopSlowly() {
+	const dropIn = "/etc/systemd/system/shop-store.service.d/slow.conf"
+	before := s.awaitShop()
+	s.run(before.holder, `printf '[Service]\nTimeoutStopSec=600\nExecStop=sh -c "sleep 85 && touch /run/saved"\n' >`+dropIn+`
+		systemctl daemon-reload; systemctl restart solevip; rm /run/saved `+dropIn+`; systemctl daemon-reload`)
+	s.expectShop(before.moved())
 }
 
 func (s *site) crashShop() {

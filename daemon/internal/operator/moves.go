@@ -65,7 +65,7 @@ func (q *Moves) Switchover(ctx context.Context, req api.SwitchoverRequest) (api.
 	seen := progress{move: p, group: req.Group}
 	target := targetServices{loop: q.Loop, group: req.Group, move: p}
 	r, err := q.waitMoved(ctx, req.Group, p.from.Epoch, p.limit, func(r arbiter.Record) error {
-		return cmp.Or(seen.note(r), target.failure(ctx, r))
+		return cmp.Or(seen.note(r), target.failure(ctx, r), refuseStopped(r, req.Group))
 	})
 	answer := seen.answer(r, time.Since(began))
 	if err == nil && answer.To == p.to {
@@ -117,6 +117,9 @@ func planMove(snap *snapshot.Snapshot, g *snapshot.Group, req api.SwitchoverRequ
 		return m, err
 	}
 	// The holder would stop the services, and no member would start them. So --force does not apply.
+	if err := refuseStopped(cl.Record, g.LedgerName); err != nil {
+		return m, err
+	}
 	if why := status.StartBlocked(cl, g); !why.IsZero() {
 		m.unproved = why.Passing
 		return m, &api.Error{What: fmt.Sprintf("%s can't move: %s", g.Name, why.What), Hint: why.Advice()}
@@ -125,7 +128,9 @@ func planMove(snap *snapshot.Snapshot, g *snapshot.Group, req api.SwitchoverRequ
 		m.unproved = why.Passing
 		return m, refusedTarget(g.Name, to, why)
 	}
-	m.warning = forecast[to].HandoverObstacle
+	if m.warning = forecast[to].HandoverObstacle; m.warning.Code == problem.StoppedInMaintenance {
+		m.warning = api.Problem{} // it is no obstacle to a switchover
+	}
 	return m, nil
 }
 
@@ -301,8 +306,7 @@ func (q *Moves) stays(ctx context.Context, group string, seen arbiter.Group) (ap
 // waitMoved waits until a node has the group up at a newer epoch, and returns what the ledger said
 // last. Each record that it looks at goes to note, whose error ends the wait.
 func (q *Moves) waitMoved(ctx context.Context, group string, epoch uint64, limit time.Duration, note func(arbiter.Record) error) (arbiter.Record, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("not done after %v", limit))
-	defer cancel()
+	began, allowed := time.Now(), limit
 	// A move waits for hooks and for the ledger, so nobody notices the delay of polling.
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
@@ -318,6 +322,9 @@ func (q *Moves) waitMoved(ctx context.Context, group string, epoch uint64, limit
 		}
 		if g.Epoch == epoch && !g.Holder.IsZero() && g.Next == "" {
 			return r, fmt.Errorf("%s keeps the group, because %w", g.Holder.Node, errKept)
+		}
+		if allowed = max(allowed, limit+extraTime(r, group)); time.Since(began) >= allowed {
+			return r, fmt.Errorf("not done after %v", allowed)
 		}
 		select {
 		case <-tick.C:
@@ -389,7 +396,7 @@ func (q *Moves) Standby(ctx context.Context, req api.StandbyRequest) error {
 		return ledger.Explain(err)
 	}
 	for _, g := range served {
-		if why := q.awaitRefusal(ctx, g.Name, g.Writer, g.HandOverTime); why != "" {
+		if why := q.awaitRefusal(ctx, g.Name, g.Writer, g.HandOverTime+extraTime(q.Client.Newest(), g.Name)); why != "" {
 			return &api.Error{
 				What: fmt.Sprintf("%s is marked out of service, but still serves %s: %s", req.Node, g.Name, why),
 				Hint: "the group switches over as soon as possible; to cancel that: " + problem.Solevip("node", "online", req.Node),

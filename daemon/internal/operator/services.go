@@ -7,6 +7,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
 	"github.com/solevip/solevip/internal/problem"
@@ -31,6 +32,25 @@ func refuseBlindStop(snap *snapshot.Snapshot, node string, groups ...*snapshot.G
 		}
 	}
 	return nil
+}
+
+// refuseStopped is an [api.Error] if a maintenance keeps even the target of a switchover from
+// starting a group.
+func refuseStopped(r arbiter.Record, group string) error {
+	if why := claim.WhyKeptStopped(r, group, true); !why.IsZero() {
+		return &api.Error{What: fmt.Sprintf("%s can't move: %s", group, why.What), Hint: why.Advice()}
+	}
+	return nil
+}
+
+// extraTime is how much longer a move may take than the file says, by the members' reports.
+func extraTime(r arbiter.Record, group string) time.Duration {
+	var start, stop time.Duration
+	for _, n := range r.Nodes {
+		notes := n.ServiceNotes(group)
+		start, stop = max(start, notes.ExtraStart), max(stop, notes.ExtraStop)
+	}
+	return start + stop
 }
 
 // checkServices refuses a planned move that would lose an item, or end in a failed stop.

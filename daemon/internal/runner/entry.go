@@ -81,6 +81,9 @@ func (e *entry) look(ctx context.Context, expected service.State) service.State 
 		result = service.Result{State: service.Unknown, Why: stuck.Processes + " was killed, but hangs in the kernel"}
 	}
 	now := e.o.Clock()
+	if result.State != service.Unknown {
+		e.spec.Own = result.Own
+	}
 	result.Why = arbiter.Brief(result.Why)
 	another := result.State == service.Changing && e.result.State == service.Unknown // it may have run unseen
 	e.result, e.lookAt = result, now+e.spec.Timing.Interval
@@ -108,7 +111,7 @@ func (e *entry) monitor(ctx context.Context) {
 		case service.Running:
 			e.dead, e.startFailed = false, false
 		case service.Changing:
-			return e.o.Clock()-e.since > e.spec.Timing.Stop+e.spec.Timing.Start
+			return e.o.Clock()-e.since > e.spec.Limits().Stop+e.spec.Limits().Start
 		case service.Stopped, service.Failed, service.Invalid:
 			return true
 		}
@@ -145,7 +148,7 @@ func (e *entry) start(ctx context.Context, permitted func() error) error {
 func (e *entry) tryStart(ctx context.Context, permitted func() error) error {
 	state := e.settle(ctx, service.Stopped)
 	if state == service.Failed { // a crashed holder may have left a pid file on the shared disk
-		_ = e.call(ctx, e.item.Stop, e.spec.Timing.Stop) // the look decides
+		_ = e.call(ctx, e.item.Stop, e.spec.Limits().Stop) // the look decides
 		state = e.settle(ctx, service.Stopped)
 	}
 	if state != service.Stopped && state != service.Running {
@@ -156,7 +159,7 @@ func (e *entry) tryStart(ctx context.Context, permitted func() error) error {
 	}
 	e.started = true
 	e.changed() // that is saved first
-	err := e.call(ctx, e.item.Start, e.spec.Timing.Start)
+	err := e.call(ctx, e.item.Start, e.spec.Limits().Start)
 	if e.o.Stuck() == nil && e.settle(ctx, service.Running) == service.Running {
 		return nil
 	}
@@ -187,7 +190,11 @@ func (e *entry) stop(ctx context.Context) error {
 // halt stops the item, and sees it stopped.
 func (e *entry) halt(ctx context.Context) error {
 	defer e.begin(service.Stopping)()
-	err := e.call(ctx, e.item.Stop, e.spec.Timing.Stop)
+	if e.spec.Timing.ExtendStop { // the unit may have been edited since its last look
+		e.look(ctx, service.Stopped)
+		e.changed()
+	}
+	err := e.call(ctx, e.item.Stop, e.spec.Limits().Stop)
 	if e.settle(ctx, service.Stopped) == service.Stopped {
 		e.started, e.doubted, e.stopFailed = false, false, false
 		e.log.Info("service stopped")

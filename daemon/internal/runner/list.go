@@ -43,7 +43,7 @@ func (l list) record() (specs service.List, progress map[string]rundir.Progress)
 			progress[e.spec.Name] = rundir.OnTrial
 		case !mayRun:
 			progress[e.spec.Name] = rundir.Unstarted
-		case e.dead || e.action != "":
+		case e.dead || e.stopFailed || e.action != "":
 			progress[e.spec.Name] = rundir.Unsettled
 		}
 		specs = append(specs, e.spec)
@@ -166,7 +166,9 @@ func needed(e *entry) bool { return e.item != nil && (e.pending == "" || e.pendi
 // state sums up the entries, and adds the file's items that wait for a stop.
 func (l list) state(p phase, file service.List, now time.Duration) State {
 	s := State{Started: p != idle}
+	var inForce service.List
 	for i, e := range l {
+		inForce = append(inForce, e.spec)
 		result := l.judge(i)
 		if p == idle {
 			s.Unfit = cmp.Or(s.Unfit, whyUnfit(e.spec.Name, result))
@@ -176,6 +178,7 @@ func (l list) state(p phase, file service.List, now time.Duration) State {
 			StopFailed: e.stopFailed, Restarts: e.recentRestarts(now), LastError: e.lastError, Note: e.note, Pending: e.pending,
 		})
 	}
+	s.Extra = inForce.Beyond(file)
 	for _, e := range l.items() {
 		s.Adds = s.Adds || e.pending == service.Added
 		if e.action != "" {

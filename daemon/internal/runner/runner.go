@@ -3,7 +3,8 @@
 //
 // Package claim decides when the list starts and stops. The runner keeps the order (runner.go),
 // believes only what it sees (entry.go), and remembers what it has started (list.go, primary.go).
-// Between moves it restarts items on the holder, and stops them on a backup (watch.go).
+// Between moves it restarts items on the holder, and stops them on a backup (watch.go). In a
+// maintenance it only notes what an operator has stopped (inspect.go).
 package runner
 
 import (
@@ -74,6 +75,7 @@ type Runner struct {
 	waits       string        // see [service.Report]
 	gaveUp      string        // see [State]
 	failedStart problem.Failure
+	inspection  Inspection
 }
 
 // New returns a runner that has started nothing yet, and its first state.
@@ -175,6 +177,9 @@ func (r *Runner) Demote(ctx context.Context, m Move) Outcome {
 	}
 	var failed error
 	out := r.primary.stop(ctx, m, r.refresh, sync.OnceFunc(func() {
+		if r.turn.conditions().Passive {
+			r.inspection.refresh(ctx, r.epoch, r.list, was, m.Facts.DeadlineMS == 0 && r.primary.exists())
+		}
 		r.phase, r.stopping = owing, true
 		r.report()
 		failed = r.list.below().stop(ctx)
@@ -265,7 +270,7 @@ func (r *Runner) report() {
 func (r *Runner) current() (s State) {
 	if r.list.hasItems() {
 		s = r.list.state(r.phase, r.o.List, r.o.Clock())
-		s.Waits, s.GaveUp, s.FailedStart = r.waits, r.gaveUp, r.failedStart
+		s.Waits, s.GaveUp, s.FailedStart, s.Inspection = r.waits, r.gaveUp, r.failedStart, r.inspection
 		if r.stopping {
 			s.Probe = cmp.Or(s.Probe, arbiter.Probing)
 		}

@@ -52,6 +52,10 @@ type State struct {
 	// FailedStart is the last start that failed with the addresses up. It is zero again once the
 	// whole list runs.
 	FailedStart problem.Failure
+	// Extra is how much longer the list may take than the file says: units have their own time-outs,
+	// and items of a former file may still run.
+	Extra      service.Limits
+	Inspection Inspection
 }
 
 // Pause is how long to wait after so many failures in a row: 1 s, doubled up to 30 s.

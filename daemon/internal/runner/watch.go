@@ -69,6 +69,11 @@ func (r *Runner) observe(ctx context.Context, e *entry) {
 	defer r.report()
 	if r.phase == up && e.started {
 		e.monitor(ctx)
+		if r.turn.conditions().Passive {
+			r.inspection.note(r.epoch, r.list, e)
+		} else {
+			r.inspection = Inspection{}
+		}
 		return
 	}
 	// A start by hand that the unit's gate refuses is over in a moment, and so are most failed looks.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/service"
@@ -20,6 +21,7 @@ func addServices(snap *snapshot.Snapshot, g *snapshot.Group, facts *verdict.Grou
 	facts.Services = verdict.Services{
 		Down: holder.first(problem.ServiceDown), Step: serviceStep(holder), Unsure: unsure(holder),
 		Unheard: len(g.Config.Services) > 0 && len(holder.Items) == 0, Blocked: blockedByItem(snap, g),
+		Stopped: verdict.Cause{Problem: claim.WhyKeptStopped(snap.Cluster.Record, g.LedgerName, facts.Next != "")},
 	}
 	for i, m := range facts.Members {
 		if m.Name == facts.Holder || m.Name == facts.Suspect {

@@ -128,6 +128,11 @@ func (it *item) look(ctx context.Context, expected service.State) (r service.Res
 			return service.Result{State: service.Invalid, Why: f.What}, nil
 		}
 	}
+	units, err := s.withParts(ctx, it.m.o.Units)
+	if err != nil {
+		return r, err
+	}
+	defer func() { r.Own = ownLimits(units) }()
 	switch {
 	case s.active():
 		return service.Result{State: service.Running}, nil
@@ -135,10 +140,6 @@ func (it *item) look(ctx context.Context, expected service.State) (r service.Res
 		return service.Result{State: service.Changing, Why: "the unit is " + s.phase()}, nil
 	case open && expected == service.Stopped && it.m.gates.close(s.id()) == nil:
 		return it.look(ctx, expected)
-	}
-	units, err := it.withParts(ctx, s)
-	if err != nil {
-		return r, err
 	}
 	left, err := remains(units)
 	if err != nil {
@@ -160,13 +161,13 @@ func (it *item) look(ctx context.Context, expected service.State) (r service.Res
 
 // withParts returns the unit, and then the services that do its work: those that it triggers, and
 // those that are PartOf it. A service that is an item itself is no part.
-func (it *item) withParts(ctx context.Context, s status) ([]status, error) {
+func (s status) withParts(ctx context.Context, items []string) ([]status, error) {
 	names, err := s.triggered(ctx)
 	if err != nil {
 		return nil, err
 	}
 	names = slices.DeleteFunc(append(names, s.p.List("ConsistsOf")...), func(name string) bool {
-		return !isService(name) || name == daemonUnit() || slices.Contains(it.m.o.Units, name)
+		return !isService(name) || name == daemonUnit() || slices.Contains(items, name)
 	})
 	parts, err := show(ctx, names...)
 	return append([]status{s}, slices.DeleteFunc(parts, status.gated)...), err

@@ -15,7 +15,7 @@ type status struct{ p systemctl.Properties }
 
 const properties = "LoadState,ActiveState,SubState,Job,Result,ExecMainStatus,UnitFileState,DropInPaths," +
 	"Type,RemainAfterExit,KillMode,RefuseManualStart,RefuseManualStop,ControlGroup,Slice," +
-	"Names,Before,After,Triggers,TriggeredBy,ConsistsOf,RequiredBy,BoundBy,Accept"
+	"Names,Before,After,Triggers,TriggeredBy,ConsistsOf,RequiredBy,BoundBy,Accept,TimeoutStartUSec,TimeoutStopUSec,TimeoutUSec"
 
 func (s status) id() string    { return s.p["Id"] }
 func (s status) loaded() bool  { return s.p["LoadState"] == "loaded" }

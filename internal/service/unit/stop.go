@@ -9,11 +9,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/solevip/solevip/internal/service"
 	"github.com/solevip/solevip/internal/systemctl"
 )
-
-// killReserve is the end of a stop's time, in which processes are killed. It is at most a third.
-const killReserve = 10 * time.Second
 
 // stop is one call of Stop. It uses more force as its time runs out, because a stop that fails costs
 // the node its power.
@@ -30,10 +28,10 @@ type stop struct {
 func newStop(ctx context.Context, it *item) *stop {
 	end, limited := ctx.Deadline()
 	if !limited {
-		end = time.Now().Add(90 * time.Second)
+		end = time.Now().Add(service.DefaultTimeout)
 	}
 	total := time.Until(end)
-	reserve := min(killReserve, total/3)
+	reserve := min(service.KillReserve, total/3)
 	return &stop{it: it, hurryAt: end.Add(-total / 2), killAt: end.Add(-reserve), killPause: reserve / 3}
 }
 
@@ -66,7 +64,7 @@ func (st *stop) step(ctx context.Context, s status) error {
 	if errGate == nil && wasOpen && s.idle() {
 		return errors.New("the unit may have started before solevip blocked further starts")
 	}
-	units, err := st.it.withParts(ctx, s)
+	units, err := s.withParts(ctx, st.it.m.o.Units)
 	if err != nil {
 		return err
 	}

@@ -178,8 +178,12 @@ func (r *Reloader) check(ctx context.Context) (checkOutput, error) {
 
 // leave waits for running requests, then ends the daemon with its addresses left up.
 func (r *Reloader) leave(ctx context.Context, keep []string) error {
-	app.ExtendTimeout(r.log, settleTime+r.work)
-	ctx, cancel := context.WithTimeout(ctx, settleTime+r.work)
+	extra, err := r.ExtraServiceTime(ctx)
+	if err != nil {
+		return err
+	}
+	app.ExtendTimeout(r.log, settleTime+r.work+extra)
+	ctx, cancel := context.WithTimeout(ctx, settleTime+r.work+extra)
 	defer cancel()
 	for !r.requests.TryLock() {
 		select {

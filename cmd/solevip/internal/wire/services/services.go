@@ -85,7 +85,8 @@ func Validator(ctx context.Context) func(service.Spec, service.List) []service.F
 		found, err := within(ctx, b, func(ctx context.Context) ([]service.Finding, error) {
 			switch spec.Kind {
 			case service.KindUnit:
-				return unit.Check(ctx, spec.Name, unitsOf(list)...), nil
+				listed := unitsOf(list)
+				return append(unit.Check(ctx, spec.Name, listed...), unit.CheckTimeouts(ctx, spec, listed...)...), nil
 			case service.KindMount:
 				return checkMount(ctx, spec, list), nil
 			}
