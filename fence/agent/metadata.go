@@ -78,13 +78,21 @@ func Read(ctx context.Context, name string) (*Metadata, error) {
 // CanPowerOn reports whether the agent has the action on.
 func (m *Metadata) CanPowerOn() bool { return m.actions["on"] }
 
+// CheckName refuses a name or path that can't be a power agent's, whether or not it is installed.
+func CheckName(name string) error {
+	if !filepath.IsAbs(name) && (!strings.HasPrefix(name, "fence_") || strings.ContainsAny(name, "/ \t\n")) {
+		return fmt.Errorf("fence agent %q is neither a name like fence_ipmilan nor an absolute path", name)
+	}
+	return refused([]string{filepath.Base(name)})
+}
+
 // find is the path of an agent.
 func find(name string) (string, error) {
-	switch {
-	case filepath.IsAbs(name):
+	if err := CheckName(name); err != nil {
+		return "", err
+	}
+	if filepath.IsAbs(name) {
 		return filepath.Clean(name), nil
-	case !strings.HasPrefix(name, "fence_") || strings.ContainsAny(name, "/ \t\n"):
-		return "", fmt.Errorf("fence agent %q is neither a name like fence_ipmilan nor an absolute path", name)
 	}
 	for _, dir := range places {
 		if path := filepath.Join(dir, name); exists(path) {

@@ -105,6 +105,9 @@ func (d *device) addFile(st setting, name string, content []byte) error {
 	case formHeaders:
 		f.name = d.stem + ".headers"
 	case formAuthority:
+		if !bytes.Contains(f.content, []byte("BEGIN CERTIFICATE")) {
+			return fmt.Errorf("%s has no certificate in PEM form", name)
+		}
 		f.name = d.stem + "-ca.pem"
 	case formSecretFiles:
 		f.name = d.stem + filepath.Ext(st.key) + ".secret"

@@ -78,7 +78,7 @@ func (p *plan) levelOf(k kind, candidates []*level) *level {
 	if i := slices.IndexFunc(candidates, same); i >= 0 {
 		return candidates[i]
 	}
-	l := &level{kind: k, flags: map[string][]string{}}
+	l := &level{kind: k, flags: map[string][]string{}, secrets: map[string][]byte{}}
 	if slices.ContainsFunc(p.levels, same) {
 		l.suffix = "-" + k.name + strconv.Itoa(len(p.levels)+1)
 	} else if k.name != "ipmi" {

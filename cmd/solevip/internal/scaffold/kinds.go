@@ -65,8 +65,8 @@ var kinds = []kind{
 	{"script", []setting{
 		{flag: "script", key: "path", form: formProgram, text: "fence script on this machine, to be copied to the members", required: true},
 		{flag: "script-args", key: "args", form: formArguments, text: "arguments before off, on or status, as HOSTNAME=ARG ARG,HOSTNAME=ARG ARG", offered: always},
-		{flag: "script-files", form: formFiles, text: "files that the script needs in /etc/solevip, as FILE,FILE", offered: always},
-		{flag: "script-timeout", key: "timeout", text: "time limit for one run of the script"},
+		{flag: "script-files", form: formFiles, text: "files to copy to /etc/solevip, where the script reads them, as FILE,FILE", offered: always},
+		{flag: "script-timeout", key: "timeout", text: "other time limit than the default for one run, such as 30s", offered: always},
 	}},
 	{"agent", []setting{
 		{flag: "agent", key: "name", text: "fence agent that is installed on the members, such as fence_apc", required: true},
@@ -77,7 +77,7 @@ var kinds = []kind{
 		{flag: "agent-options", key: "options", form: formOptions, text: "other options of the agent, as NAME=VALUE,NAME=VALUE", offered: always},
 		{flag: "agent-secret-files", key: "secret_files", form: formSecretFiles, text: "other secret options, such as an SNMP community, as NAME=FILE,NAME=FILE", offered: always},
 		{flag: "agent-environment", key: "environment", form: formOptions, text: "variables for the agent, as NAME=VALUE,NAME=VALUE"},
-		{flag: "agent-files", form: formFiles, text: "files that the agent needs in /etc/solevip, as FILE,FILE", offered: always},
+		{flag: "agent-files", form: formFiles, text: "files to copy to /etc/solevip, where the agent reads them, as FILE,FILE", offered: always},
 	}},
 }
 

@@ -20,6 +20,7 @@ type level struct {
 	flags   map[string][]string            // what the command line says, by flag
 	typed   map[string]string              // what the user answered, by flag
 	values  map[string]map[string][]string // by flag and member
+	secrets map[string][]byte              // what the user typed unseen, by the device's stem
 	devices []*device
 }
 
@@ -143,17 +144,29 @@ func (l *level) askSecret(c *cobra.Command, terminal bool, st setting, d *device
 	var prompt string
 	switch users := l.values[l.name+"-user"][d.target]; {
 	case st.form == formPassword && st.required:
-		prompt = fmt.Sprintf("Password of %s on the BMC of %s:", users[0], title)
+		prompt = fmt.Sprintf("Password of %s on the BMC of %s", users[0], title)
 	case st.form == formPassword && len(users) > 0:
-		prompt = fmt.Sprintf("Password on the fence device of %s [none]:", title)
+		prompt = fmt.Sprintf("Password on the fence device of %s", title)
 	case st.form == formHeaders && l.byQuestions():
-		prompt = fmt.Sprintf("Header for the webhook of %s, such as Authorization: Bearer TOKEN (not shown) [none]:", title)
+		prompt = fmt.Sprintf("Header for the webhook of %s, such as Authorization: Bearer TOKEN (not shown)", title)
 	default:
 		return nil
 	}
-	secret, err := askSecret(c, terminal, prompt)
-	if err != nil || len(secret) == 0 && !st.required {
-		return err
+	if len(l.secrets[d.stem]) > 0 {
+		prompt += " [as before]"
+	} else if !st.required {
+		prompt += " [" + none + "]"
 	}
-	return d.addFile(st, "", secret)
+	switch secret, err := askSecret(c, terminal, prompt+":"); {
+	case err != nil:
+		return err
+	case !st.required && string(secret) == none:
+		delete(l.secrets, d.stem)
+	case len(secret) > 0:
+		l.secrets[d.stem] = secret
+	}
+	if len(l.secrets[d.stem]) == 0 && !st.required {
+		return nil
+	}
+	return d.addFile(st, "", l.secrets[d.stem])
 }

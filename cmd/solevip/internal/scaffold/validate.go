@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/perm"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/fencing"
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/fence/agent"
 )
 
 // checkOptions are those of check --node, without the questions that only the node's own machine
@@ -19,7 +20,7 @@ func checkOptions(ctx context.Context, agents *fencing.Agents) config.Options {
 	return config.Options{Files: config.NeedFiles, CheckDevice: fencing.ValidateDevice, CheckAgent: func(a config.Agent) []config.AgentProblem {
 		problems := agents.Validator(ctx)(a)
 		for i, p := range problems {
-			if p.Option == "" && !p.Doubt {
+			if p.Option == "" && !p.Doubt && agent.CheckName(a.Name) == nil {
 				problems[i] = config.AgentProblem{What: "on this machine: " + p.What, Hint: "run solevip check on the members", Doubt: true}
 			}
 		}
