@@ -37,7 +37,7 @@ func (m *Machine) challenge(now time.Duration) (Action, reason) {
 		return nil, because(problem.ReasonMoving, "waiting for "+g.Next+", the target of the switchover")
 	case now < at && ahead > 0:
 		return nil, because(problem.ReasonOutranked, "no node has the VIP; a node with a higher priority gets the first chance to take it")
-	case now < at || now < m.keptUntil():
+	case now < m.forgottenUntil(), now < at || now < m.keptUntil():
 		return nil, because(problem.ReasonLeaseRuns, "no active holder; waiting for the previous holder's lease to expire")
 	case m.underFire(now):
 		return nil, because(problem.ReasonBeingFenced, "this node is being fenced, because its previous boot is not confirmed stopped")

@@ -27,9 +27,10 @@ type Promise struct {
 }
 
 // Promise gives a promise by the newest record, or says why not. A process that has seen no record
-// yet has nothing to note: its watches begin later.
+// yet has no watch to restart: they all begin later.
 func (s *Shared) Promise(now time.Duration, r arbiter.Record, req PromiseRequest, ttl, margin time.Duration) (refusal string) {
 	if r.Index == 0 {
+		s.notePromise(now, req)
 		return ""
 	}
 	node := req.Boot.Node
@@ -43,6 +44,8 @@ func (s *Shared) Promise(now time.Duration, r arbiter.Record, req PromiseRequest
 		return node + " has registered again after a reboot, or was declared dead"
 	case p.At == p.Began && p.Node.Beat < req.Beat: // it never beat in this ledger, which may be a backup
 		return "the member declined, because its copy of the cluster state is older than that of " + node
+	case s.lostBeat(req, ttl):
+		return "the ledger has lost the last lease renewal of " + node
 	case fenced:
 		return node + " is being fenced"
 	case held < req.Up && p.Node.Beat >= req.Beat: // our record has all its takes
@@ -54,6 +57,7 @@ func (s *Shared) Promise(now time.Duration, r arbiter.Record, req PromiseRequest
 	}
 	p.PromisedAt, p.PromisedUp = now, req.Up
 	s.Pulses[node] = p
+	s.notePromise(now, req)
 	return ""
 }
 

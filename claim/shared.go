@@ -16,6 +16,8 @@ type Shared struct {
 	// Outage is the caller's, too. It reports every proposal that was agreed.
 	Outage Outage
 
+	quoted map[string]quotedBeat // by holder
+
 	indexed    arbiter.Record          // the fields below describe its groups
 	byIP       map[string][]string     // the groups that have an IP, on any link
 	unrecorded []string                // see [arbiter.Record.Unrecorded]

@@ -220,12 +220,12 @@ func TestAVoteIsLookedAt(t *testing.T) {
 	pair(t, func(t *testing.T, c *cluster) {
 		c.beats("a", 2*time.Second)
 		a, arb := c.nodes["a"], c.nodes["arb"].store.ID()
-		if had := a.marks.Of(arb); had == 0 || a.examiner.CheckVote(t.Context(), arb) != nil {
-			t.Errorf("with the mark at %d the vote is worth %v", had, a.examiner.CheckVote(t.Context(), arb))
+		if had := a.marks.Of(arb); had == 0 || a.examiner.CheckVote(t.Context(), arb, 1) != nil {
+			t.Errorf("with the mark at %d the vote is worth %v", had, a.examiner.CheckVote(t.Context(), arb, 1))
 		}
 		c.forgets.Store(true)
 		a.marks.Raise(string(arb), 1000)
-		if err := a.examiner.CheckVote(t.Context(), arb); !errors.Is(err, election.ErrLostEntries) {
+		if err := a.examiner.CheckVote(t.Context(), arb, 1); !errors.Is(err, election.ErrLostEntries) {
 			t.Errorf("a vote of who forgot: %v", err)
 		}
 	})

@@ -13,7 +13,6 @@ import (
 	"github.com/solevip/solevip/raftnode/internal/lifecycle"
 	"github.com/solevip/solevip/raftnode/internal/mesh"
 	"github.com/solevip/solevip/raftnode/internal/proposal"
-	"github.com/solevip/solevip/raftnode/internal/replica"
 	"github.com/solevip/solevip/raftnode/internal/reply"
 	"github.com/solevip/solevip/raftnode/internal/routing"
 )
@@ -25,7 +24,6 @@ type tenantBackend struct {
 	monitor   *disk.StallMonitor
 	committer *commit.Committer
 	machine   *fsm.Machine
-	replicas  *replica.Checker
 	routes    *routing.Table
 	mesh      *mesh.Mesh
 }
@@ -48,11 +46,11 @@ func (b *tenantBackend) Lease(cluster, node string) (bool, time.Time) {
 	return b.machine.Lease(cluster, node)
 }
 
-func (b *tenantBackend) Accepts(c arbiter.Command) error {
+func (b *tenantBackend) Accepts(cluster string, c arbiter.Command) error {
 	if err := b.machine.Own().Readable(c); err != nil { // an arbiter that can't read it would stop
 		return reply.Denied("%v", err)
 	}
-	return b.replicas.Permits(c)
+	return b.committer.Permits(cluster, c)
 }
 
 func (b *tenantBackend) Leads() bool { return b.engine.Leads() }

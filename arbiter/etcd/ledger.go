@@ -49,6 +49,9 @@ type Ledger struct {
 	// wentBack says what etcd forgot, since when; while it does, nothing moves.
 	wentBack string
 	since    time.Time
+	// connected is when etcd first answered, after the start or a whole lease without an answer. It is
+	// zero once all endpoints have answered.
+	connected time.Time
 	// met is when a ledger that this node had no memory of was first seen.
 	met      time.Time
 	answered time.Time // when the last request that was answered was sent
@@ -134,6 +137,9 @@ func (l *Ledger) settle(before, now *view, sent time.Time) error {
 	why := before.contradicts(now)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if sent.Sub(l.answered) > l.opt.TTL {
+		l.connected = time.Now()
+	}
 	if sent.After(l.answered) {
 		l.answered = sent
 	}

@@ -133,14 +133,15 @@ func (l *Ledger) admit(ctx context.Context, cmds ...arbiter.Command) error {
 	if !slices.ContainsFunc(cmds, func(c arbiter.Command) bool { _, take := c.(arbiter.Take); return take }) {
 		return nil
 	}
+	left := l.startWait(ctx)
 	l.mu.Lock()
-	left := l.early()
+	left = max(left, l.early())
 	l.mu.Unlock()
 	if left > 0 {
 		pause(ctx, left)
 	}
 	if ctx.Err() != nil {
-		return fmt.Errorf("this node has just connected to the ledger for the first time, and waits %v before taking a group: %w", l.timing.wait, arbiter.ErrNotProposed)
+		return fmt.Errorf("this node has just connected to the ledger, and waits %v before taking a group: %w", l.timing.wait, arbiter.ErrNotProposed)
 	}
 	return nil
 }

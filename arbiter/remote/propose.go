@@ -86,7 +86,7 @@ func (l *Ledger) repeat(ctx context.Context, harmless bool, silence time.Duratio
 	switch {
 	case err == nil:
 		l.settled(a.Record)
-	case !wire.Refused(err):
+	case wire.Unanswered(err, harmless):
 		l.doubted(true)
 	}
 	return a, err

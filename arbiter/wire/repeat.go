@@ -63,6 +63,14 @@ func Refused(err error) bool {
 	return answered && w.Code == Denied
 }
 
+// Unanswered reports whether an error of [Repeat] casts doubt on the quorum. A leader with a quorum
+// may postpone a take, but no request that is harmless to repeat.
+func Unanswered(err error, harmless bool) bool {
+	w, answered := errors.AsType[*Error](err)
+	postponed := answered && w.Code == Nothing && !harmless
+	return !postponed && !Refused(err)
+}
+
 // TurnedAway says that err is an overloaded arbiter's request to come back later.
 func TurnedAway(err error) bool {
 	w, answered := errors.AsType[*Error](err)

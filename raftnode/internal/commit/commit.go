@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -18,9 +19,11 @@ import (
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/raftnode/internal/disk"
+	"github.com/solevip/solevip/raftnode/internal/election"
 	"github.com/solevip/solevip/raftnode/internal/engine"
 	"github.com/solevip/solevip/raftnode/internal/fsm"
 	"github.com/solevip/solevip/raftnode/internal/lifecycle"
+	"github.com/solevip/solevip/raftnode/internal/logging"
 	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/proposal"
 	"github.com/solevip/solevip/raftnode/internal/raftconf"
@@ -50,6 +53,7 @@ type Parts struct {
 	Machine  *fsm.Machine
 	Store    *disk.Store
 	Replicas *replica.Checker
+	Starts   *election.StartWait
 	Go       func(func()) // runs a goroutine that the node waits for
 }
 
@@ -61,6 +65,8 @@ type Committer struct {
 	machine  *fsm.Machine
 	store    *disk.Store
 	replicas *replica.Checker
+	starts   *election.StartWait
+	logLimit *logging.Limiter
 
 	// Beats have their own batcher, so that they never wait behind thousands of takes.
 	beats, commands *proposal.Batcher
@@ -69,7 +75,7 @@ type Committer struct {
 // New returns a committer.
 func New(cfg *nodeconf.Config, state *lifecycle.State, p Parts) *Committer {
 	c := &Committer{
-		cfg: cfg, state: state,
+		cfg: cfg, state: state, starts: p.Starts, logLimit: logging.NewLimiter(logging.RepeatEvery),
 		engine: p.Engine, machine: p.Machine, store: p.Store, replicas: p.Replicas,
 	}
 	c.beats, c.commands = proposal.NewBatcher(c.Commit, p.Go), proposal.NewBatcher(c.Commit, p.Go)
@@ -79,7 +85,7 @@ func New(cfg *nodeconf.Config, state *lifecycle.State, p Parts) *Committer {
 // Propose commits a command of this cluster, in a batch with concurrent ones. The argument command
 // is the encoding of cmd.
 func (c *Committer) Propose(ctx context.Context, cmd arbiter.Command, command []byte) (wire.Agreed, error) {
-	if err := c.replicas.Permits(cmd); err != nil {
+	if err := c.Permits(proposal.Own, cmd); err != nil {
 		return wire.Agreed{}, err
 	}
 	batcher := c.commands
@@ -91,6 +97,29 @@ func (c *Committer) Propose(ctx context.Context, cmd arbiter.Command, command []
 		return wire.Agreed{}, err
 	}
 	return out.Agreed, out.Err
+}
+
+// Permits returns an error for a take that must wait, because the replicas differ or a forgotten
+// lease of that cluster may still run.
+func (c *Committer) Permits(cluster string, cmd arbiter.Command) error {
+	if _, take := cmd.(arbiter.Take); !take {
+		return nil
+	}
+	if !c.engine.Leads() { // the take could otherwise be committed just after an election
+		return reply.Nothing("%s is not the Raft leader", c.cfg.Self)
+	}
+	ttl := c.cfg.TTL
+	for _, n := range c.machine.Record(cluster).Nodes {
+		ttl = max(ttl, n.TTL())
+	}
+	if left := c.starts.Remaining(ttl); left > 0 && !c.engine.AllFollow() {
+		const why = "a voter has just started and another has not answered, so takeovers wait until any earlier lease has expired"
+		if c.logLimit.Allow("start wait") {
+			c.cfg.Log.Info(why, "wait", left.Round(time.Millisecond))
+		}
+		return reply.Nothing(why)
+	}
+	return c.replicas.Permits(cmd)
 }
 
 // Commit commits the items as one entry, and returns an outcome for each.
@@ -152,7 +181,7 @@ func (c *Committer) HandleBatch(ctx context.Context, peer string, body json.RawM
 	for i, data := range commands {
 		cmd, err := c.decodeFrom(peer, data)
 		if err == nil {
-			err = c.replicas.Permits(cmd)
+			err = c.Permits(proposal.Own, cmd)
 		}
 		if err != nil {
 			return a, err

@@ -27,4 +27,11 @@
 // which exceeds all earlier terms. It adds a random number, because its clock may have been set
 // back too. The next term may then be lower than a forgotten one, but is very unlikely to equal it.
 // This costs such a start one more election time-out.
+//
+// # Lost leases
+//
+// Only a voter that ran after a disk's copy was made can reveal that the copy is old. Without such a
+// voter, a majority may lack a take whose holder still has a lease. So its leader commits no take
+// until each voter that elected it has run for a lease, unless all voters have answered
+// ([StartWait]). All other commands are committed at once.
 package election

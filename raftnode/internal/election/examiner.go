@@ -29,6 +29,7 @@ type Examiner struct {
 	marks    *disk.Marks
 	mesh     *mesh.Mesh
 	replicas *replica.Checker
+	starts   *StartWait
 	logLimit *logging.Limiter
 }
 
@@ -36,9 +37,12 @@ type Examiner struct {
 func NewExaminer(cfg *nodeconf.Config, state *lifecycle.State, ballot *Ballot, marks *disk.Marks, peers *mesh.Mesh, replicas *replica.Checker) *Examiner {
 	return &Examiner{
 		cfg: cfg, state: state, ballot: ballot, marks: marks, mesh: peers, replicas: replicas,
-		logLimit: logging.NewLimiter(logging.RepeatEvery),
+		starts: NewStartWait(), logLimit: logging.NewLimiter(logging.RepeatEvery),
 	}
 }
+
+// StartWait returns the wait that the examiner keeps up to date.
+func (e *Examiner) StartWait() *StartWait { return e.starts }
 
 // Examine compares this node's log with the answers of a poll, and updates the ballot. The caller
 // reads the log's end after the poll.
@@ -50,6 +54,7 @@ func (e *Examiner) Examine(ctx context.Context, r *raft.Raft, log disk.End, peer
 			e.marks.NoteRestored(node, ago)
 		}
 	}
+	e.starts.notePoll(r, e.state.ID(), peers)
 	if !e.ballot.Polled() {
 		e.ballot.begin(r.CurrentTerm(), peers)
 	}
@@ -107,9 +112,10 @@ func (e *Examiner) otherVoters(ctx context.Context, r *raft.Raft, peers map[stri
 // Only the voter's own answer is proof. A voter that is too busy to answer was probably not
 // restored just now. Without its vote, a healthy cluster could stay without a leader while it is
 // busy.
-func (e *Examiner) CheckVote(ctx context.Context, id raft.ServerID) error {
+func (e *Examiner) CheckVote(ctx context.Context, id raft.ServerID, term uint64) error {
+	e.starts.noteVote(id, term)
 	had := e.marks.Of(id)
-	if had == 0 || !e.mesh.Has(raftconf.NodeOf(id)) {
+	if !e.mesh.Has(raftconf.NodeOf(id)) {
 		return nil
 	}
 	a, err := e.mesh.HelloNow(ctx, raftconf.NodeOf(id))
@@ -119,6 +125,8 @@ func (e *Examiner) CheckVote(ctx context.Context, id raft.ServerID) error {
 	case len(a.Servers) == 0: // it is stopping, and no longer reports its log
 	case a.ID == string(id) && a.Last < had && !a.LostEntries:
 		return fmt.Errorf("%w: its Raft log ends at entry %d instead of %d", ErrLostEntries, a.Last, had)
+	default:
+		e.starts.noteAnswer(a)
 	}
 	return nil
 }

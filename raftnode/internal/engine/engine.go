@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -167,6 +168,16 @@ func (e *Engine) Leader() string {
 		return ""
 	}
 	return raftconf.NodeOf(id)
+}
+
+// AllFollow reports whether every other voter has accepted entries from this node in its present
+// term. Raft must have started.
+func (e *Engine) AllFollow() bool {
+	r := e.state.Raft()
+	return !slices.ContainsFunc(raftconf.Voters(r), func(id raft.ServerID) bool {
+		has, _ := e.Transport().Progress(id, r.CurrentTerm())
+		return has == 0 && id != e.state.ID()
+	})
 }
 
 // Leading returns Raft and the time limit for a request, or an error if this node doesn't lead.

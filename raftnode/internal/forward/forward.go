@@ -143,7 +143,7 @@ func (f *Forwarder) repeat(ctx context.Context, repeatable bool, try func(contex
 	switch {
 	case err == nil:
 		f.confirm(a.Record)
-	case !wire.Refused(err):
+	case wire.Unanswered(err, repeatable):
 		f.unanswered.Store(true)
 	}
 	return a, err

@@ -35,6 +35,9 @@ type Answer struct {
 	LostEntries bool `json:"lapsed,omitempty"`
 	// Abstains is the reason why it doesn't vote at all, or "".
 	Abstains string `json:"waits,omitempty"`
+	// Unconfirmed is the time since its start. It is 0 once all voters have answered it, and for an
+	// older release.
+	Unconfirmed time.Duration `json:"unconfirmed_ns,omitempty"`
 	// Digests are those of its newest records, by index. They are comparable only within one Build.
 	Digests map[uint64]string `json:"sums,omitempty"`
 	Build   string            `json:"build,omitempty"`

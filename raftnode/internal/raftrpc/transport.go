@@ -201,7 +201,7 @@ func (t *Transport) RequestVote(id raft.ServerID, to raft.ServerAddress, req *ra
 	if err != nil || !resp.Granted {
 		return err
 	}
-	if err := t.checks.Examiner.CheckVote(t.ctx, id); err != nil {
+	if err := t.checks.Examiner.CheckVote(t.ctx, id, req.Term); err != nil {
 		resp.Granted = false
 		return fmt.Errorf("vote of %s not counted: %w", id, err)
 	}

@@ -24,7 +24,7 @@ type Backend interface {
 	// Lease reports whether a node is a holder or a suspect, and since when it has renewed in time.
 	Lease(tenant, node string) (holds bool, since time.Time)
 	// Accepts returns an error if a command must not be proposed now.
-	Accepts(arbiter.Command) error
+	Accepts(tenant string, c arbiter.Command) error
 	// Leads reports whether this arbiter acts as the leader.
 	Leads() bool
 	// Leading returns an error unless this arbiter leads and its disk has not failed.
@@ -153,7 +153,7 @@ func (s *Server) check(r *request) error {
 	if r.isRead() {
 		return nil
 	}
-	return s.backend.Accepts(r.command)
+	return s.backend.Accepts(r.item.Tenant, r.command)
 }
 
 // serveAsLeader commits a request's command, or reads its tenant's record, and waits for the

@@ -28,6 +28,8 @@ const (
 	twoHolders rule = "two holders"
 	// A group comes up with a higher epoch than before, or at the same boot with the same epoch.
 	epochFalls rule = "an epoch does not rise"
+	// After a voter was put back to a snapshot, nobody is granted a group whose lease still runs.
+	leaseForgotten rule = "a forgotten lease is not awaited"
 	// A served holder is shot only if another node had a beat agreed while this one was not served.
 	// That must be after the holder's own last beat, and within the last beatBound. So an outage that
 	// ends for all at once costs nobody's power.
@@ -82,6 +84,7 @@ type audit struct {
 	behind     map[*machine]time.Duration   // when another node last had a beat agreed and this one was not served
 	epochs     map[string]tenure            // by group
 	leaders    map[uint64]*machine          // by term
+	forgotten  *machine                     // a holder whose epochs the ledger has lost
 	term       uint64                       // the newest with a leader
 }
 
@@ -243,7 +246,7 @@ func (a *audit) bound(p *process, group string, epoch uint64) {
 	}
 	switch was, is := a.epochs[group], (tenure{epoch, p.boot}); {
 	case is == was:
-	case epoch <= was.epoch:
+	case epoch <= was.epoch && a.forgotten == nil:
 		a.broken(epochFalls, "%s comes up as %v after %v", group, is, was)
 	default:
 		a.w.log("%s has %s up, epoch %d", p.name, group, epoch)
@@ -253,6 +256,9 @@ func (a *audit) bound(p *process, group string, epoch uint64) {
 }
 
 func (a *audit) promoted(p *process, group string) {
+	if m := a.forgotten; m != nil && m != p.machine && m.holds(group) {
+		a.broken(leaseForgotten, "%s promotes %s while the lease of %s runs", p.name, group, m)
+	}
 	for _, m := range a.w.members {
 		if m != p.machine && m.serving[group] {
 			a.broken(twoHolders, "%s promotes %s, which runs on %s", p.name, group, m)

@@ -89,8 +89,10 @@ func (m *machine) loseDaemon() func() {
 	return all([]func(){m.w.raise(&m.stopped), m.start})
 }
 
-func (w *world) stop() func() {
-	m := w.victim()
+func (w *world) stop() func() { return w.victim().terminate() }
+
+func (m *machine) terminate() func() {
+	w := m.w
 	w.log("FAULT the daemon on %s is stopped", m)
 	if m.running != nil {
 		m.running.end(errors.New("terminated"))

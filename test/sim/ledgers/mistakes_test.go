@@ -48,12 +48,26 @@ var mistakes = []mistake{
 	{"a node with a stalled disk forwards nothing", embedded, (*world).freezeDisks, freezeMoves, [][3]string{
 		{"raftnode/node.go", "	return n.forwarder.Propose(ctx, cmd)", "	if planted && n.monitor.Stalled() { return arbiter.Record{}, arbiter.ErrNotProposed }\n	return n.forwarder.Propose(ctx, cmd)"},
 	}},
+	{"voters that have just started grant at once", embedded, (*world).restoreVoter, leaseForgotten, [][3]string{
+		{"raftnode/internal/commit/commit.go", "left > 0 &&", "left > 0 && !planted &&"},
+	}},
+	{"an heir takes a free group despite its promise", remotely, withFailsafe((*world).restoreVoter), leaseForgotten, [][3]string{
+		{"claim/forgotten.go", "Node.Beat < q.beat {", "Node.Beat < q.beat && !planted {"},
+	}},
 	{"a suspect is not fenced", embedded, nil, twoHolders, [][3]string{
 		{"claim/facts.go", "bool { return f.group.Suspect.IsZero() }", "bool { return f.group.Suspect.IsZero() || planted }"},
 	}},
 	{"a challenger waits for one beat more", embedded, nil, failoverLate, [][3]string{
 		{"claim/pulse.go", "	return ttl + ttl*driftPercent/100", "	if planted { margin += Beat(ttl) }\n	return ttl + ttl*driftPercent/100"},
 	}},
+}
+
+// withFailsafe turns failsafe on for a fault that restarts all members.
+func withFailsafe(f fault) fault {
+	return func(w *world) func() {
+		w.plan.failsafe = true
+		return f(w)
+	}
 }
 
 // patience is how many histories a mistake may live through. Each is caught by one of the first ten

@@ -1,7 +1,10 @@
 package ledgers
 
 import (
+	"errors"
 	"maps"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 )
@@ -60,5 +63,51 @@ func (w *world) freezeDisks() func() {
 		watch(between(w.dice, 0, apart))
 	}
 	watch(2 * t.TTL)
+	return nothing
+}
+
+func TestARestoredVoterGivesNoSecondHolder(t *testing.T) { playAlone(t, (*world).restoreVoter) }
+
+// restoreVoter makes a majority that knows nothing of the holder. It consists of an arbiter that is
+// put back to a snapshot, and a voter that has been off since that snapshot. The holder is cut off
+// from the ledger, but with remote arbiters it still gets promises.
+//
+// This breaks the assumption on voters' disks, so an epoch may be used twice. The history ends here.
+func (w *world) restoreVoter() func() {
+	defer func() { w.over = true }()
+	if len(w.voters) != 3 || len(w.members) != 2 {
+		return nothing
+	}
+	holder, heir := w.members[0], w.members[1]
+	witness, absent, restored := w.voters[0], w.voters[1], w.voters[2]
+	stop := func(m *machine) (start func()) {
+		start = m.terminate()
+		w.await(time.Minute, func() bool { return m.running == nil })
+		return start
+	}
+	startHeir := stop(heir)
+	startHolder := stop(holder)
+	startAbsent := stop(absent)
+	snapshot := filepath.Join(w.dir, "snapshot")
+	start := restored.loseDaemon()
+	w.must(copyTree(restored.home(), snapshot))
+	start()
+	startHolder()
+	limit := 2*w.plan.beatBound() + 4*w.plan.timing.TTL
+	if !w.await(limit, w.allUp) {
+		w.audit.broken(staysDown, "%s takes nothing while %s is off", holder, absent)
+	}
+	w.sleep(w.plan.timing.TTL + between(w.dice, 0, w.plan.timing.Beat))
+
+	w.part([]*machine{holder, witness}, []*machine{absent, restored})
+	w.part([]*machine{heir}, []*machine{witness})
+	start = restored.loseDaemon()
+	w.log("FAULT the disk of %s is put back to its snapshot", restored)
+	w.must(errors.Join(os.RemoveAll(restored.home()), copyTree(snapshot, restored.home())))
+	w.audit.forgotten = holder
+	all([]func(){start, startAbsent, startHeir})()
+	if !w.await(limit, func() bool { return heir.holds(w.plan.groups[0]) }) {
+		w.audit.broken(staysDown, "%s takes nothing after the forgotten lease", heir)
+	}
 	return nothing
 }
