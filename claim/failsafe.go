@@ -6,10 +6,11 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Failsafe renews a node's lease while its beats get no answer, by the promises of all its heirs.
-// A node has one. Call [Failsafe.Next] at [Failsafe.Wake]. The heirs' side is in heir.go, and the
+// A node has one. Call [Failsafe.Requests] at [Failsafe.Wake]. The heirs' side is in heir.go, and the
 // argument in docs/safety.md. The zero value is useless; see [NewFailsafe].
 type Failsafe struct {
 	self        arbiter.Boot
@@ -100,7 +101,7 @@ func (f *Failsafe) dueAt(h heir) (at time.Duration, due bool) {
 	return max(f.overdueAt(), renewed+Beat(f.ttl), h.askAt), h.promised <= renewed
 }
 
-// Wake is when [Failsafe.Next] may have a request. That can be in the past.
+// Wake is when [Failsafe.Requests] may have a request. That can be in the past.
 func (f *Failsafe) Wake(now time.Duration) (time.Duration, bool) {
 	end := f.until - f.margin
 	next := end
@@ -112,9 +113,15 @@ func (f *Failsafe) Wake(now time.Duration) (time.Duration, bool) {
 	return next, max(now, next) < end && f.recorded()
 }
 
-// Next returns the requests to send now, for a node that has so many groups up. With none it asks
-// only to spare its machine a reset, since a watchdog can't be stopped without the ledger.
-func (f *Failsafe) Next(now time.Duration, up int) (out []AskHeir) {
+// Next is [Failsafe.Requests] for a node that holds only the groups that it has up.
+//
+// Deprecated: use Requests.
+func (f *Failsafe) Next(now time.Duration, up int) []AskHeir { return f.Requests(now, up > 0, up) }
+
+// Requests returns the requests to send now, for a node that has so many groups up. It asks while
+// any of its machines [Machine.Holds] a group, even one that is stopping or down. Otherwise it asks
+// only to avoid a reset, since a watchdog can't be stopped without the ledger.
+func (f *Failsafe) Requests(now time.Duration, holds bool, up int) (out []AskHeir) {
 	if at, some := f.Wake(now); !some || now < at {
 		return nil
 	}
@@ -125,7 +132,7 @@ func (f *Failsafe) Next(now time.Duration, up int) (out []AskHeir) {
 			continue
 		}
 		f.heirs[i].askAt = now + Beat(f.ttl)/3
-		if up > 0 || self.Watchdog.Armed() {
+		if holds || self.Watchdog.Armed() {
 			out = append(out, AskHeir{Node: h.name, Request: request, Sent: now})
 		}
 	}
@@ -196,10 +203,37 @@ func (s *Session) toldHeirs() arbiter.Heirs {
 	return s.heirs
 }
 
-// promised extends the lease of a group that has a permit. A node that still waits for a fence gets
+// Holds reports whether the ledger names this boot as the group's holder, and no suspect.
+func (m *Machine) Holds() bool { return m.mine() && m.clear() }
+
+// promised extends the lease of a group that is held. A node that still waits for a fence gets
 // no more time to shoot.
 func (m *Machine) promised(now time.Duration, e Promised) {
-	if m.mine() && m.clear() {
+	if m.Holds() {
+		m.tenure.byPromises = true
 		m.tenure.until = e.extend(now, m.tenure.until, m.cfg.TTL, m.cfg.Margin)
 	}
+}
+
+// mayResume reports whether a group that was stopped in failsafe mode can start again in the same
+// epoch. Its release is held back meanwhile: no other node could take over, and a release that was
+// sent may be agreed at any later time. A database can't be promoted without the ledger.
+func (m *Machine) mayResume(now time.Duration) bool {
+	t := &m.tenure
+	renewed := t.byPromises && now < t.until-m.cfg.Margin
+	return renewed && m.Holds() && !m.any() && t.ended != t.epoch && t.moving != t.epoch && !m.cfg.Database
+}
+
+// resume gives such a group its permit back, once this node is eligible again.
+func (m *Machine) resume(now time.Duration) {
+	if m.want && now >= m.takeAt && m.mayResume(now) {
+		m.tenure.leaving, m.tenure.dropped = 0, 0
+	}
+}
+
+func (m *Machine) whyNotResumed() reason {
+	if !m.want {
+		return m.why
+	}
+	return m.withTrouble(because(problem.ReasonBackingOff, "trying again"))
 }

@@ -119,7 +119,7 @@ func (s *story) tendFailsafe(e claim.Event) {
 	if s.machine.Serves(s.now) {
 		up = 1
 	}
-	for _, a := range f.Next(s.now, up) {
+	for _, a := range f.Requests(s.now, s.machine.Holds(), up) {
 		s.say("-> ask %s, with %d up", a.Node, a.Request.Up)
 		if f.open = append(f.open, a); slices.Contains(f.willing, a.Node) {
 			_ = s.answerRequest(a.Node, "") // it was asked just now

@@ -34,9 +34,13 @@ func (m *Machine) mustRelease() bool {
 	return m.mine() && (m.leaves() || m.tenure.dropped == m.group.Epoch)
 }
 
-// unbind takes the addresses down, and ends the epoch.
+// unbind takes the addresses down. If the permit was lost, that ends the epoch.
 func (m *Machine) unbind(now time.Duration) Action {
-	m.tenure.abandon(m.whyLost(now))
+	if _, may := m.permit(now); may {
+		m.tenure.drop(m.whyLost(now))
+	} else {
+		m.tenure.abandon(m.whyLost(now))
+	}
 	m.unbinding = true
 	return Unbind{m.tenure.epoch}
 }

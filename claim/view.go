@@ -83,6 +83,10 @@ func (m *Machine) Idle() bool {
 	return !busy && !m.up && !m.mine() && m.service == demoted && m.group.Suspect != m.cfg.Self
 }
 
+// Stopped reports whether nothing of the group is up or running here. Unlike with [Machine.Idle],
+// the ledger may not know that yet.
+func (m *Machine) Stopped() bool { return !m.any() && !m.pursuit.running }
+
 // MayRevive reports whether power may still be given back: for the last look right before the
 // command.
 func (m *Machine) MayRevive(now time.Duration) bool {

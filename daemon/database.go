@@ -114,13 +114,14 @@ func (g *group) served(cl *snapshot.Cluster, is *snapshot.Group) arbiter.Served 
 	return s
 }
 
-// countAiling counts the groups that are up in front of a database server that fails their clients.
-// An heir that reaches the ledger can do better. Otherwise they stay, as the server may recover.
+// countAiling counts the groups that are up in front of a database server that fails their clients,
+// or despite a bad check or link. An heir that reaches the ledger can do better. Otherwise
+// they stay, as the fault may pass.
 func countAiling(now time.Duration, t *groupTable) (n int) {
 	for _, g := range t.all {
 		switch db := t.byName[g.o.Reads]; {
 		case !g.protected() || !g.machine.Serves(now):
-		case g.keeper != nil && g.keeper.Ails():
+		case g.keeper != nil && (g.keeper.Ails() || g.fitnessFacts(now).Fault(now) != ""):
 			n++
 		case db != nil && db.keeper != nil && fitness.FailsReaders(snapshot.Server{Report: db.keeper.Report()}, g.o.MaxLag):
 			n++

@@ -52,13 +52,14 @@ func (fs *failsafe) tend(now time.Duration) {
 	if now < fs.wake(now) {
 		return
 	}
-	up := 0
+	holds, up := false, 0
 	for _, m := range fs.groups.protectedMachines {
+		holds = holds || m.Holds()
 		if m.Serves(now) {
 			up++
 		}
 	}
-	for _, a := range fs.ledger.Failsafe().Next(now, up) {
+	for _, a := range fs.ledger.Failsafe().Requests(now, holds, up) {
 		a.Request.Up -= countAiling(now, fs.groups)
 		fs.mailbox.Go(func(ctx context.Context) {
 			ctx, cancel := context.WithTimeout(ctx, fs.o.TTL)

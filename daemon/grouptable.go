@@ -84,6 +84,11 @@ func (t *groupTable) idle() bool {
 	return !slices.ContainsFunc(t.all, func(g *group) bool { return g.o.Member && !g.machine.Idle() })
 }
 
+// stopped reports whether nothing of any group is up or running here.
+func (t *groupTable) stopped() bool {
+	return !slices.ContainsFunc(t.all, func(g *group) bool { return g.o.Member && !g.machine.Stopped() })
+}
+
 // links are the distinct links of all groups.
 func (t *groupTable) links() []Link {
 	var out []Link
@@ -383,7 +388,7 @@ func (t *groupTable) pendingWork(cl *snapshot.Cluster, orders []arbiter.Boot) st
 			return g.o.Name + " is not in a stable state: " + g.services.state.Busy
 		case g.tasks.posts > 0:
 			return "the post hook of " + g.o.Name + " is running"
-		case is.Up && g.protected() && cl.Renewal.Asking: // a new process would not know its heirs
+		case g.machine.Holds() && g.protected() && cl.Renewal.Asking: // a new process would not know its heirs
 			return g.o.Name + " is in failsafe mode"
 		case is.Up && left < cl.TTL*3/4:
 			return fmt.Sprintf("the lease of %s has only %v left of %v", g.o.Name, left.Round(time.Millisecond), cl.TTL)

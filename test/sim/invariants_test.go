@@ -375,6 +375,7 @@ func (a *Audit) permitted(p *Process, permit claim.Permit) {
 // bound is an address that comes up or stays up.
 func (a *Audit) bound(p *Process, group string) {
 	a.Binds++
+	p.n.stack(group).resumes()
 	a.upperRun(p.n.stack(group), "binds")
 	p.n.stack(group).bound = true
 	a.others(p.boot, group, "binds")

@@ -98,6 +98,7 @@ func (a *Audit) oneStack(group string) {
 func (a *Audit) starts(p *Process, it *Item) {
 	w, s := a.w, it.stack
 	w.log("%v: start", it)
+	s.resumes()
 	a.itemCalls++
 	// Without a fence, nothing holds back what a frozen daemon had decided.
 	if w.plan.Protection == fenced || !p.justThawed() {
@@ -239,6 +240,7 @@ func (a *Audit) lowerStopped(s *Stack, does string) {
 func (a *Audit) unbinds(p *Process, name string) {
 	if n := p.n; p.permits[name].Valid(n.read()) && !n.kernel.failedLately() && a.w.ledger.record.Groups[name].Holder == p.boot {
 		a.lowerStopped(n.stack(plain(name)), "unbinds")
+		n.stack(plain(name)).withdrawn = p.failsafe()
 	}
 }
 
@@ -313,8 +315,16 @@ func (a *Audit) itemsAgreed(p *Process, c arbiter.Command, sent time.Duration, b
 	}
 }
 
+// resumes treats a start after an orderly stop of the whole group like a new epoch.
+func (s *Stack) resumes() {
+	if s.withdrawn {
+		s.taken()
+	}
+}
+
 // taken forgets what was noted in the node's former epoch.
 func (s *Stack) taken() {
+	s.withdrawn = false
 	if s.started() != nil {
 		return
 	}

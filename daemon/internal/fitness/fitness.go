@@ -33,12 +33,18 @@ type Facts struct {
 	Routers    []snapshot.Router // those without a LinkErr may be left out
 	Readers    string            // see [ForReaders]
 
+	Primary    bool          // the node is fit so far, and has the addresses up in front of its database server
 	Started    bool          // the node was fit before, or has inherited the group
 	StartDelay time.Duration // the configured one while it runs, and then 0
 }
 
 // Assess returns why the local node must not hold a group. It is zero if the node is fit.
 func Assess(cl *snapshot.Cluster, f Facts) problem.Problem {
+	// In failsafe mode no server can be promoted, not even this one again. So a primary outlasts a
+	// bad check or link. Its requests report the fault, and an heir that has the ledger takes over.
+	if f.Primary && cl.Renewal.Asking {
+		f.Checks.Fault, f.Routers = "", nil
+	}
 	var replica problem.Problem // it comes last, because it says that nothing else is wrong
 	if f.Checks.Manager != "" {
 		replica, f.Checks.Fault = problem.Problem{Code: problem.NotPromoted, What: f.Checks.Fault}, ""
