@@ -14,11 +14,16 @@ type linkStage struct {
 
 // aboutOutages are the verbs of stories in which nodes need time to reach the ledger. "reconnect 9s"
 // comes first, and is what the backend says. "cut-off" is that it reached none of its servers.
+// "reconnect-grace 30s" is the configuration's key. "booted" comes before the node has registered.
 func (s *story) aboutOutages(w []string) (err error) {
 	switch w[0] {
 	case "reconnect":
 		s.link = &linkStage{}
 		s.link.Reconnect, err = time.ParseDuration(w[1])
+	case "reconnect-grace":
+		s.link.Grace, err = time.ParseDuration(w[1])
+	case "booted":
+		s.link.shared.Outage.Started(s.cfg.Self, s.ledger)
 	case "cut-off":
 		s.link.Losses++
 	default:

@@ -67,7 +67,7 @@ func (p *pursuit) next(now time.Duration, known *facts, owns, free bool) (Action
 		return nil, awaitingLedger
 	case !open || !known.intends(other):
 		return Propose{arbiter.Intent{
-			Group: known.cfg.Group, Boot: known.cfg.Self, Epoch: group.Epoch, Suspect: suspect, Restore: known.cutsRunningWriter(now, suspect),
+			Group: known.cfg.Group, Boot: known.cfg.Self, Epoch: group.Epoch, Suspect: suspect, Restore: known.cutsRunningNewBoot(now, suspect),
 			Rival: arbiter.Rival{Boot: other.By, Beat: known.rec.Nodes[other.By.Node].Beat},
 		}}, because(problem.ReasonFencing, "preparing to fence "+suspect.Node)
 	case now-known.renewedAt > 2*Beat(known.cfg.TTL): // the intent was the first thing to be agreed after a pause
@@ -107,7 +107,7 @@ func (p *pursuit) settle(known *facts, free bool) Action {
 func (p *pursuit) report(known *facts, open arbiter.Fence) Action {
 	e := p.proof
 	if e.Off {
-		restore := p.commanded == e.Suspect && known.cutsWriter(e.Suspect)
+		restore := p.commanded == e.Suspect && known.cutsNewBoot(e.Suspect)
 		return known.clearSuspect(arbiter.Clear{Suspect: e.Suspect, Evidence: arbiter.PowerOffVerified, Method: e.Method, Detail: e.Detail, Restore: restore})
 	}
 	return Propose{arbiter.Report{

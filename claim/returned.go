@@ -55,3 +55,19 @@ func (f *facts) isCut(target arbiter.Boot, now time.Duration) bool {
 	n := f.rec.Nodes[target.Node]
 	return n.Boot == target && n.Fenced || n.Boot != target && f.still(target.Node, now)
 }
+
+// cutsNewBoot reports whether a fence for a suspect hits a machine that has booted since. That
+// machine did nothing wrong, so it is switched on again, whatever the configuration says. It is
+// known to have booted when it registered. It is likely to be booting when this machine has booted
+// too, and has never seen it beat: both lost power.
+func (f *facts) cutsNewBoot(suspect arbiter.Boot) bool {
+	_, back := f.returnedAs(suspect)
+	p := f.pulses[suspect.Node]
+	return f.rec.KnowsCycles() && (back || f.rebooted && p.At == p.Began)
+}
+
+// cutsRunningNewBoot is [facts.cutsNewBoot] where the machine is known to have power.
+func (f *facts) cutsRunningNewBoot(now time.Duration, suspect arbiter.Boot) bool {
+	_, back := f.returnedAs(suspect)
+	return back && !f.still(suspect.Node, now) && f.cutsNewBoot(suspect)
+}

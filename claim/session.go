@@ -24,6 +24,8 @@ type Session struct {
 	UUID string
 	// Anew says that no earlier process of this boot left anything here, so that this may be a copy of the node.
 	Anew bool
+	// Unreleased are the results of [Machine.Unreleased] that an earlier daemon of this node saved.
+	Unreleased []arbiter.Release
 
 	self        arbiter.Boot
 	shared      string // see arbiter.Register
@@ -140,6 +142,10 @@ func (s *Session) earlyAt() time.Duration {
 }
 
 func (s *Session) proposed(now time.Duration, e Proposed) {
+	if r, late := e.Command.(arbiter.Release); late {
+		s.releasedLate(now, r, e.Err)
+		return
+	}
 	_, arm := e.Command.(arbiter.Arm)
 	_, succeed := e.Command.(arbiter.Succeed)
 	if _, beat := e.Command.(arbiter.Beat); beat {
@@ -166,6 +172,7 @@ func (s *Session) proposed(now time.Duration, e Proposed) {
 		}
 	default:
 		s.registered, s.beatAt = !s.rec.Expects(s.self.Node), e.Sent+s.beatEvery()
+		s.Unreleased = nil
 	}
 }
 
@@ -178,6 +185,7 @@ var (
 // that may still have something up, watch first that it stands still.
 func (s *Session) decide(now time.Duration) (Action, reason) {
 	left := s.left()
+	release, late := s.lateRelease()
 	switch {
 	case s.end.Code != "":
 		return nil, reasonOf(s.end)
@@ -197,6 +205,9 @@ func (s *Session) decide(now time.Duration) (Action, reason) {
 	case s.registered:
 		s.proposing = true
 		return Propose{s.beat()}, registered
+	case late: // the ledger accepts it only while the previous boot is the registered one
+		s.proposing = true
+		return Propose{release}, registering
 	case s.mayBeCopy() && now < s.listens():
 		return nil, because(problem.ReasonNotRegistered, "checking that no clone of this machine is running")
 	case s.mustWatch() && now < s.pulse.SilentAt(s.ttl, s.margin):

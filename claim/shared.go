@@ -22,7 +22,6 @@ type Shared struct {
 	byIP       map[string][]string     // the groups that have an IP, on any link
 	unrecorded []string                // see [arbiter.Record.Unrecorded]
 	firstHeld  map[arbiter.Boot]string // the first group, by name, that a boot holds with no suspect
-	writers    map[string]bool         // the nodes that wrote last to a database
 }
 
 // seenAt is when the beat that a record has of a node was first seen, or now if that is not known.
@@ -46,11 +45,7 @@ func (s *Shared) indexOf(r arbiter.Record) *Shared {
 	}
 	s.indexed, s.unrecorded = r, r.Unrecorded()
 	s.byIP, s.firstHeld = make(map[string][]string, len(r.Groups)), map[arbiter.Boot]string{}
-	s.writers = map[string]bool{}
 	for name, g := range r.Groups {
-		if g.Data.Writer != "" {
-			s.writers[g.Data.Writer] = true
-		}
 		for address := range strings.FieldsSeq(g.Addresses) {
 			ip, _, _ := strings.Cut(address, "%")
 			s.byIP[ip] = append(s.byIP[ip], name)

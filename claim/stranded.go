@@ -75,25 +75,6 @@ func lastFailure(r arbiter.Record, target arbiter.Boot) (arbiter.Fence, bool) {
 	return arbiter.Fence{}, false
 }
 
-// cutsWriter reports whether a fence for a suspect hits a database's last writer that has booted
-// since. That machine did nothing wrong, so it is switched on again, whatever the file says. It is
-// known to have booted when it registered. It is likely to be booting when this machine has booted
-// too, and has never seen it beat: both lost power.
-func (f *facts) cutsWriter(suspect arbiter.Boot) bool {
-	if !f.rec.KnowsCycles() {
-		return false
-	}
-	_, back := f.returnedAs(suspect)
-	p := f.pulses[suspect.Node]
-	return (back || f.rebooted && p.At == p.Began) && f.cfg.Shared.indexOf(f.rec).writers[suspect.Node]
-}
-
-// cutsRunningWriter is [facts.cutsWriter] where the writer is known to have power.
-func (f *facts) cutsRunningWriter(now time.Duration, suspect arbiter.Boot) bool {
-	_, back := f.returnedAs(suspect)
-	return back && !f.still(suspect.Node, now) && f.cutsWriter(suspect)
-}
-
 // cycledBy names the member that is about to cut this node's power, or is "".
 func (f *facts) cycledBy() string {
 	if cycle, open := f.rec.OpenCycle(f.cfg.Self.Node); open {

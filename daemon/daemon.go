@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/confdiff"
 	"github.com/solevip/solevip/daemon/internal/fencer"
 	"github.com/solevip/solevip/daemon/internal/history"
+	"github.com/solevip/solevip/daemon/internal/identity"
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
 	"github.com/solevip/solevip/daemon/internal/rundir"
@@ -116,6 +117,10 @@ func newSession(o Options) *claim.Session {
 	s.Manual, s.Machine, s.UUID = o.RejoinManually, cmp.Or(o.Machine, o.Node), o.UUID
 	s.Succession = claim.Succession{Alone: o.Alone, Groups: map[string]string{}}
 	s.Nodes = o.nodeNames()
+	var err error
+	if s.Unreleased, err = identity.LoadReleases(o.StateDir); err != nil {
+		o.Log.Warn("could not read which groups were stopped at the last shutdown", "error", err)
+	}
 	return s
 }
 

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,11 +9,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/alert"
 	"github.com/solevip/solevip/daemon/internal/fencer"
 	"github.com/solevip/solevip/daemon/internal/fitness"
 	"github.com/solevip/solevip/daemon/internal/history"
+	"github.com/solevip/solevip/daemon/internal/identity"
 	"github.com/solevip/solevip/daemon/internal/kernelq"
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
@@ -53,6 +56,7 @@ type eventLoop struct {
 	dangers   alert.DangerLog
 	stopBy    time.Duration // when a stop gives up waiting
 	extraStop time.Duration // the sum of the services' extra time that stopBy allows for
+	stoppedAt time.Duration // since when a stop only waits for the ledger; 0 before that
 }
 
 // never is the time of a timer that is not set.
@@ -146,7 +150,7 @@ func (l *eventLoop) turn(ctx context.Context) {
 		}
 		l.reload.reportReady()
 		l.reporter.publish(now)
-		if l.reload.mayLeave(now) || l.stepper.stopping && (l.groups.idle() && l.stepper.watchdog.Idle() && !l.cycler.Pending() || now >= l.stopBy) {
+		if l.reload.mayLeave(now) || l.stepper.stopping && l.mayExit(now) {
 			return
 		}
 		timer.Reset(l.untilNext(now))
@@ -305,6 +309,41 @@ func (l *eventLoop) extendStop(now time.Duration) {
 	}
 }
 
+// failsafeReleaseWait is how much longer a stop waits for the quorum while the other members
+// respond. They would fence this node if the quorum came back without its releases.
+const failsafeReleaseWait = 10 * time.Second
+
+// mayExit reports whether a stop is over. Once the groups are stopped, their time-outs are not spent
+// on waiting for a quorum that may have been shut down already.
+func (l *eventLoop) mayExit(now time.Duration) bool {
+	if !l.groups.stopped() || !l.stepper.watchdog.Idle() || l.cycler.Pending() {
+		l.stoppedAt = 0
+		return now >= l.stopBy
+	}
+	l.stoppedAt = cmp.Or(l.stoppedAt, now)
+	cl, until := l.stepper.cluster(now), l.stoppedAt+l.o.TTL
+	switch {
+	case cl.Renews(cl.Self):
+		until = l.stopBy
+	case cl.Renewal.Asking:
+		until += failsafeReleaseWait
+	}
+	return l.groups.idle() || now >= min(until, l.stopBy)
+}
+
+// saveReleases leaves the releases that the ledger lacks to this node's next boot.
+func (l *eventLoop) saveReleases() {
+	var releases []arbiter.Release
+	for _, m := range l.groups.protectedMachines {
+		if r, owed := m.Unreleased(); owed && !l.session.Mute(r) {
+			releases = append(releases, r)
+		}
+	}
+	if err := identity.SaveReleases(l.o.StateDir, releases); err != nil {
+		l.log.Warn("could not record that the groups are stopped; this node may be power-cycled after its next boot", "error", err)
+	}
+}
+
 // groupsPerSecond is how many groups a busy node hands over in a second. A group that is not
 // released by the end of a stop costs an outage of a ttl, or a fence.
 const groupsPerSecond = 250
@@ -333,6 +372,7 @@ func (l *eventLoop) finish() error {
 			}
 		}
 	}
+	l.saveReleases()
 	l.stepper.watchdog.LogExit()
 	l.notifier.Stopped()
 	l.log.Info("solevip has stopped")

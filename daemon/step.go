@@ -110,9 +110,12 @@ func (s *stepper) stepSession(now time.Duration, e claim.Event) {
 			if _, beat := p.Command.(arbiter.Beat); beat {
 				s.o.Observer.Beat(outcomeOfBeat(p.Err), now-p.Sent)
 			}
-			if p.Err != nil {
+			switch release, late := p.Command.(arbiter.Release); {
+			case p.Err != nil:
 				s.log.Debug("could not update the cluster state", "command", p.Command, "error", p.Err)
-			} else {
+			case late:
+				s.log.Info("recorded in the cluster state that the group was stopped before this node's last shutdown", "group", release.Group)
+			default:
 				s.renewed(now, p)
 			}
 			s.stepSession(now, p)
@@ -291,7 +294,7 @@ func (s *stepper) tendServices(now time.Duration, g *group) {
 		s.assess(now, g)
 	}
 	s.informRunner(now, g)
-	if failed := sv.rest.why != "" || len(slices.Collect(g.failedChecks)) > 0; !failed || !g.machine.Idle() {
+	if failed := sv.rest.why != "" || len(slices.Collect(g.failedChecks)) > 0; !failed || !g.machine.Stopped() {
 		sv.rest.since = now
 	} else if sv.rest.end(now, s.othersServe(cl, g)) {
 		g.endRestOfChecks()

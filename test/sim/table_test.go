@@ -244,7 +244,7 @@ var databaseMistakes = []mistake{
 		"claim/cycler.go", "\tif !e.Off {\n\t\tc.result = nil", "\tif !e.Off && !planted {\n\t\tc.result = nil",
 	}}},
 	{name: "the partner leaves a writer off that had booted", in: under(fenced, virtual), play: fencedAfterBoot, edits: []edit{{
-		"claim/stranded.go", "\tif !f.rec.KnowsCycles() {", "\tif planted || !f.rec.KnowsCycles() {",
+		"claim/returned.go", "(back || f.rebooted", "!planted && (back || f.rebooted",
 	}}},
 	{name: "a writer that is shutting down counts as switched on", in: under(fenced, virtual), play: obeysLate, edits: []edit{{
 		"claim/cycler.go", "stops := payable &&", "stops := !planted && payable &&",

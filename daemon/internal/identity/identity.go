@@ -1,6 +1,6 @@
 // Package identity names the boot that a daemon acts as: the kernel's boot id, and an incarnation
-// that the state directory keeps. It detects a state directory that was copied or moved. It takes
-// no locks, and does not ask the ledger.
+// that the state directory keeps. It detects a state directory that was copied or moved, and keeps
+// the releases that one boot leaves to the next. It takes no locks, and does not ask the ledger.
 package identity
 
 import (
