@@ -72,7 +72,7 @@ func TestTheDatabaseOutlivesItsLedger(t *testing.T) {
 	t.Parallel()
 	play := func(t *testing.T, name string, short kinds, etcd bool) {
 		playOn(t, onAll, short, ledgerElsewhere{etcd: etcd, readers: true},
-			scenario{name: name + " away, then the partner too", befall: inTurn(ledgerIsAway, partnerIsAwayToo)})
+			scenario{name: name + " away, then the partner too", befall: inTurn(ledgerIsAway, linkFlapsMeanwhile, partnerIsAwayToo)})
 		playOn(t, onAll, 0, ledgerElsewhere{etcd: etcd},
 			scenario{name: name + " away, and further faults", befall: inTurn(partnerRestartsMeanwhile, partnerStopsMeanwhile, onlyTheWriterIsCutOff)})
 	}
@@ -134,6 +134,22 @@ func ledgerIsAway(b *bed, writer, partner string) {
 	if after := b.readersAreOn(partner); after != readers {
 		b.t.Errorf("the readers' epoch is %d, before: %d", after, readers)
 	}
+}
+
+// linkFlapsMeanwhile must not demote the primary, because no server can be promoted without the ledger.
+func linkFlapsMeanwhile(b *bed, writer, _ string) {
+	defer b.easeOff(0)()
+	epoch := b.epoch(writer)
+	b.must(b.KillLedger())
+	b.tells(writer, heldWithoutLedger(writer))
+	b.must(b.SetPorts(false, writer))
+	time.Sleep(ttl / 2)
+	b.must(b.SetPorts(true, writer))
+	time.Sleep(2 * ttl)
+	b.stays(writer, "after its link has flapped")
+	b.must(b.StartLedger())
+	b.whole()
+	b.sameEpoch(writer, epoch)
 }
 
 func partnerIsAwayToo(b *bed, writer, partner string) {

@@ -88,6 +88,21 @@ func (l *Lab) PowerOnWithLeftover(ctx context.Context, node string) error {
 	})
 }
 
+// SetPorts takes the switch ports of machines up or down. Unlike with a cut, they lose the carrier.
+func (l *Lab) SetPorts(up bool, nodes ...string) error {
+	set, event := linkDown, "switch port down"
+	if up {
+		set, event = linkUp, "switch port up"
+	}
+	return inside(l.Namespace("sw"), func() (err error) {
+		for _, node := range nodes {
+			l.tell(node, event)
+			err = errors.Join(err, set(node))
+		}
+		return err
+	})
+}
+
 // plugIn is how a machine normally comes up: the network, then the daemon.
 func (l *Lab) plugIn(n Node) error {
 	if err := inside(l.Namespace("sw"), func() error { return linkUp(n.Name) }); err != nil {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -83,4 +84,19 @@ func (l *Lab) settings(m Machine) string {
 		fmt.Fprintf(&text, "%s='%s'\n", name, strings.ReplaceAll(value, "'", `'\''`))
 	}
 	return text.String()
+}
+
+// MoveDisk moves all that a machine has written, and will write, to another directory. The machine
+// must be off. [Lab.Down] leaves that directory alone.
+func (l *Lab) MoveDisk(name, dir string) error {
+	for _, part := range []string{"disk", "work"} {
+		from := filepath.Join(l.Dir, name, part)
+		if out, err := exec.Command("mv", from, dir).CombinedOutput(); err != nil {
+			return fmt.Errorf("disk of %s: %w: %s", name, err, out)
+		}
+		if err := os.Symlink(filepath.Join(dir, part), from); err != nil {
+			return err
+		}
+	}
+	return nil
 }

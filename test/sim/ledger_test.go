@@ -175,9 +175,9 @@ func (l *Ledger) reconnect() {
 	w := l.w
 	l.upAt = w.now
 	l.losses.Add(1)
-	w.stir(w.plan.Reconnect + retried)
+	w.stir(w.plan.latestReturn() + retried)
 	for _, n := range w.nodes {
-		delay := w.upTo(w.plan.Reconnect) * time.Duration(w.rng.IntN(2))
+		delay := w.upTo(w.plan.latestReturn()) * time.Duration(w.rng.IntN(2))
 		l.backAt[n] = w.now + delay
 		w.log("%s reconnects to the ledger in %v", n.name, delay)
 		w.after(delay, func() { l.push(n) })

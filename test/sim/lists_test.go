@@ -117,6 +117,7 @@ type Stack struct {
 	listings  []listing // of its daemons; any of them may be in force
 	fenceable bool      // a stop has really failed, or the node was silent
 	bound     bool      // the addresses have been up
+	withdrawn bool      // they were taken down in order, and failsafe mode may start the group anew
 }
 
 func (n *Node) stack(group string) *Stack {

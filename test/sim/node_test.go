@@ -81,6 +81,15 @@ func newNode(w *World, index int) *Node {
 
 func (n *Node) read() time.Duration { return n.clock.At(n.w.now) }
 
+// stateDir outlives the node's boots. A copy of the machine finds the same files.
+func (n *Node) stateDir() string {
+	dir := filepath.Join(n.w.dir, n.name+".state")
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		panic(err)
+	}
+	return dir
+}
+
 // bootID is the life that the node is in.
 func (n *Node) bootID() arbiter.Boot {
 	return arbiter.Boot{Node: n.name, Kernel: fmt.Sprintf("k%d", n.boots), Incarnation: fmt.Sprintf("i%d.1", n.lives)}

@@ -72,6 +72,8 @@ type Plan struct {
 	Edits         int     // how often the listing is edited
 	Interruptions float64 // per cent of the starts and stops of items that a fault strikes
 
+	Grace time.Duration // cluster.reconnect_grace
+
 	Failsafe bool // holders ask their heirs for promises
 	Toggles  bool // a node's file may turn that off, after each start
 	Absences int  // how often the ledger is away for long, for all nodes or for some

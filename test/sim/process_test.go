@@ -131,7 +131,7 @@ func (p *Process) options() daemon.Options {
 	o := daemon.Options{
 		Node: n.name, Cluster: "sim", Version: "sim", Boot: p.boot, TTL: p.file.ttl, Margin: w.plan.Margin,
 		Trial: p.trial, Alone: true, Machine: fmt.Sprintf("machine-%d", n.index), RejoinManually: n.manual, RunDir: n.runDir, Clock: p.clock, Hook: p.hook, Stuck: n.stuckHook, Ledger: &line{p}, Kernel: &netlink{p}, Copies: &courier{p},
-		Fencing: map[string]*fence.Plan{}, Log: slog.New(&diary{p: p}),
+		Fencing: map[string]*fence.Plan{}, Log: slog.New(&diary{p: p}), StateDir: n.stateDir(), ReconnectGrace: w.plan.Grace,
 	}
 	if w.plan.Virtual {
 		o.Machine = arbiter.UnknownMachine

@@ -12,6 +12,9 @@ func reconnections(p *Plan) {
 	p.Reconnect, p.Mostly, p.Faults, p.Maintenances = 7*time.Second, outage, p.Faults/4, 0
 }
 
+// latestReturn is how late a node may be after an outage, and still beat before it is fenced.
+func (p Plan) latestReturn() time.Duration { return max(p.Reconnect, p.Grace-p.TTL) }
+
 // reconnects is that no fence begins while its target, which is well, can't have beaten since an
 // outage. A late copy of a beat looks like a return, so that excuses the fencer.
 func (a *Audit) reconnects(p *Process, s fence.Shot, target *Node) {
@@ -47,7 +50,7 @@ func restartsAtTheReturn(w *World) {
 // outlasts has an outage, after which g1 is up again and nobody was shot.
 func (w *World) outlasts(long time.Duration) {
 	w.outage(long)
-	w.runTo(w.now + long + w.plan.Reconnect + 2*w.plan.TTL)
+	w.runTo(w.now + long + w.plan.latestReturn() + 2*w.plan.TTL)
 	if up := w.upOn("g1"); w.audit.Shots > 0 || len(up) != 1 {
 		w.fail("story", "%d shots after an outage of %v, and g1 is up on %v", w.audit.Shots, long, up)
 	}

@@ -1,0 +1,185 @@
+package sim
+
+import (
+	"testing"
+	"time"
+)
+
+// routineStories are events of an ordinary week. No operator helps, and every machine has power
+// at the end.
+var routineStories = []story{
+	{"a switch reboots, and some ports are late", under(fenced, unattended, graced), switchReboots},
+	{"a switch reboots, with a database", under(fenced, virtual, unattended, graced), switchReboots},
+	{"the holder crashes, and gets no grace", under(fenced, unattended, graced), crashesWithTheLeader},
+	{"all are shut down and started", under(fenced, unattended, graced), shutDownAndStarted},
+	{"all are shut down and started, with services", under(fenced, withServices, unattended, graced), shutDownAndStarted},
+	{"all are shut down and started, with a database", under(fenced, virtual, unattended, graced), shutDownAndStarted},
+	{"all lose power, without a database", under(fenced, unattended), allLosePowerAndBoot},
+	{"a copy boots with an outdated release", under(fenced, unattended), copyWithOldRelease},
+	{"a check flaps in failsafe mode", under(fenced, failsafe), flapsInFailsafe},
+	{"a check flaps in failsafe mode, under lease", under(leased, failsafe), flapsInFailsafe},
+	{"a check flaps in failsafe mode, with services", under(fenced, withServices, failsafe), flapsInFailsafe},
+	{"a check flaps in failsafe mode, with watchdogs", under(fenced, withWatchdogs, failsafe), flapsInFailsafe},
+	{"a check flaps in failsafe mode, with a database", under(fenced, withDatabases, failsafe), flapsInFailsafe},
+	{"the primary alone loses the ledger, and then is unfit", under(fenced, withDatabases, failsafe), aloneThenUnfit},
+	{"a release is agreed without an answer, and the check recovers", under(fenced, failsafe, unattended), releasedUnheard},
+}
+
+func TestRoutineStories(t *testing.T) { playAll(t, routineStories, *seeds/8) }
+
+var routineMistakes = []mistake{
+	{name: "no grace after an outage", in: under(fenced, unattended, graced), play: switchReboots, edits: []edit{{
+		"claim/outage.go", "if o.grace > 0 &&", "if !planted && o.grace > 0 &&",
+	}}},
+	{name: "no grace after a boot", in: under(fenced, unattended, graced), play: shutDownAndStarted, edits: []edit{{
+		"claim/outage.go", "o.booted = ", "o.booted = !planted && ",
+	}}},
+	{name: "the grace outlasts the suspect's beat", in: under(fenced, unattended, graced), play: crashesWithTheLeader, edits: []edit{{
+		"claim/outage.go", "p.At <= o.graceFrom", "(planted || p.At <= o.graceFrom)",
+	}}},
+	{name: "a shutdown spends its time-outs on the quorum", in: under(fenced, withServices, unattended, graced), play: shutDownAndStarted, edits: []edit{{
+		"daemon/loop.go", "case cl.Renews(cl.Self):", "case planted || cl.Renews(cl.Self):",
+	}}},
+	{name: "a shutdown forgets its releases", in: under(fenced, unattended, graced), play: shutDownAndStarted, edits: []edit{{
+		"claim/session.go", "case late:", "case late && !planted:",
+	}}},
+	{name: "a saved release counts in any epoch", in: under(fenced, unattended), play: copyWithOldRelease, edits: []edit{{
+		"claim/shutdown.go", "unchanged := g.Epoch == r.Epoch", "unchanged := (planted || g.Epoch == r.Epoch)",
+	}}},
+	{name: "only a database's primary gets its power back", in: under(fenced, unattended), play: allLosePowerAndBoot, edits: []edit{{
+		"claim/returned.go", "return f.rec.KnowsCycles() &&", "return (!planted || f.cfg.Database) && f.rec.KnowsCycles() &&",
+	}}},
+	{name: "a holder with nothing up stops asking", in: under(fenced, failsafe), play: flapsInFailsafe, edits: []edit{{
+		"claim/failsafe.go", "if holds ||", "if holds && (!planted || up > 0) ||",
+	}}},
+	{name: "a primary is demoted for a check in failsafe mode", in: under(fenced, withDatabases, failsafe), play: flapsInFailsafe, edits: []edit{{
+		"daemon/internal/fitness/fitness.go", "if f.Primary &&", "if !planted && f.Primary &&",
+	}}},
+	{name: "an epoch is resumed after its release was sent", in: under(fenced, failsafe, unattended), play: releasedUnheard, edits: []edit{{
+		"claim/failsafe.go", "t.ended != t.epoch", "(planted || t.ended != t.epoch)",
+	}}},
+}
+
+// unattended is a world of virtual machines that only a daemon switches on.
+func unattended(p *Plan) {
+	p.Virtual, p.StaysOff, p.Groups, p.Revive, p.Manual, p.Guessers = true, true, 1, false, false, false
+}
+
+func graced(p *Plan) { p.Reconnect, p.Grace = 2750*time.Millisecond, 30*time.Second }
+
+func switchReboots(w *World) {
+	if w.begun(); w.Found != "" {
+		return
+	}
+	long := w.between(2*w.plan.TTL, 20*time.Second)
+	w.outage(long)
+	for _, n := range w.nodes {
+		w.isolate(n, bothWays, long)
+	}
+	w.runTo(w.now + long + time.Millisecond)
+	for _, n := range w.nodes {
+		w.isolate(n, bothWays, w.ledger.backAt[n]-w.now)
+	}
+	w.runTo(w.now + w.plan.Grace)
+	w.wellUnshot()
+}
+
+// shutDownAndStarted stops the nodes in any order, after the quorum has gone. Their daemons start
+// up to 25 s apart.
+func shutDownAndStarted(w *World) {
+	if w.begun(); w.Found != "" {
+		return
+	}
+	w.ledger.down = true
+	for turn, i := range w.rng.Perm(len(w.nodes)) {
+		n := w.nodes[i]
+		n.stop()
+		w.awaits("g1 stops", func() bool { return !n.answers("g1") && !n.service("g1").mayRun })
+		stopped := w.now
+		w.awaits("the daemon exits", func() bool { return n.process == nil })
+		if last := turn == len(w.nodes)-1; last && w.now > stopped+2*w.plan.TTL {
+			w.fail("liveness", "the shutdown of %s waited for %v", n.name, w.now-stopped)
+		}
+		n.cutPower()
+	}
+	w.runTo(w.now + time.Second)
+	w.ledger.down = false
+	for _, n := range w.nodes {
+		n.powered = true
+		w.after(w.upTo(25*time.Second), n.boot)
+	}
+	w.runTo(w.now + w.plan.Grace)
+	w.wellUnshot()
+}
+
+// allLosePowerAndBoot leaves no release behind, so the last holder is fenced once.
+func allLosePowerAndBoot(w *World) {
+	w.begun()
+	for _, n := range w.nodes {
+		n.cutPower()
+		w.after(w.upTo(time.Second), n.boot)
+	}
+	w.comesBack(1)
+}
+
+// copyWithOldRelease is a holder that once stopped without a quorum, and took the group again. A
+// copy of its disk must not release the group in its name.
+func copyWithOldRelease(w *World) {
+	holder := w.begun()
+	if w.Found != "" {
+		return
+	}
+	for _, n := range w.others(holder) {
+		w.check(n, "g1", false)
+	}
+	w.ledger.down = true
+	holder.stop()
+	w.awaits("the daemon exits", func() bool { return holder.process == nil })
+	w.ledger.down = false
+	holder.start()
+	w.awaits("g1 is up again", func() bool { return holder.answers("g1") })
+	holder.copy().boot()
+	w.keeps(holder, 3*w.plan.TTL)
+}
+
+// flapsInFailsafe ends with the group up in the same epoch. A primary never stops serving.
+func flapsInFailsafe(w *World) {
+	holder := w.begun()
+	if w.Found != "" {
+		return
+	}
+	w.outage(time.Hour)
+	w.keeps(holder, w.plan.TTL)
+	for range 3 {
+		w.check(holder, "g1", false)
+		if long := w.upTo(3 * w.plan.TTL); w.plan.Databases {
+			w.keeps(holder, long)
+		} else if w.runTo(w.now + long); !w.plan.hasServices() && long > time.Second && holder.answers("g1") {
+			w.fail("story", "g1 stays up although its check is bad")
+		}
+		w.check(holder, "g1", true)
+		w.runTo(w.now + w.upTo(time.Second))
+	}
+	w.runTo(w.now + 15*time.Second)
+	w.keeps(holder, w.plan.TTL)
+	w.ledger.setDown(false)
+	w.keeps(holder, 2*w.plan.TTL)
+	w.wellUnshot()
+}
+
+// releasedUnheard is a release that is the last thing agreed before an outage. No member learns of
+// it, so the promises go on.
+func releasedUnheard(w *World) {
+	holder := w.begun()
+	if w.Found != "" {
+		return
+	}
+	for _, n := range w.nodes {
+		w.cutFromLedger(n, inbound, 4*w.plan.TTL)
+	}
+	w.check(holder, "g1", false)
+	w.runTo(w.now + w.plan.TTL)
+	w.check(holder, "g1", true)
+	w.runTo(w.now + 3*w.plan.TTL)
+	w.wellUnshot()
+}

@@ -1,0 +1,236 @@
+//go:build linux
+
+package systemd
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/tier"
+)
+
+// week is a site whose nodes each have a file system of their own, which a snapshot can freeze.
+type week struct {
+	*site
+	disks string // has a mount point for each node
+	cuts  int    // how often the set-up cut a member's power
+}
+
+// TestAnOrdinaryWeek plays routine events with the file that init wrote. After each one a failover
+// must be possible again without an operator, and no machine's power may have been cut.
+func TestAnOrdinaryWeek(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	for _, e := range append([]engine{{kind: nspawn.None, unit: store}}, engines...) {
+		t.Run(string(e.kind), func(t *testing.T) {
+			need.Available(t, nspawn.Available(e.kind))
+			t.Parallel()
+			w := &week{disks: mountDisks(t)}
+			w.site = newSite(t, e)
+			for _, step := range []struct {
+				name string
+				do   func()
+			}{
+				{"set-up", w.setUp},
+				{"snapshot of each disk", w.snapshotEach},
+				{"snapshot of all disks", func() { w.snapshot(8*time.Second, nodes...) }},
+				{"reboot of the switch", w.rebootSwitch},
+				{"reboot of each node", w.rebootEach},
+				{"upgrade", w.upgrade},
+				{"off and on, the holder last", w.offAndOnInTurn},
+				{"off and on, all at once", w.offAndOnAtOnce},
+			} {
+				if !t.Run(step.name, func(t *testing.T) { w.play(t, func(*site) { step.do(); w.settled() }) }) {
+					return
+				}
+			}
+		})
+	}
+}
+
+// onHost runs a shell script outside of the machines. Its arguments begin at $0.
+func onHost(script string, args ...string) error {
+	if out, err := exec.Command("sh", append([]string{"-ec", script}, args...)...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w\n%s", script, err, out)
+	}
+	return nil
+}
+
+func mountDisks(t *testing.T) string {
+	dir, err := os.MkdirTemp("/var/tmp", "solevip-disks")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	for _, node := range nodes {
+		disk := filepath.Join(dir, node)
+		need.Available(t, onHost(`truncate -s 4G "$0.img"; mkfs.ext4 -q "$0.img"; mkdir "$0"; mount -o loop "$0.img" "$0"`, disk))
+		t.Cleanup(func() {
+			if err := onHost(`umount "$0"`, disk); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	return dir
+}
+
+func (w *week) setUp() {
+	w.shutDown(nodes...)
+	for _, node := range nodes {
+		w.must(w.lab.MoveDisk(node, filepath.Join(w.disks, node)))
+	}
+	w.switchOn(nodes...)
+	if w.engine.kind == nspawn.None {
+		w.followREADME()
+		w.adoptShop()
+	} else {
+		w.protectDatabase()
+	}
+	w.cuts = w.powerCuts()
+}
+
+// settled waits until the group works and can fail over.
+func (w *week) settled() (now shop) {
+	w.t.Helper()
+	if w.engine.kind == nspawn.None {
+		now = w.awaitShop()
+	} else {
+		p := w.awaitPair()
+		now = shop{p.writer, p.partner, p.epoch}
+	}
+	w.await("a failover is possible", func() error { return w.onAll(nodes, "solevip status --require-failover") })
+	if cuts := w.powerCuts() - w.cuts; cuts > 0 {
+		w.t.Fatalf("a healthy machine's power was cut %d times", cuts)
+	}
+	return now
+}
+
+// powerCuts counts the commands to power off that the BMCs have got.
+func (s *site) powerCuts() (n int) {
+	for _, member := range members {
+		b, err := s.lab.BMC(member)
+		s.must(err)
+		commands, err := b.Commands()
+		s.must(err)
+		n += len(slices.DeleteFunc(commands, func(c string) bool { return c != "set power 0" }))
+	}
+	return n
+}
+
+func (w *week) nothingMoves(during func()) {
+	w.t.Helper()
+	before := w.settled()
+	during()
+	if after := w.settled(); after != before {
+		w.t.Fatalf("the group went from %+v to %+v", before, after)
+	}
+}
+
+func (w *week) snapshotEach() {
+	for _, node := range nodes {
+		w.snapshot(2*time.Second, node)
+	}
+}
+
+// snapshot freezes the whole root file systems of machines, as a hypervisor's guest agent does.
+func (w *week) snapshot(long time.Duration, machines ...string) {
+	fsfreeze := func(flag string) (err error) {
+		for _, m := range machines {
+			err = errors.Join(err, onHost(`fsfreeze "$0" "$1"`, flag, filepath.Join(w.disks, m)))
+		}
+		return err
+	}
+	w.nothingMoves(func() {
+		err := fsfreeze("--freeze")
+		time.Sleep(long)
+		w.must(errors.Join(err, fsfreeze("--unfreeze")))
+		time.Sleep(5 * time.Second) // a lease, in which a failover would begin
+	})
+}
+
+// rebootSwitch brings the holder's port up late, as spanning tree may.
+func (w *week) rebootSwitch() {
+	before := w.settled()
+	for _, node := range []string{"arb", before.backup, before.holder} {
+		w.must(w.lab.Unplug(node))
+	}
+	time.Sleep(10 * time.Second)
+	w.must(errors.Join(w.lab.Plug("arb"), w.lab.Plug(before.backup)))
+	time.Sleep(15 * time.Second)
+	w.must(w.lab.Plug(before.holder))
+}
+
+func (w *week) rebootEach() {
+	before := w.settled()
+	for _, node := range []string{"arb", before.backup} {
+		w.nothingMoves(func() { w.reboot(node) })
+	}
+	w.reboot(before.holder)
+}
+
+// upgrade installs solevip's package with a higher version, and then the service's packages.
+func (w *week) upgrade() {
+	w.run(nspawn.Client, `dpkg-deb -R /mnt/solevip_test.deb next; sed -i '/^Version:/s/$/+1/' next/DEBIAN/control
+		dpkg-deb -Znone --build next /mnt/next.deb`)
+	before := w.settled()
+	for _, node := range []string{"arb", before.backup, before.holder} {
+		w.nothingMoves(func() { w.run(node, "apt-get install -y /mnt/next.deb") })
+	}
+	for _, node := range []string{before.backup, before.holder} {
+		if w.engine.kind == nspawn.None {
+			w.run(node, "dpkg -i /mnt/shop.deb")
+		} else {
+			w.reinstall(node)
+		}
+		w.settled()
+	}
+}
+
+func (w *week) offAndOnInTurn() {
+	before := w.settled()
+	for _, node := range []string{before.backup, "arb", before.holder} {
+		w.shutDown(node)
+	}
+	w.switchOn("arb", before.backup)
+	time.Sleep(5 * time.Second)
+	w.switchOn(before.holder)
+}
+
+func (w *week) offAndOnAtOnce() {
+	w.shutDown(nodes...)
+	w.switchOn(nodes...)
+}
+
+// shutDown does what a UPS's agent does on each machine.
+func (w *week) shutDown(machines ...string) {
+	w.t.Helper()
+	began := time.Now()
+	w.must(w.onAll(machines, "systemd-run --no-block --on-active=1 --timer-property=AccuracySec=1ms systemctl poweroff"))
+	w.await("the machines are off", func() error {
+		if i := slices.IndexFunc(machines, w.lab.Powered); i >= 0 {
+			return fmt.Errorf("%s still runs", machines[i])
+		}
+		return nil
+	})
+	took := time.Since(began)
+	if w.t.Logf("the shutdown of %v took %v", machines, took); took > tier.Limit(30*time.Second) {
+		w.t.Error("that is too long")
+	}
+}
+
+func (w *week) switchOn(machines ...string) {
+	for _, m := range machines {
+		w.must(w.lab.PowerOn(m))
+	}
+	for _, m := range machines {
+		w.awaitBoot(m)
+	}
+}
