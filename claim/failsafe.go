@@ -226,14 +226,19 @@ func (m *Machine) mayResume(now time.Duration) bool {
 
 // resume gives such a group its permit back, once this node is eligible again.
 func (m *Machine) resume(now time.Duration) {
-	if m.want && now >= m.takeAt && m.mayResume(now) {
+	if m.want && now >= m.takeAt && m.mayResume(now) && !m.stoppedByOperator() {
 		m.tenure.leaving, m.tenure.dropped = 0, 0
 	}
 }
 
+func (m *Machine) stoppedByOperator() bool { return m.ServiceNotes(m.rec).StoppedIn > 0 }
+
 func (m *Machine) whyNotResumed() reason {
-	if !m.want {
+	switch {
+	case !m.want:
 		return m.why
+	case m.stoppedByOperator():
+		return because(problem.StoppedInMaintenance, "a service was stopped during the maintenance")
 	}
 	return m.withTrouble(because(problem.ReasonBackingOff, "trying again"))
 }

@@ -14,7 +14,8 @@ import (
 // machine's last step, because the epoch must never get a permit again.
 func (m *Machine) Unreleased() (arbiter.Release, bool) {
 	owed := m.cfg.Protection != arbiter.ProtectVRRP && (m.mine() || m.group.Suspect == m.cfg.Self)
-	return arbiter.Release{Group: m.cfg.Group, Boot: m.cfg.Self, Epoch: m.group.Epoch}, owed && m.Stopped() && !m.leavesOpen()
+	clean := m.Stopped() && !m.leavesOpen() && m.stopReported()
+	return arbiter.Release{Group: m.cfg.Group, Boot: m.cfg.Self, Epoch: m.group.Epoch}, owed && clean
 }
 
 // lateRelease returns the first of [Session.Unreleased] that is still true. The previous boot may
