@@ -128,7 +128,8 @@ func planMove(snap *snapshot.Snapshot, g *snapshot.Group, req api.SwitchoverRequ
 		m.unproved = why.Passing
 		return m, refusedTarget(g.Name, to, why)
 	}
-	if m.warning = forecast[to].HandoverObstacle; m.warning.Code == problem.StoppedInMaintenance {
+	m.warning = forecast[to].HandoverObstacle
+	if m.warning.Code == problem.StoppedInMaintenance {
 		m.warning = api.Problem{} // it is no obstacle to a switchover
 	}
 	return m, nil
