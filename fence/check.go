@@ -13,6 +13,8 @@ type Health struct {
 	Level  int
 	Device string
 	Power  PowerState
+	// Unexpected quotes a reading that is not off, and may mean on. The device can be used.
+	Unexpected string
 	// Identity is whose power it says it cuts; "" when it doesn't know.
 	Identity string
 	// Untestable is a device with trust_ack: only a shot would show whether it works.
@@ -22,7 +24,9 @@ type Health struct {
 }
 
 // Ready reports whether nothing is known to be wrong with the device.
-func (h Health) Ready() bool { return h.Err == nil && (h.Untestable || h.Power != PowerUnknown) }
+func (h Health) Ready() bool {
+	return h.Err == nil && (h.Untestable || h.Power != PowerUnknown || h.Unexpected != "")
+}
 
 // Fault is why no level could prove a node off now; nil when all devices of some level are ready.
 func Fault(checks []Health) error {
@@ -56,6 +60,9 @@ func Check(ctx context.Context, p *Plan, s Shot) []Health {
 				if h.Identity, h.Err = d.identity(ctx, s); h.Err == nil {
 					h.Power, h.Err = d.status(ctx, s)
 					p.heard(l.number, h.Power)
+					if h.Unexpected = d.unexpected(h.Power); h.Unexpected != "" {
+						h.Power = PowerUnknown
+					}
 				}
 				h.Took = time.Since(began)
 			}

@@ -1,6 +1,7 @@
 package fence
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -242,7 +243,7 @@ func (r *runner) prove(ctx context.Context, l level, doubt error) (string, error
 		}
 		switch {
 		case err == nil && !off:
-			err = &deviceError{device: r.notOff(l), err: fmt.Errorf("%w %v after the command", errStillOn, since(shot))}
+			err = r.whyNotOff(l, since(shot))
 			seen = err
 		case err == nil:
 			if err = r.confirm(ctx, l); err == nil {
@@ -320,7 +321,7 @@ func (r *runner) status(ctx context.Context, l level, d *lane) (PowerState, erro
 		r.note(l, d, ActionStatus, at, err.Error())
 		return PowerUnknown, &deviceError{d.Name(), ActionStatus, err}
 	}
-	r.note(l, d, ActionStatus, at, power.String()+remark(d.Device))
+	r.note(l, d, ActionStatus, at, cmp.Or(d.unexpected(power), power.String()+remark(d.Device)))
 	return power, nil
 }
 
@@ -361,8 +362,8 @@ func (r *runner) note(l level, d *lane, a Action, at time.Time, what string) {
 
 // worst is what is known when no level proved off: a device that reads on is not off.
 func (r *runner) worst() Outcome {
-	for _, power := range r.last {
-		if power == PowerOn {
+	for d, power := range r.last {
+		if power == PowerOn && d.unexpected(power) == "" {
 			return NotOff
 		}
 	}

@@ -119,6 +119,8 @@ func pathStatus(p snapshot.FencePath, now time.Duration, node string, recorded m
 		s.Code, s.Why, s.Remedy = cause.Code, cause.What, cause.Remedy(node)
 		if c.Err != nil {
 			s.Error = c.Err.Error()
+		} else if c.Power == fence.PowerUnknown {
+			s.Error = c.Unexpected
 		}
 		out = append(out, s)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
@@ -27,7 +28,7 @@ func askFences(ctx context.Context, env *startup.Env, agents *fencing.Agents) ([
 		f := doctor.Fence{Node: node, Works: fence.Fault(checks) == nil}
 		f.Off = f.Works
 		for _, h := range checks {
-			says := "reports power " + h.Power.String()
+			says := strings.TrimSuffix("reports power "+h.Power.String()+": "+h.Unexpected, ": ")
 			if !h.Ready() {
 				f.Fails, says = true, fmt.Sprintf("fails: %v", h.Err)
 			}
@@ -52,6 +53,8 @@ func knownFences(status api.Status) (out []doctor.Fence) {
 			says := "reports power " + p.Power
 			if !p.OK {
 				f.Fails, says = true, "fails: "+cmp.Or(p.Error, says)
+			} else if p.Error != "" {
+				says += ": " + p.Error
 			}
 			f.Off = f.Off && (!p.OK || p.Power == fence.PowerOff.String() && (n.BeatAgeMS < 0 || p.CheckAgeMS < n.BeatAgeMS))
 			f.Found = append(f.Found, fmt.Sprintf("%s %s (%s)", p.Device, says, cli.Age(p.CheckAgeMS)))

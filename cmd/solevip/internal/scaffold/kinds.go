@@ -60,6 +60,7 @@ var kinds = []kind{
 		{flag: "webhook-status-method", key: "status.method", form: formMethod, text: "other method than GET for the status request", offered: always},
 		{flag: "webhook-status-body", key: "status.body", form: formText, text: "body of the status request", offered: func(l *level) bool { return strings.EqualFold(l.answer("webhook-status-method"), "POST") }},
 		{flag: "webhook-status-off", key: "status.off", form: formText, text: "response that means off, such as power.state = off (JSON) or ~ ^off$ (text)", required: true},
+		{flag: "webhook-status-on", key: "status.on", form: formText, text: "response that means on, if the device has an unusual word for it"},
 		{flag: "webhook-headers-file", key: "headers_file", form: formHeaders, text: `file with headers, such as "Authorization: Bearer TOKEN"`},
 	}, trustSettings("webhook")...)},
 	{"script", []setting{
