@@ -41,8 +41,19 @@ func shown(t *testing.T, heading, pattern string) string {
 
 const (
 	yamlBlock  = "(?s)```yaml\n(.*?)```"
+	shellBlock = "(?s)```sh\n(.*?)```"
 	secretLine = "and the line `(.*?)`"
 )
+
+// cluster is the rest of a configuration.
+const cluster = `
+cluster:
+  name: orders
+  insecure: true
+  nodes: {db1: {address: 10.0.0.1}, db2: {address: 10.0.0.2}, arb: {address: 10.0.0.3, role: arbiter}}
+groups:
+  db: {instances: [{interface: eth0, vrid: 50, addresses: [10.0.0.100/24]}]}
+`
 
 // etc stands for /etc/solevip.
 type etc string
@@ -58,14 +69,7 @@ func (e etc) write(name, text string) {
 // devices loads a section fencing for db1 and db2, and returns the first device of each entry.
 func (e etc) devices(t *testing.T, section string) (all []config.Device) {
 	t.Helper()
-	e.write("solevip.yaml", section+`
-cluster:
-  name: orders
-  insecure: true
-  nodes: {db1: {address: 10.0.0.1}, db2: {address: 10.0.0.2}, arb: {address: 10.0.0.3, role: arbiter}}
-groups:
-  db: {instances: [{interface: eth0, vrid: 50, addresses: [10.0.0.100/24]}]}
-`)
+	e.write("solevip.yaml", section+cluster)
 	c := must(config.Load(e.localize("/etc/solevip/solevip.yaml"), config.Options{Files: config.NeedFiles}))
 	for _, w := range c.Warnings {
 		if strings.HasPrefix(w.Key, "fencing") {
@@ -84,10 +88,14 @@ func (e etc) hypervisor(t *testing.T, kind, address string) fence.Device {
 	need.Programs(t, "/usr/bin/python3")
 	name := "fence-" + kind + ".py"
 	e.write(name, string(must(os.ReadFile("../../packaging/examples/"+name))))
-	entry := shown(t, "Clouds and hypervisors", "(?s)  "+kind+"1:(.*?\n)\n")
+	entry := hypervisorEntry(t, kind)
 	s := e.devices(t, "fencing:\n  db1:"+entry+"  db2:"+entry)[0].Script
 	s.Args[0] = address
 	return scriptDevice(s)
+}
+
+func hypervisorEntry(t *testing.T, kind string) string {
+	return shown(t, "Clouds and hypervisors", "(?s)  "+kind+"1:(.*?\n)\n")
 }
 
 func scriptDevice(s *config.Script) fence.Device {

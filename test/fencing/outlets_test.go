@@ -82,7 +82,7 @@ func TestTheScript(t *testing.T) {
 		}
 	})
 	dir := etc(t.TempDir())
-	dir.write("fence-plug.sh", shown(t, "A script", "(?s)```sh\n(.*?)```"))
+	dir.write("fence-plug.sh", shown(t, "A script", shellBlock))
 	s := dir.devices(t, shown(t, "A script", yamlBlock))[0].Script
 	if !s.OffMustSucceed {
 		t.Error("the example lacks off_must_succeed")
