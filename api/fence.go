@@ -33,8 +33,10 @@ type FenceOffRequest struct {
 	Reason   string `json:"reason"`
 	// Force says that a node which holds a group and is well is to be shot nevertheless.
 	Force bool `json:"force,omitempty"`
-	// ThenOn says that the machine is to get its power back once it is proved off, and that is on record.
+	// ThenOn says that the machine is to get its power back afterwards, whatever the outcome.
 	ThenOn bool `json:"then_on,omitempty"`
+	// Level is the only level to use, from 1. With 0 the levels are tried in order.
+	Level int `json:"level,omitempty"`
 	// DryRun only checks whether the order would be accepted. The answer then has no outcome.
 	DryRun bool `json:"dry_run,omitempty"`
 }

@@ -389,4 +389,6 @@ type DeviceCheck struct {
 	// Identity is whose power the device says it cuts; "" when it doesn't know.
 	Identity string `json:"identity,omitempty"`
 	Recorded string `json:"recorded,omitempty"` // recorded, as recorded, or not recorded
+	// Warning says what a working device will fail to prove.
+	Warning string `json:"warning,omitempty"`
 }

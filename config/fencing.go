@@ -17,8 +17,8 @@ type Fencing struct {
 	Levels [][]Device `mapstructure:"levels" required:"true" hint:"write levels: [[{ipmi: {...}}]]: a list of levels, each a list of devices"`
 	// Timeout is the budget of one attempt over all levels.
 	Timeout time.Duration `mapstructure:"timeout" computed:"enough for every level at its slowest" range:"1s-1h"`
-	// VerifyTimeout is how long a level has, after its last command, to prove the node off.
-	VerifyTimeout time.Duration `mapstructure:"verify_timeout" computed:"10s, at most timeout" range:"500ms-10m"`
+	// VerifyTimeout is how long a level has, after its last command, to prove the node off or on.
+	VerifyTimeout time.Duration `mapstructure:"verify_timeout" computed:"1m, or less to fit timeout" range:"500ms-10m"`
 	// VerifyPause is the least time between the two readings that prove a node off.
 	VerifyPause time.Duration `mapstructure:"verify_pause" default:"500ms" range:"10ms-10s"`
 	// Then is the power state of a node that the rule has fenced, once the group is up elsewhere.
@@ -145,8 +145,10 @@ type Script struct {
 }
 
 const (
-	verifyTimeout  = 10 * time.Second
-	connectTimeout = 3 * time.Second
+	// Real BMCs take seconds to cut the power, and up to 46 s to report it on again.
+	verifyTimeout      = time.Minute
+	shortVerifyTimeout = 10 * time.Second // the least that a level gets of a timeout in the file
+	connectTimeout     = 3 * time.Second
 )
 
 func validateFencing(rep *report.Report, c *Config, o Options) {
@@ -226,8 +228,11 @@ func validateBudget(rep *report.Report, f *Fencing, path string, ask func(Agent)
 	}
 	if f.VerifyTimeout == 0 {
 		f.VerifyTimeout = verifyTimeout
+		if n := time.Duration(len(f.Levels)); f.Timeout > 0 && n > 1 { // leave time for the later levels
+			f.VerifyTimeout = max(shortVerifyTimeout, ((f.Timeout - sum) / n).Truncate(time.Second))
+		}
 		if f.Timeout > 0 {
-			f.VerifyTimeout = min(verifyTimeout, f.Timeout)
+			f.VerifyTimeout = min(f.VerifyTimeout, verifyTimeout, f.Timeout)
 		}
 	}
 	switch {

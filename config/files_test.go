@@ -398,8 +398,8 @@ func TestAgentsHaveTheTimeThatTheyAskFor(t *testing.T) {
 		off, read, budget time.Duration
 		says              string
 	}{
-		{"a node that fences with it", "db1", "", 160 * time.Second, 30 * time.Second, 260500 * time.Millisecond, ""},
-		{"the node that is fenced", "db2", "", 30 * time.Second, 30 * time.Second, 130500 * time.Millisecond, ""},
+		{"a node that fences with it", "db1", "", 160 * time.Second, 30 * time.Second, 310500 * time.Millisecond, ""},
+		{"the node that is fenced", "db2", "", 30 * time.Second, 30 * time.Second, 180500 * time.Millisecond, ""},
 		{"a budget from before", "db1", "    timeout: 60s\n", 160 * time.Second, 30 * time.Second, time.Minute, "1m0s may end before an agent has confirmed the power-off"},
 	} {
 		t.Run(row.name, func(t *testing.T) {

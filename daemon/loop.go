@@ -292,7 +292,7 @@ func (l *eventLoop) stop(now time.Duration, why string) {
 	l.stepper.stopGroups(now)
 	l.stopBy += time.Duration(len(l.groups.all)/groupsPerSecond) * time.Second
 	if l.cycler.Pending() {
-		l.stopBy += snapshot.CycleTime
+		l.stopBy += snapshot.CycleTime + l.fencer.Devices().VerifyTimeout()
 	}
 	if l.o.Stopping != nil {
 		l.o.Stopping(l.stopBy - now)

@@ -397,6 +397,7 @@ func TestExchangedDevicesShootNobody(t *testing.T) {
 // TestTwoNodesDontShareABMC has the addresses of both nodes' devices lead to one machine, as after a slip in the file.
 func TestTwoNodesDontShareABMC(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
+		c.ledger.rec.Devices = nil
 		c.held()
 		for _, m := range []string{"db1", "db2"} {
 			c.machine[m].bmc.set(func(b *bmc) { b.says = "4c4c4544-0034-5910-8052-b4c04f4d3332" })
@@ -607,6 +608,7 @@ func TestVRRPCutMovesNothing(t *testing.T) {
 // A device that reads off while its node runs is at the wrong outlet: a fence would find db1 "already off".
 func TestDeviceThatIsOffWhileItsNodeRunsProvesNothing(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
+		c.ledger.rec.Devices = nil
 		c.machine["db1"].bmc.set(func(b *bmc) { b.power, b.says = fence.PowerOff, "uuid-1" })
 		c.held()
 		time.Sleep(2 * ttl)

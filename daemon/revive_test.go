@@ -91,6 +91,7 @@ func TestOrderedFenceLeavesTheMachineOff(t *testing.T) {
 func TestOperatorsPowerCycle(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		c.held()
+		c.silences(c.machine["db2"].bmc, "db2")
 		a, err := c.powerCycle("db1", "db2")
 		if err != nil {
 			t.Fatal(err)

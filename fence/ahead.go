@@ -33,7 +33,8 @@ func (s Shot) SilentSince(beat uint64) Shot {
 }
 
 // ReadAhead compares and reads the devices of the first level as a fence would, and commands
-// nothing. It reports whether they are off. A fence that begins meanwhile ends it.
+// nothing. It reports whether they are off, and the target shows no life. A fence that begins
+// meanwhile ends it.
 func ReadAhead(ctx context.Context, p *Plan, s Shot) bool {
 	l := p.levels[0]
 	if slices.ContainsFunc(l.devices, (*lane).needsCommand) {
@@ -48,9 +49,13 @@ func ReadAhead(ctx context.Context, p *Plan, s Shot) bool {
 	if off, err := r.read(ctx, l); err != nil || !off {
 		return false
 	}
+	at := time.Now()
+	if s.Life(ctx).Sign != "" || ctx.Err() != nil {
+		return false
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.early = &earlyOff{s.Boot, s.beat, time.Now()}
+	p.early = &earlyOff{s.Boot, s.beat, at}
 	return true
 }
 

@@ -21,6 +21,9 @@ type Health struct {
 	Untestable bool
 	Err        error // why it couldn't be read
 	Took       time.Duration
+	// TrialKey is set for a working device that can't identify its machine, so that only a [Trial] shows
+	// whose power it cuts. It is the name under which that result is recorded.
+	TrialKey string
 }
 
 // Ready reports whether nothing is known to be wrong with the device.
@@ -66,10 +69,31 @@ func Check(ctx context.Context, p *Plan, s Shot) []Health {
 				}
 				h.Took = time.Since(began)
 			}
+			if h.Ready() && (h.Identity == "" || h.Identity == h.Device) { // an agent repeats its configuration
+				h.TrialKey = d.trialKey()
+			}
 			all = append(all, h)
 		}
 	}
 	return all
+}
+
+// Warner is a Device that can tell beforehand what it will fail to prove.
+type Warner interface {
+	// Warning asks the device; "" means that nothing is known.
+	Warning(ctx context.Context) string
+}
+
+// Warning returns the warning of a device that [Check] found ready, or "".
+func Warning(ctx context.Context, p *Plan, h Health) (text string) {
+	ctx, done := p.beginCheck(ctx)
+	defer done()
+	for _, d := range p.levels[h.Level-1].devices {
+		if w, is := d.Device.(Warner); is && d.Name() == h.Device && h.Ready() {
+			_ = d.call(ctx, func(ctx context.Context) error { text = w.Warning(ctx); return nil })
+		}
+	}
+	return text
 }
 
 // Distrust notes that a level read off while its node was running: it cuts another machine, or lies. What it says proves

@@ -15,7 +15,7 @@ import (
 // machine on between the two readings, the command is repeated, twice at most.
 func Cut(ctx context.Context, p *Plan, s Shot, guard func() error, log *slog.Logger) Result {
 	r := newRunner(p, s.WithGuard(guard), log)
-	r.repeats = 2
+	r.repeats, r.cycle = 2, true
 	return r.run(ctx)
 }
 
@@ -60,7 +60,10 @@ func (r *runner) readTwice(ctx context.Context, l level) error {
 	case !r.plan.trusts(l.number):
 		return &deviceError{device: l.names(), err: ErrNotBelieved}
 	}
-	return r.confirm(ctx, l)
+	if err := r.confirm(ctx, l); err != nil {
+		return err
+	}
+	return r.firstDoubt(l)
 }
 
 // SwitchOn gives a machine its power back when nobody knows which level cut it. Every level is

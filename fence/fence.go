@@ -2,11 +2,11 @@
 // which all devices of one level must read off, twice, on fresh connections. Of a device that says off when
 // it doesn't know, off counts only after it read on and was told to switch off.
 //
-// It owns the order of things: read first (already off needs no shot), ask whether this node may
+// It owns the order of things: read first (already off needs no shot, unless it is in doubt), ask whether this node may
 // still shoot right before each irreversible command, command, read back, next level. A level that
 // can't succeed any more is left at once. How a device is spoken to is for the packages below it. Who
 // may shoot whom, and when, is the claim rule's; what an outcome is worth as evidence is the ledger's.
-// Power is given back by [Revive] alone, when somebody says so: never in the course of a fence.
+// Power is given back only when somebody says so: never in the course of a fence.
 package fence
 
 import (
@@ -73,10 +73,12 @@ type Shot struct {
 	Epoch  uint64 // in whose name
 	Group  string // for which group
 
-	guard      func() error
-	identities map[string]string
-	machines   Machines
-	beat       uint64 // see [Shot.SilentSince]
+	guard       func() error
+	identities  map[string]string
+	machines    Machines
+	beat        uint64 // see [Shot.SilentSince]
+	life        func(context.Context) Life
+	switchedOff bool
 }
 
 // WithGuard returns the shot with what [Shot.Allowed] asks.
@@ -234,8 +236,9 @@ type level struct {
 // lane is a device with its queue of one.
 type lane struct {
 	Device
-	limit time.Duration // of one call
-	turn  chan struct{} // holds one token while the device is idle
+	limit  time.Duration // of one call
+	outlet uint32        // see [Plan.SetOutlet]
+	turn   chan struct{} // holds one token while the device is idle
 }
 
 // NewPlan checks the levels and budgets.
@@ -277,6 +280,9 @@ func (p *Plan) Devices() []string {
 	return names
 }
 
+// VerifyTimeout is how long a level has to obey a command.
+func (p *Plan) VerifyTimeout() time.Duration { return p.budgets.Proof }
+
 // names joins the names of a level's devices.
 func (l level) names() string {
 	names := make([]string, len(l.devices))
@@ -305,6 +311,12 @@ func (l *lane) take(ctx context.Context) error {
 }
 
 func (l *lane) give() { l.turn <- struct{}{} }
+
+// These name the limits that [Budgets.Proof] sets, with their key in the configuration.
+const (
+	powerOffLimit = "the power-off confirmation (verify_timeout)"
+	powerOnLimit  = "the power-on (verify_timeout)"
+)
 
 // limit is the cause of a context whose time is up, and says which limit fired.
 type limit struct {

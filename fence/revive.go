@@ -122,7 +122,7 @@ func (r *runner) awaitOn(ctx context.Context, l level, doubt error) (string, err
 	if r.told(l) {
 		return "acknowledged, not read back (trust_ack)", nil
 	}
-	ctx, cancel := limited(ctx, "the power-on", r.plan.budgets.Proof)
+	ctx, cancel := limited(ctx, powerOnLimit, r.plan.budgets.Proof)
 	defer cancel()
 	for {
 		err := r.readOn(ctx, l)

@@ -67,9 +67,12 @@ func (r *runner) run(ctx context.Context) Result {
 	var res Result
 	var failed []error
 	var causes []Cause
-	for _, l := range p.levels {
+	for _, l := range r.levels {
 		res.Method = l.method()
 		detail, err := r.level(ctx, l)
+		if err == nil {
+			detail, err = r.corroborate(ctx, l, detail)
+		}
 		if err == nil {
 			res.Outcome, res.Detail, res.Steps, res.Commanded = Off, detail, r.steps, r.commanded
 			r.log.Info(r.shot.Target+" fenced: confirmed powered off", "method", res.Method, "detail", detail, "took", time.Since(r.began).Round(time.Millisecond))
@@ -77,7 +80,7 @@ func (r *runner) run(ctx context.Context) Result {
 		}
 		failed = append(failed, fmt.Errorf("level %d: %w", l.number, err))
 		causes = append(causes, l.cause(ctx, err))
-		if ctx.Err() != nil || errors.Is(err, ErrRevoked) || len(failed) == len(p.levels) {
+		if ctx.Err() != nil || errors.Is(err, ErrRevoked) || len(failed) == len(r.levels) {
 			break
 		}
 		r.logFailure(causes[len(causes)-1], slog.LevelWarn, "fence level failed; trying the next one", "level", l.number, "devices", l.names(), "err", err)
@@ -119,17 +122,26 @@ type runner struct {
 	commanded bool
 	// repeats is how often the command is still repeated for a machine that is on again.
 	repeats int
+	cycle   bool    // this is the cut of a power cycle
+	levels  []level // to try
+	life    Life    // as found before the last reading
+	offs    map[*lane]offCommand
+	cut     []*cutDevice
+	// tracked holds the devices that have answered every reading since they reported on.
+	tracked map[*lane]bool
 }
 
 func newRunner(p *Plan, s Shot, log *slog.Logger) *runner {
 	return &runner{
 		plan: p, shot: s, began: time.Now(), last: map[*lane]PowerState{}, acked: map[*lane]bool{},
+		levels: p.levels, offs: map[*lane]offCommand{}, tracked: map[*lane]bool{},
 		log: log.With("target", s.Target, "group", s.Group, "epoch", s.Epoch),
 	}
 }
 
 // level tries one level and returns what proved it.
 func (r *runner) level(ctx context.Context, l level) (string, error) {
+	r.life = Life{}
 	if err := r.identify(ctx, l); err != nil {
 		return "", err
 	}
@@ -190,11 +202,15 @@ func (r *runner) read(ctx context.Context, l level) (bool, error) {
 
 var errOnAgain = problem.Mark(problem.FenceStillOn, errors.New("was off, but not when read again"))
 
+var errOffOnce = problem.Problem{Code: problem.FenceStillOn, What: "the device reported off, but the time ran out before the second reading"}
+
 var errStillOn = problem.Mark(problem.FenceStillOn, errors.New("not off"))
 
 // confirm reads a level that was off again, after the pause.
 func (r *runner) confirm(ctx context.Context, l level) error {
-	if err := pause(ctx, r.plan.budgets.Confirm); err != nil {
+	began := time.Now()
+	r.probeLife(ctx, l)
+	if err := cmp.Or(context.Cause(ctx), pause(ctx, r.plan.budgets.Confirm-time.Since(began))); err != nil {
 		return err
 	}
 	off, err := r.read(ctx, l)
@@ -232,7 +248,7 @@ func (r *runner) prove(ctx context.Context, l level, doubt error) (string, error
 	if r.told(l) {
 		return "acknowledged, not read back (trust_ack)", nil
 	}
-	ctx, cancel := limited(ctx, "the power-off confirmation", r.plan.budgets.Proof)
+	ctx, cancel := limited(ctx, powerOffLimit, r.plan.budgets.Proof)
 	defer cancel()
 	answered := shot
 	var seen error // why the last whole reading was no proof
@@ -246,6 +262,7 @@ func (r *runner) prove(ctx context.Context, l level, doubt error) (string, error
 			err = r.whyNotOff(l, since(shot))
 			seen = err
 		case err == nil:
+			seen = &deviceError{device: l.names(), err: errOffOnce}
 			if err = r.confirm(ctx, l); err == nil {
 				return r.proof(l, shot), nil
 			}
@@ -312,7 +329,10 @@ func (r *runner) proof(l level, shot time.Time) string {
 // status is one reading, noted.
 func (r *runner) status(ctx context.Context, l level, d *lane) (PowerState, error) {
 	at := time.Now()
-	power, err := d.status(ctx, r.shot)
+	s := r.shot
+	s.switchedOff = r.tracked[d] && r.switched(d)
+	power, err := d.status(ctx, s)
+	r.tracked[d] = power == PowerOn || power == PowerOff && r.tracked[d]
 	if err == nil || !over(ctx) { // a reading that we broke off says nothing new
 		r.last[d] = power
 		r.plan.heard(l.number, power)
@@ -337,8 +357,8 @@ func (r *runner) command(ctx context.Context, l level, d *lane, a Action, do fun
 	at := time.Now()
 	err := d.order(ctx, r.shot, do)
 	if !errors.Is(err, ErrRevoked) {
+		r.noteCommand(l, d, a, err)
 		delete(r.last, d)
-		r.commanded = true
 		r.noteOrder(d, a, err)
 	}
 	switch {
@@ -352,6 +372,19 @@ func (r *runner) command(ctx context.Context, l level, d *lane, a Action, do fun
 		r.note(l, d, a, at, stepAccepted)
 	}
 	return nil
+}
+
+// noteCommand records a command that may have arrived. A machine that was off, and showed no life,
+// still counts as found off: somebody may want it to stay so.
+func (r *runner) noteCommand(l level, d *lane, a Action, err error) {
+	if a == ActionOff {
+		r.offs[d] = offCommand{err: err, foundOff: r.last[d] == PowerOff}
+		if r.offs[d].foundOff && r.life.Sign == "" {
+			return
+		}
+		r.cut = append(slices.DeleteFunc(r.cut, func(c *cutDevice) bool { return c.device == d }), &cutDevice{level: l, device: d})
+	}
+	r.commanded = true
 }
 
 func (r *runner) note(l level, d *lane, a Action, at time.Time, what string) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -29,6 +30,8 @@ import (
 //	only read                   no fence: the power is read
 //	only on                     no fence: every level is switched on
 //	only cut                    the cut of a power cycle
+//	only trial                  fence test --shoot
+//	life possible|certain       the target shows it, whatever the devices do
 //	then on [after 1s]          once it is off, power is given back
 func TestScenarios(t *testing.T) {
 	golden.Scenarios(t, "testdata/*.txt", func(t *testing.T, text string) (now string) {
@@ -48,7 +51,8 @@ type scenario struct {
 	noFrom     int // the first question that the guard answers with no; zero: never
 	cancel     time.Duration
 	thenOn     bool
-	only       string // read, on or cut
+	only       string // read, on, cut or trial
+	life       fence.Life
 	// thenOnAfter is how long after the proof that is asked for.
 	thenOnAfter time.Duration
 	// recorded is what the ledger has of the devices.
@@ -103,6 +107,8 @@ func parse(t *testing.T, setup string) *scenario {
 			if _, err := fmt.Sscanf(rest, "no from %d", &s.noFrom); err != nil {
 				t.Fatalf("%q: %v", line, err)
 			}
+		case "life":
+			s.life = fence.Life{Sign: "responds", Certain: rest == "certain"}
 		case "only":
 			s.only = rest
 		case "cancel":
@@ -171,12 +177,19 @@ func (s *scenario) play(t *testing.T) string {
 		return nil
 	}
 	shot := fence.Shot{Target: "db1", Node: "db2", Epoch: 42, Group: "mysql"}.WithIdentities(s.recorded).WithMachines(s.machines)
+	shot = shot.WithLife(func(context.Context) fence.Life { return s.life })
 	var res fence.Result
 	switch s.only {
 	case "on":
 		on := fence.SwitchOn(ctx, plan, shot, guard, slog.New(slog.DiscardHandler))
 		s.tell("on: %v: %s", on.On, on.Detail)
 		return s.trace.String()
+	case "trial":
+		trial := fence.Try(ctx, plan, shot, 0, guard, slog.New(slog.DiscardHandler))
+		s.tell("outcome %s: %s", trial.Outcome, trial.Detail)
+		on := trial.Undo(ctx, guard)
+		s.tell("on: %v: %s", on.On, on.Detail)
+		return regexp.MustCompile(`(?m)^.* status\n`).ReplaceAllString(s.trace.String(), "")
 	case "cut":
 		res = fence.Cut(ctx, plan, shot, guard, slog.New(slog.DiscardHandler))
 	case "read":
@@ -370,6 +383,7 @@ func (d *device) On(ctx context.Context, _ fence.Shot) error {
 	switch {
 	case d.is("refuses"):
 		return errors.New("refused")
+	case time.Now().Before(d.goesOff): // it is still on
 	case !d.is("stays off"):
 		d.goesOn = time.Now().Add(d.traits["starts"])
 	}

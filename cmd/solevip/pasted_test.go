@@ -17,8 +17,8 @@ import (
 // before their arguments.
 var commandMakers = map[string][]string{"Solevip": {}, "claim.confirm": {"fence", "confirm"}}
 
-// anyName stands for an argument that is not a literal.
-const anyName = "NAME"
+// anyName stands for an argument that is not a literal. It is valid as a name and as a number.
+const anyName = "123"
 
 // commandsInSource returns the commands that product code offers for pasting, by where they are made.
 func commandsInSource(t *testing.T) map[string][]string {

@@ -26,6 +26,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/solevip/solevip/fence"
@@ -60,6 +61,7 @@ type Device struct {
 	agent   *Metadata
 	options Options
 	name    string
+	remark  atomic.Value // a string
 }
 
 // New checks the options against the agent's metadata. It doesn't speak to the device.
@@ -113,7 +115,17 @@ func (d *Device) Status(ctx context.Context, s fence.Shot) (fence.PowerState, er
 	if err != nil {
 		return fence.PowerUnknown, err
 	}
+	d.remark.Store("")
+	if last := d.lastLine(res); res.Code == statusOn && last != "" && !strings.EqualFold(last, "Status: ON") {
+		d.remark.Store(fmt.Sprintf("status printed %.80q, and its exit status 0 means on", last))
+	}
 	return d.power(res)
+}
+
+// Remark quotes the last reading of on, unless it had the usual words.
+func (d *Device) Remark() string {
+	text, _ := d.remark.Load().(string)
+	return text
 }
 
 // power is what a run of status says.
@@ -263,10 +275,15 @@ func quoted(value string) string {
 // and last lines that only say that it failed.
 var noise = regexp.MustCompile(`(?m)^[0-9-]+ [0-9:,]+ (ERROR|WARNING): (validate-all failed$|Please use '-h' for usage$)?`)
 
+// lastLine is the agent's last line of output, without secrets.
+func (d *Device) lastLine(res proc.Result) string {
+	res.Output = noise.ReplaceAll([]byte(d.scrub(string(res.Output))), nil) // before it is shortened
+	return res.LastLine()
+}
+
 // failed is an exit status with the agent's last word.
 func (d *Device) failed(res proc.Result) error {
-	res.Output = noise.ReplaceAll([]byte(d.scrub(string(res.Output))), nil) // before it is shortened
-	if last := res.LastLine(); last != "" {
+	if last := d.lastLine(res); last != "" {
 		return problem.Mark(problem.FenceProgramFailed, fmt.Errorf("exit status %d: %s", res.Code, last))
 	}
 	return problem.Mark(problem.FenceProgramFailed, fmt.Errorf("exit status %d", res.Code))

@@ -221,3 +221,19 @@ func TestADialThatTookTheRestOfTheTimeIsNoAnswer(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 }
+
+// OpenBMC stays "not available" once one of its services has failed.
+func TestBMCThatIsNeverAvailableProvesItsOwnPowerOff(t *testing.T) {
+	address, _, _ := serve(t, "127.0.0.1:0", library.WithCipherSuites([]types.CipherSuiteID{types.CipherSuiteID17}),
+		func(b *library.BMC) { b.Info.FirmwareMajor = 0x80 })
+	d := device(t, Options{Address: address})
+	if fence.Warning(t.Context(), plan(d, answered), fence.Health{Level: 1, Device: d.Name(), Power: fence.PowerOn}) == "" {
+		t.Error("no warning")
+	}
+	if res := run(t, d); res.Outcome != fence.Off {
+		t.Errorf("a running machine: %+v", res)
+	}
+	if res := run(t, d); !errors.Is(res.Err, ErrStarting) {
+		t.Errorf("a machine that is off already: %+v", res)
+	}
+}

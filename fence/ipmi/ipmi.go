@@ -150,8 +150,9 @@ func suites(numbers []int) ([]types.CipherSuiteID, error) {
 func (d *Device) Name() string { return d.name }
 
 // Status reads the chassis power. The off of a BMC that is still starting is unknown: OpenBMC says so
-// until it has found out.
-func (d *Device) Status(ctx context.Context, _ fence.Shot) (fence.PowerState, error) {
+// until it has found out. It sets the same flag for good once one of its services has failed, so the
+// flag is ignored for a BMC that has just been seen to switch the power off.
+func (d *Device) Status(ctx context.Context, s fence.Shot) (fence.PowerState, error) {
 	power := fence.PowerUnknown
 	err := d.session(ctx, func(c *client.Client) error {
 		status, err := c.GetChassisStatus(ctx)
@@ -160,6 +161,10 @@ func (d *Device) Status(ctx context.Context, _ fence.Shot) (fence.PowerState, er
 		}
 		if status.PowerIsOn {
 			power = fence.PowerOn
+			return nil
+		}
+		if s.SwitchedOff() {
+			power = fence.PowerOff
 			return nil
 		}
 		about, err := c.GetDeviceID(ctx)
@@ -173,6 +178,18 @@ func (d *Device) Status(ctx context.Context, _ fence.Shot) (fence.PowerState, er
 		return nil
 	})
 	return power, err
+}
+
+// Warning reports a BMC whose off would not be believed.
+func (d *Device) Warning(ctx context.Context) (text string) {
+	_ = d.session(ctx, func(c *client.Client) error {
+		about, err := c.GetDeviceID(ctx)
+		if err == nil && !about.DeviceAvailable {
+			text = `the BMC reports itself as "not available", so it can't confirm a machine that is already off; if that lasts, restart the BMC`
+		}
+		return err
+	})
+	return text
 }
 
 // notInThisState is the completion code of a BMC that won't switch off what is off, or on what is on

@@ -87,6 +87,10 @@ func (d *Device) login(ctx context.Context, do func(*client.Client) error) (open
 	if mute == len(order) {
 		return false, fmt.Errorf("%w at %s to a login, though it answers otherwise", ErrUnreachable, d.address)
 	}
+	if refusals.auth && d.privilege == types.PrivilegeLevelOperator {
+		// They hash another privilege level into the login, which looks like a wrong password.
+		refusals.texts = append(refusals.texts, "if the password is right, try privilege: administrator, which some older BMCs need")
+	}
 	return false, fmt.Errorf("%w (user %s, %s): %s", refusals.kind(), d.username, d.privilege, strings.Join(refusals.texts, "; "))
 }
 

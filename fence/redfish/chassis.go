@@ -36,6 +36,9 @@ func (c chassis) shared() bool {
 func (e *errand) power(s system) (fence.PowerState, error) {
 	e.remark.Store(nil)
 	power, err := s.power()
+	if power == fence.PowerOn && s.PowerState != "On" {
+		e.remark.Store(new(fmt.Sprintf("PowerState is %q", s.PowerState)))
+	}
 	if err != nil || power == fence.PowerOn && e.housed.Load() {
 		return power, err
 	}

@@ -142,7 +142,7 @@ func (d *Device) Status(ctx context.Context, _ fence.Shot) (fence.PowerState, er
 	return power, err
 }
 
-// Remark says why the last reading was on, where the system itself says off.
+// Remark says why the last reading was on, where the system itself says something else.
 func (d *Device) Remark() string {
 	if text := d.remark.Load(); text != nil {
 		return *text

@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -38,10 +39,15 @@ type Options struct {
 	Path    string // absolute
 	Args    []string
 	Timeout time.Duration // of one run; zero: only the caller's limit
+	// OffMustSucceed lets a reading of off count only after "off" has exited with status 0.
+	OffMustSucceed bool
 }
 
 // Device is a program that cuts and reads power.
-type Device struct{ o Options }
+type Device struct {
+	o    Options
+	last reading
+}
 
 // New checks the options; [Device.Check] looks at the program itself.
 func New(o Options) (*Device, error) {
@@ -53,7 +59,7 @@ func New(o Options) (*Device, error) {
 	case o.Timeout < 0:
 		return nil, problem.Mistake(fmt.Sprintf("script fence device: timeout %v", o.Timeout), "give a positive duration")
 	}
-	return &Device{o}, nil
+	return &Device{o: o}, nil
 }
 
 // Check refuses a program that can't be run, or that everybody may change.
@@ -67,10 +73,12 @@ func (d *Device) Status(ctx context.Context, s fence.Shot) (fence.PowerState, er
 	if err := d.Check(); err != nil {
 		return fence.PowerUnknown, problem.Mark(problem.FenceUnusable, err)
 	}
-	res, err := d.run(ctx, s, "status")
-	switch {
-	case err != nil:
+	res, err := d.run(ctx, s, "status", nil)
+	if err != nil {
 		return fence.PowerUnknown, err
+	}
+	d.noteStatus(ctx, s, res)
+	switch {
 	case res.Code == 0:
 		return fence.PowerOn, nil
 	case res.Code == statusOff && isBroken(res.LastLine()):
@@ -95,14 +103,17 @@ func (d *Device) On(ctx context.Context, s fence.Shot) error {
 }
 
 func (d *Device) order(ctx context.Context, s fence.Shot, action string) error {
-	res, err := d.run(ctx, s, action)
+	res, err := d.run(ctx, s, action, nil)
+	if err == nil && action == "off" {
+		d.last.noteOff(res)
+	}
 	if err == nil && res.Code != 0 {
 		err = failed(res)
 	}
 	return err
 }
 
-func (d *Device) run(ctx context.Context, s fence.Shot, action string) (proc.Result, error) {
+func (d *Device) run(ctx context.Context, s fence.Shot, action string, stdout io.Writer) (proc.Result, error) {
 	args := append(append([]string{}, d.o.Args...), action)
 	res, err := proc.Run(ctx, proc.Command{
 		Path: d.o.Path,
@@ -114,6 +125,7 @@ func (d *Device) run(ctx context.Context, s fence.Shot, action string) (proc.Res
 			"SOLEVIP_GROUP="+s.Group,
 		),
 		Timeout: d.o.Timeout,
+		Stdout:  stdout,
 	})
 	if ctx.Err() == nil && !errors.Is(err, context.DeadlineExceeded) {
 		err = problem.Mark(problem.FenceProgramFailed, err)

@@ -132,8 +132,8 @@ func TestBMCDiesWithItsHost(t *testing.T) {
 	}
 }
 
-// A BMC that says off of a machine that is on is believed. As soon as that machine can read the
-// ledger it drops everything, says so, and stays out until it is restarted.
+// A BMC that says off of a machine that is on is believed only while that machine is cut off. As
+// soon as it can read the ledger it drops everything, says so, and stays out until it is restarted.
 func TestBMCThatLies(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
@@ -144,6 +144,10 @@ func TestBMCThatLies(t *testing.T) {
 	c.must(err)
 	c.must(b.Lie(true))
 	c.must(c.Freeze(holder))
+	c.says(heir, func(s api.Status) bool {
+		return slices.ContainsFunc(s.Fences, func(f api.Fence) bool { return strings.Contains(f.Detail, "responds to ping and on the cluster port") })
+	})
+	c.must(c.Cut(c.FromPeers(holder)...))
 	c.answers(heir)
 	c.tookOver(lab.Result{Holder: holder}, before, "power-off-verified")
 	if !c.Powered(holder) {
@@ -151,6 +155,7 @@ func TestBMCThatLies(t *testing.T) {
 	}
 
 	const alarm = "was declared dead, but is still running; reboot"
+	c.must(c.Heal())
 	c.must(c.Thaw(holder))
 	c.says(holder, func(s api.Status) bool {
 		return slices.ContainsFunc(s.Warnings, func(w string) bool { return strings.Contains(w, alarm) })

@@ -278,6 +278,7 @@ func (a *Audit) released(c arbiter.Release, sent time.Duration) {
 func (a *Audit) cleared(c arbiter.Clear) {
 	if c.Evidence == arbiter.PowerOffVerified {
 		a.believed(c)
+		a.showsNoLife(c)
 		a.readTwice(c)
 		a.evidence(string(c.Evidence), func(_ string, b arbiter.Boot) bool { return b == c.Suspect })
 		return

@@ -67,6 +67,8 @@ type Plan struct {
 	Observed     bool                                                          // nodes publish their findings, and the third voter of two members runs a daemon
 	Renames      bool                                                          // each node's file may call the groups otherwise, after each start
 
+	Probes bool // a running kernel answers pings and connections
+
 	Listing       listing // the groups' services at the beginning; zero: they have none
 	ItemFaults    int     // how many things happen to items
 	Edits         int     // how often the listing is edited

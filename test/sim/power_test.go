@@ -30,6 +30,7 @@ const (
 	bmcMoved // its address is another machine's BMC's now
 	bmcLies  // says yes, does nothing, and says off: only where the plan has liars
 	bmcMoods
+	bmcLost // says off, and refuses commands: only in stories
 )
 
 // ipmi is the name that every node's device has.
@@ -70,7 +71,7 @@ func (b *BMC) blind() bool {
 
 // off is what the device says of a machine's power, and whether that is a lie.
 func (b *BMC) off(host *Node) (off, lie bool) {
-	if b.mood == bmcLies && b.told {
+	if b.mood == bmcLies && b.told || b.mood == bmcLost {
 		return true, b.n.powered
 	}
 	return !host.powered || b.blind(), false
@@ -85,7 +86,7 @@ func (b *BMC) cut(by *Process, s fence.Shot, victim *Node) bool {
 	}
 	var took time.Duration
 	switch b.mood {
-	case bmcRefuses:
+	case bmcRefuses, bmcLost:
 		return false
 	case bmcNods:
 		return true

@@ -133,6 +133,9 @@ func (p *Process) options() daemon.Options {
 		Trial: p.trial, Alone: true, Machine: fmt.Sprintf("machine-%d", n.index), RejoinManually: n.manual, RunDir: n.runDir, Clock: p.clock, Hook: p.hook, Stuck: n.stuckHook, Ledger: &line{p}, Kernel: &netlink{p}, Copies: &courier{p},
 		Fencing: map[string]*fence.Plan{}, Log: slog.New(&diary{p: p}), StateDir: n.stateDir(), ReconnectGrace: w.plan.Grace,
 	}
+	if w.plan.Probes {
+		o.Reachable, o.Pings = p.probe, p.probe
+	}
 	if w.plan.Virtual {
 		o.Machine = arbiter.UnknownMachine
 	}

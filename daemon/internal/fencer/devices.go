@@ -25,6 +25,18 @@ type Devices struct {
 	Plans  map[string]*fence.Plan // by the node whose power they cut
 	TTL    time.Duration
 	Client *ledger.Client
+	// Reachable and Pings probe a node's cluster port, and ping it. They may be nil.
+	Reachable, Pings func(ctx context.Context, node string) bool
+}
+
+// VerifyTimeout is the longest time that a level of any node has to obey a command.
+func (d *Devices) VerifyTimeout() (longest time.Duration) {
+	for _, node := range d.Nodes {
+		if plan := d.Plans[node]; plan != nil {
+			longest = max(longest, plan.VerifyTimeout())
+		}
+	}
+	return longest
 }
 
 // Request completes a fence request with the identities that the ledger has recorded, so that a
@@ -84,12 +96,12 @@ func (d *Devices) Monitor(ctx context.Context, deliver func(node string, checks 
 }
 
 // Check reads a node's devices, and fences nobody. A level that reads off while the node keeps
-// beating belongs to another node, or is faulty. Check marks it as distrusted, so that no fence
+// running belongs to another node, or is faulty. Check marks it as distrusted, so that no fence
 // takes its reading as proof.
 func (d *Devices) Check(ctx context.Context, plan *fence.Plan, req fence.Shot) []fence.Health {
 	checks := fence.Check(ctx, plan, req)
 	wasOff := levelsOff(checks)
-	if len(wasOff) == 0 || !d.keepsBeating(ctx, req.Target) {
+	if len(wasOff) == 0 || !d.keepsRunning(ctx, req.Target) {
 		return checks
 	}
 	for level := range wasOff {
@@ -120,9 +132,9 @@ func levelsOff(checks []fence.Health) map[int]bool {
 	return off
 }
 
-// keepsBeating reports whether a node beats more than once in the next ttl. A single beat may
-// already have been under way.
-func (d *Devices) keepsBeating(ctx context.Context, node string) bool {
+// keepsRunning reports whether a node beats more than once in the next ttl, or its kernel answers
+// after that. A single beat may already have been under way.
+func (d *Devices) keepsRunning(ctx context.Context, node string) bool {
 	was := d.Client.Newest().Nodes[node]
 	if was.Boot.IsZero() && d.Client.HasLedger() { // this daemon has just begun, and knows nothing yet
 		sysclock.Sleep(ctx, d.TTL)
@@ -133,7 +145,7 @@ func (d *Devices) keepsBeating(ctx context.Context, node string) bool {
 	}
 	sysclock.Sleep(ctx, d.TTL)
 	is := d.Client.Newest().Nodes[node]
-	return is.Boot == was.Boot && is.Beat > was.Beat+1
+	return is.Boot == was.Boot && (is.Beat > was.Beat+1 || !is.Fenced && d.answers(ctx, node).Certain)
 }
 
 // Busy reports whether a check was cut short because a fence needed the devices.

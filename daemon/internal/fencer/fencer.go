@@ -65,11 +65,16 @@ func New(boot arbiter.Boot, d *Devices, t *ledger.Tracker, m *mailbox.Mailbox, l
 // Devices returns the fencer's devices. Any goroutine may call it.
 func (f *Fencer) Devices() *Devices { return f.devices }
 
+// request is [Devices.Request] for a fence, which also looks for signs of life.
+func (f *Fencer) request(s fence.Shot, r arbiter.Record) fence.Shot {
+	return f.devices.Request(s, r).WithLife(lifeProbe{s.Target, f.devices, f.mailbox, f.tracker}.run)
+}
+
 // Fence powers a group's suspect off, and returns a function that cancels the attempt. Right before
 // each irreversible command it reads the ledger, and then asks permitted.
 func (f *Fencer) Fence(a claim.Fence, permitted Permission, done Done) context.CancelCauseFunc {
 	plan := f.devices.Plans[a.Suspect.Node]
-	req := f.devices.Request(fence.Shot{
+	req := f.request(fence.Shot{
 		Target: a.Suspect.Node, Boot: a.Suspect.String(), Node: f.devices.Self, Epoch: a.Epoch, Group: a.Group,
 	}, f.tracker.Record()).SilentSince(f.tracker.Record().Nodes[a.Suspect.Node].Beat)
 	ctx, stop := context.WithCancelCause(f.mailbox.Context())
@@ -109,7 +114,7 @@ func (f *Fencer) Fence(a claim.Fence, permitted Permission, done Done) context.C
 // Revive powers a fenced node on again. It asks permitted right before each command.
 func (f *Fencer) Revive(a claim.Revive, permitted Permission, done Done) {
 	plan := f.devices.Plans[a.Suspect.Node]
-	req := f.devices.Request(fence.Shot{
+	req := f.request(fence.Shot{
 		Target: a.Suspect.Node, Boot: a.Suspect.String(), Node: f.devices.Self, Epoch: a.Epoch, Group: a.Group,
 	}, f.tracker.Record())
 	authorize := func() error {
@@ -154,7 +159,7 @@ func (f *Fencer) RestorePower(a claim.RestorePower, permitted Permission, done D
 
 // start runs one step of a power cycle as a task.
 func (f *Fencer) start(target arbiter.Boot, done Done, step func(context.Context, *fence.Plan, fence.Shot) claim.Event) {
-	req := f.devices.Request(fence.Shot{Target: target.Node, Boot: target.String(), Node: f.devices.Self}, f.tracker.Record())
+	req := f.request(fence.Shot{Target: target.Node, Boot: target.String(), Node: f.devices.Self}, f.tracker.Record())
 	f.mailbox.Go(func(ctx context.Context) {
 		e := step(ctx, f.devices.Plans[target.Node], req)
 		f.mailbox.Post(func(now time.Duration) { done(now, e) })
@@ -226,7 +231,7 @@ func (f *Fencer) ReadAhead(cl *snapshot.Cluster, wouldFence func(arbiter.Boot) b
 		if !wouldFence(silent.Boot) {
 			continue
 		}
-		req := f.devices.Request(fence.Shot{Target: n.Name, Boot: silent.Boot.String(), Node: f.devices.Self}, cl.Record).SilentSince(silent.Beat)
+		req := f.request(fence.Shot{Target: n.Name, Boot: silent.Boot.String(), Node: f.devices.Self}, cl.Record).SilentSince(silent.Beat)
 		f.mailbox.Go(func(ctx context.Context) {
 			if fence.ReadAhead(ctx, f.devices.Plans[req.Target], req) {
 				f.deviceLog.Debug("the holder is not responding, and its fence device reports off; fencing will check again", "target", req.Target)

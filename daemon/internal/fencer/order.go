@@ -50,7 +50,8 @@ func (f *Fencer) Order(ctx context.Context, req api.FenceOffRequest, planner Pla
 			return
 		}
 		f.orders[order.Target] = true
-		f.mailbox.Go(func(taskCtx context.Context) { done <- f.carryOut(taskCtx, ctx, plan, order, req.ThenOn) })
+		running := f.tracker.Snapshot(now).Renews(req.Node)
+		f.mailbox.Go(func(taskCtx context.Context) { done <- f.carryOut(taskCtx, ctx, plan, order, req, running) })
 	})
 	if !begun {
 		return api.FenceOffAnswer{}, mailbox.ErrStopped
@@ -68,14 +69,14 @@ func (f *Fencer) Order(ctx context.Context, req api.FenceOffRequest, planner Pla
 // carryOut proposes an order while the operator waits, and then fences even if the operator has
 // gone. Only the open order gives the right to fence, so it is read from the ledger right before
 // each irreversible command. That stops a node that was cut off, or whose target has rebooted
-// meanwhile.
-func (f *Fencer) carryOut(ctx, operator context.Context, plan *fence.Plan, o arbiter.Order, thenOn bool) (c orderResult) {
+// meanwhile. running says that the target was renewing its lease.
+func (f *Fencer) carryOut(ctx, operator context.Context, plan *fence.Plan, o arbiter.Order, asked api.FenceOffRequest, running bool) (c orderResult) {
 	if err := f.devices.Client.Agree(operator, o); err != nil {
 		f.mailbox.Post(func(time.Duration) { delete(f.orders, o.Target) })
 		return orderResult{refused: ledger.Explain(err)}
 	}
 	f.log.Warn("fencing at an operator's request", "target", o.Target.Node, "operator", o.Operator, "reason", o.Reason, "force", o.Force)
-	req := f.devices.Request(fence.Shot{Target: o.Target.Node, Boot: o.Target.String(), Node: f.devices.Self}, f.devices.Client.Newest())
+	req := f.request(fence.Shot{Target: o.Target.Node, Boot: o.Target.String(), Node: f.devices.Self}, f.devices.Client.Newest())
 	authorize := func() error {
 		r, err := f.devices.Client.Read(ctx)
 		if err != nil {
@@ -86,41 +87,36 @@ func (f *Fencer) carryOut(ctx, operator context.Context, plan *fence.Plan, o arb
 		}
 		return nil
 	}
-	began, log := time.Now(), f.deviceLog
-	c.off = fence.Run(ctx, plan, req, authorize, log)
+	began := time.Now()
+	trial := orderTrial{fence.Try(ctx, plan, req, asked.Level, authorize, f.deviceLog), o, f.devices, f.log}
+	c.off = trial.Result
+	cutIn := time.Since(began)
+	// A device that can't switch on has no other test than a plain order.
+	if running && c.off.Outcome == fence.Off && (asked.ThenOn || plan.CanRevive() != nil) {
+		c.off = trial.verify(ctx)
+	}
+	f.recordResult(req.Target, c.off, cutIn)
+	report := c.report(o, f.devices.Client.Newest())
+	// A failed order stays open until it is undone, because the power may still drop.
+	recorded := asked.ThenOn && c.off.Outcome == fence.Off && f.devices.Client.Agree(ctx, report) == nil
+	if asked.ThenOn && trial.Commanded {
+		c.on = trial.undo(ctx)
+	}
 	c.took = time.Since(began)
-	f.recordResult(req.Target, c.off, c.took)
-	f.devices.Client.Conclude(ctx, c.report(o, f.devices.Client.Newest()))
+	if !recorded {
+		f.devices.Client.Conclude(ctx, report)
+	}
+	switch {
+	case !asked.ThenOn || c.off.Outcome != fence.Off:
+	case c.on == nil:
+		c.on = &fence.Revived{Err: errors.New("the node was off before fencing began, so it stays off")}
+	default:
+		f.devices.Client.Conclude(ctx, arbiter.Revive{
+			Boot: o.Boot, Target: o.Target, On: c.on.On, Method: c.on.Method, Detail: c.on.Detail, Operator: o.Operator, Reason: o.Reason,
+		})
+	}
 	f.mailbox.Post(func(time.Duration) { delete(f.orders, o.Target) })
-	if thenOn && c.off.Outcome == fence.Off {
-		c.on = f.powerOn(ctx, plan, req, o, c.off)
-		c.took = time.Since(began)
-	}
 	return c
-}
-
-// powerOn restores the power of a node that this order has cut and proved off. The ledger must have
-// that proof, and the node's entry must not have changed since.
-func (f *Fencer) powerOn(ctx context.Context, plan *fence.Plan, req fence.Shot, o arbiter.Order, off fence.Result) *fence.Revived {
-	if !off.Commanded {
-		return &fence.Revived{Err: errors.New("the node was off before fencing began, so it stays off")}
-	}
-	authorize := func() error {
-		r, err := f.devices.Client.Read(ctx)
-		if err != nil {
-			return err
-		}
-		entry, proved := r.ProvedOff(o.Boot, o.Target)
-		if n := r.Nodes[o.Target.Node]; !proved || entry.Operator != o.Operator || n.Boot != o.Target || !n.Fenced {
-			return errors.New("the ledger has no record that this request powered the node off")
-		}
-		return nil
-	}
-	res := fence.Revive(ctx, plan, req, off.Method, authorize, f.deviceLog)
-	f.devices.Client.Conclude(ctx, arbiter.Revive{
-		Boot: o.Boot, Target: o.Target, On: res.On, Method: res.Method, Detail: res.Detail, Operator: o.Operator, Reason: o.Reason,
-	})
-	return &res
 }
 
 // orderResult is the result of an order, and of powering on again if that was requested.
@@ -145,6 +141,14 @@ func (c orderResult) answer(node string) (api.FenceOffAnswer, error) {
 	}
 	a := api.FenceOffAnswer{Node: node, Outcome: c.off.Outcome.String(), Method: c.off.Method, Detail: c.off.Detail, TookMS: c.took.Milliseconds()}
 	switch {
+	case c.off.Err != nil && c.on != nil:
+		e := &api.Error{What: fmt.Sprintf("%s is not confirmed powered off (%s): %v", node, a.Outcome, c.off.Err)}
+		e.Hint = "the power is on again; " + cmp.Or(c.off.Causes.First().Remedy(node), "see solevip status, and repeat the test")
+		if c.on.Err != nil {
+			e.What += "; the power-on failed too: " + c.on.Detail
+			e.Hint = "if " + node + " is off, power it on with the fence device's own tool"
+		}
+		return a, e
 	case c.off.Err != nil:
 		return a, &api.Error{What: fmt.Sprintf("%s is not confirmed powered off (%s): %v", node, a.Outcome, c.off.Err), Hint: "see solevip fence status; if " + node + " is certainly off: solevip fence confirm " + node}
 	case c.on == nil:

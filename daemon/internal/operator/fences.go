@@ -43,6 +43,8 @@ func (q *Fences) Off(ctx context.Context, req api.FenceOffRequest) (api.FenceOff
 		return api.FenceOffAnswer{}, err
 	case !q.Client.HasLedger():
 		return api.FenceOffAnswer{}, &api.Error{What: "no group of this cluster has a ledger, so solevip can't fence", Hint: "use the fence device's own tool"}
+	case req.Level < 0 || req.Level > plan.Levels():
+		return api.FenceOffAnswer{}, &api.Error{What: fmt.Sprintf("%s has no fence level %d", req.Node, req.Level), Hint: "see the levels in solevip fence status"}
 	case req.ThenOn && plan.CanRevive() != nil:
 		return api.FenceOffAnswer{}, &api.Error{
 			What: fmt.Sprintf("%s could not be powered on again: %v", req.Node, plan.CanRevive()),
@@ -312,6 +314,7 @@ func (q *Fences) Test(ctx context.Context, req api.FenceTestRequest) ([]api.Devi
 	for _, h := range checks {
 		c := api.DeviceCheck{
 			Target: req.Node, Level: h.Level, Device: h.Device, Power: h.Power.String(), TookMS: h.Took.Milliseconds(), Identity: h.Identity,
+			Warning: fence.Warning(ctx, plan, h),
 		}
 		if h.Err != nil {
 			c.Error = h.Err.Error()

@@ -186,3 +186,7 @@ type DeviceCheck struct {
 
 // CycleTime is how long a power cycle may take to switch a node on again.
 const CycleTime = 30 * time.Second
+
+// TrialPassed is recorded as the identity of a device's trial key, once cutting its power has
+// stopped the right node. No device has that name, so earlier releases ignore the entry.
+const TrialPassed = "passed"

@@ -138,8 +138,9 @@ func leftOff(cl *snapshot.Cluster) (out []api.Problem) {
 	return out
 }
 
-// unidentified names the nodes whose fence devices report an identity that no operator has verified
-// yet. It leaves out a device with an error, which is reported elsewhere.
+// unidentified names the nodes whose fence devices no operator has verified yet: by their identity,
+// or else by cutting the power once. It leaves out a device with an error, which is reported
+// elsewhere.
 func unidentified(cl *snapshot.Cluster) (out []api.Problem) {
 	for _, n := range cl.Nodes {
 		known := func(c snapshot.DeviceCheck) bool {
@@ -149,12 +150,33 @@ func unidentified(cl *snapshot.Cluster) (out []api.Problem) {
 		}
 		_, beat := cl.Pulses[n.Name]
 		away := beat && cl.Presence(n.Name) < verdict.IsAwaited // its test has to wait
-		if cl.Known && !away && slices.ContainsFunc(cl.Paths[n.Name].Checks, known) {
+		checks := cl.Paths[n.Name].Checks
+		untried := slices.IndexFunc(checks, func(c snapshot.DeviceCheck) bool {
+			return c.Health.TrialKey != "" && cl.Record.Devices[n.Name][c.Health.TrialKey].Identity != snapshot.TrialPassed
+		})
+		switch {
+		case !cl.Known || away:
+		case slices.ContainsFunc(checks, known):
 			out = append(out, api.Problem{
 				Code: problem.FenceUnverified, Node: n.Name, What: fmt.Sprintf("the fence devices of %s have not been verified to control that machine", n.Name),
 				Remedy: "verify them once from another member (this powers nothing off)", Command: problem.Solevip("fence", "test", n.Name), RunOn: cl.Self,
 			})
+		case untried >= 0:
+			out = append(out, needsTrial(cl, n.Name, checks[untried]))
 		}
 	}
 	return out
+}
+
+// needsTrial asks for a power-off by a device that can't say which machine it controls.
+func needsTrial(cl *snapshot.Cluster, node string, c snapshot.DeviceCheck) api.Problem {
+	command := problem.Solevip("fence", "test", node, "--shoot")
+	if c.Health.Level > 1 {
+		command = problem.Solevip("fence", "test", node, "--shoot", "--level", fmt.Sprint(c.Health.Level))
+	}
+	return api.Problem{
+		Code: problem.FenceUnverified, Node: node, Device: c.Health.Device,
+		What:   fmt.Sprintf("%s has not been verified to cut the power of %s", c.Health.Device, node),
+		Remedy: "test it once while " + node + " holds no group (this powers it off and on)", Command: command, RunOn: cl.Self,
+	}
 }

@@ -105,7 +105,7 @@ func (w *Wiring) nodeOptions(boot arbiter.Boot) daemon.Options {
 		Arbiter: self.Role == config.Arbiter, RejoinManually: self.Rejoin == config.RejoinManual,
 		TTL: conf.Timing.TTL, Margin: conf.Timing.Margin, PublishEvery: conf.Timing.TTL, ReconnectGrace: conf.Cluster.ReconnectGrace,
 		RunDir: env.Paths.RunDir, StateDir: env.Paths.StateDir, Clock: daemon.Clock, Log: env.Log, Observer: w.counters,
-		Reachable: w.reachable, Shared: keyrules.Shared(conf), Certificates: w.certs.Status,
+		Reachable: w.reachable, Pings: fencing.Pings(w.env), Shared: keyrules.Shared(conf), Certificates: w.certs.Status,
 		ShortHistory: len(conf.Ledger.Arbiters) > 0, Hook: env.Excluded().RunHook,
 	}
 	if self.Watchdog != nil {

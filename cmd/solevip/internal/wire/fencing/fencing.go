@@ -17,6 +17,7 @@ import (
 	"github.com/solevip/solevip/fence/redfish"
 	"github.com/solevip/solevip/fence/script"
 	"github.com/solevip/solevip/fence/webhook"
+	"github.com/solevip/solevip/health"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -48,9 +49,39 @@ func Plans(ctx context.Context, env *startup.Env, agents *Agents) (map[string]*f
 		if err != nil {
 			return nil, fmt.Errorf("fencing of %s: %w", f.Node, err)
 		}
+		for i, level := range levels {
+			for j, made := range level {
+				plan.SetOutlet(made, outlet(f.Levels[i][j]))
+			}
+		}
 		out[f.Node] = plan
 	}
 	return out, nil
+}
+
+// outlet returns the settings that may select what a device switches, besides those in its name.
+func outlet(d config.Device) string {
+	switch {
+	case d.Script != nil:
+		return fmt.Sprintf("%q", d.Script.Args)
+	case d.Webhook != nil:
+		return d.Webhook.URL + d.Webhook.Body
+	case d.Agent != nil:
+		return fmt.Sprint(d.Agent.Options)
+	}
+	return ""
+}
+
+// Pings returns a function that pings a node. It is nil if the nodes have loopback addresses: they
+// then share one kernel, which answers for all of them.
+func Pings(env *startup.Env) func(ctx context.Context, node string) bool {
+	if self, _ := env.Conf.Node(env.Node); self.Address.IsLoopback() {
+		return nil
+	}
+	return func(ctx context.Context, node string) bool {
+		n, _ := env.Conf.Node(node)
+		return n.Address.IsValid() && health.Ping{Address: n.Address, Interface: n.Address.Zone()}.Probe(ctx) == nil
+	}
 }
 
 // brokenDevice stands in for a device that failed to build. Leaving the device out would let the
@@ -86,7 +117,7 @@ func builtinDevice(d config.Device) (fence.Device, error) {
 	case d.Redfish != nil:
 		return redfishDevice(d.Redfish)
 	case d.Script != nil:
-		return script.New(script.Options{Path: d.Script.Path, Args: d.Script.Args, Timeout: d.Script.Timeout})
+		return script.New(script.Options{Path: d.Script.Path, Args: d.Script.Args, Timeout: d.Script.Timeout, OffMustSucceed: d.Script.OffMustSucceed})
 	}
 	return webhookDevice(d.Webhook)
 }

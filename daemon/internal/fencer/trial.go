@@ -1,0 +1,81 @@
+package fencer
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/daemon/internal/sysclock"
+	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// orderTrial is the finished fence of an operator's order. Its methods run outside of the loop.
+type orderTrial struct {
+	*fence.Trial
+	order   arbiter.Order
+	devices *Devices
+	log     *slog.Logger
+}
+
+// verify checks that the devices have cut the power of the target, which was running, and not
+// of another machine. It records that in the ledger, and returns the corrected result.
+func (t orderTrial) verify(ctx context.Context) fence.Result {
+	res, node, verdict := t.Result, t.order.Target.Node, snapshot.TrialPassed
+	if p := t.awaitSilence(ctx, t.order.Target); !p.IsZero() {
+		res.Outcome, res.Err, res.Detail, verdict = fence.Unknown, p, p.What, "failed"
+		res.Causes = problem.ListFenceCauses(problem.FenceCause{Device: t.Method, Code: p.Code, What: p.What})
+		if p.Code == problem.FenceNoResult {
+			return res
+		}
+	}
+	for _, key := range t.Keys() {
+		was := t.devices.Client.Newest().Devices[node][key].Identity
+		err := t.devices.Client.Agree(ctx, arbiter.Identify{Node: t.devices.Self, Target: node, Device: key, Identity: verdict, Was: was, Operator: t.order.Operator})
+		if err != nil {
+			t.log.Warn("could not record the result of the fence test; repeat the test", "target", node, "error", err)
+		}
+	}
+	return res
+}
+
+// awaitSilence returns why a boot can't be said to have stopped, or zero. It counts this node's own
+// beats instead of time, because silence means nothing while the ledger stands still.
+func (t orderTrial) awaitSilence(ctx context.Context, target arbiter.Boot) problem.Problem {
+	self, was := t.devices.Self, t.devices.Client.Newest().Nodes
+	ttl, beat := max(t.devices.TTL, was[target.Node].TTL()), claim.Beat(t.devices.TTL)
+	for end := time.Now().Add(4 * ttl); ctx.Err() == nil && time.Now().Before(end); sysclock.Sleep(ctx, beat/8) {
+		switch is := t.devices.Client.Newest().Nodes; {
+		case is[target.Node].Boot.Kernel != target.Kernel:
+			return problem.Problem{}
+		case is[target.Node].Boot != target || is[target.Node].Beat > was[target.Node].Beat+1: // one beat may be agreed late
+			return problem.Problem{Code: problem.FenceFalseOff, What: "the device reports off, but " + target.Node + " keeps renewing its lease: the device may control another machine"}
+		case is[self].Beat >= was[self].Beat+uint64(ttl/beat):
+			return problem.Problem{}
+		}
+	}
+	return problem.Problem{Code: problem.FenceNoResult, What: "the device reports off, but the ledger was not available to show that " + target.Node + " has stopped"}
+}
+
+// undo restores the power that a trial has cut, unless another fence of the node has begun. It needs
+// no quorum, which may depend on that node, and it goes on while the daemon stops.
+func (t orderTrial) undo(ctx context.Context) *fence.Revived {
+	res := t.Undo(context.WithoutCancel(ctx), func() error {
+		var last arbiter.Fence
+		for _, entry := range t.devices.Client.Newest().Fences {
+			if entry.Target.Node == t.order.Target.Node {
+				last = entry
+			}
+		}
+		ordered := last.State == arbiter.FenceOff && last.Operator != "" && last.Evidence == arbiter.PowerOffVerified
+		if last.By != t.order.Boot && (last.State == arbiter.FenceOpen || ordered) {
+			return fmt.Errorf("%s has begun another fence of %s", last.By.Node, t.order.Target.Node)
+		}
+		return nil
+	})
+	return &res
+}
