@@ -41,7 +41,7 @@ func (v *revival) may(now time.Duration, known *facts, serves bool) (arbiter.Fen
 		return arbiter.Fence{}, false
 	}
 	f, proved := known.rec.ProvedOff(known.cfg.Self, v.cut)
-	return f, proved && f.Group == known.cfg.Group && f.Epoch == known.group.Epoch && f.Operator == ""
+	return f, proved && f.Group == known.cfg.Group && f.Operator == ""
 }
 
 // next gives power back when it is time to, and the ledger what came of it. It is nil when there is
