@@ -1,10 +1,6 @@
 package claim
 
-import (
-	"time"
-
-	"github.com/solevip/solevip/arbiter"
-)
+import "time"
 
 // Connection is what a ledger's backend says about the connections of nodes to it.
 type Connection struct {
@@ -13,7 +9,7 @@ type Connection struct {
 	Reconnect time.Duration
 	// Losses counts how often this node reached none of the ledger's servers. An election is no loss.
 	Losses uint64
-	// Grace is how long other nodes may be late after this node was cut off or has booted. Their
+	// Grace is how long other nodes may be late after this node was cut off or has started. Their
 	// switch ports, or their machines, may be slower. It comes from the configuration.
 	Grace time.Duration
 }
@@ -22,6 +18,9 @@ type Connection struct {
 // ledger too, and be slower to come back, so their silence means nothing yet. A node has one. The
 // zero value knows of no outage.
 type Outage struct {
+	// Reloaded says that this process began with a reload, so its node was not away before.
+	Reloaded bool
+
 	agreed bool          // a proposal of this process was agreed
 	sent   time.Duration // when the newest such proposal was sent
 	losses uint64        // as of its answer
@@ -29,14 +28,8 @@ type Outage struct {
 	endedAt   time.Duration
 	reconnect time.Duration // as of endedAt
 
-	booted    bool          // this process is the first to register since its machine booted
 	graceFrom time.Duration // the end of the last outage to which [Connection.Grace] applies
 	grace     time.Duration // as of graceFrom
-}
-
-// Started takes the first record that a process sees.
-func (o *Outage) Started(self arbiter.Boot, r arbiter.Record) {
-	o.booted = r.Nodes[self.Node].Boot.Kernel != self.Kernel
 }
 
 // Agreed notes that the ledger agreed to a proposal of this node, which was sent at an earlier
@@ -51,7 +44,7 @@ func (o *Outage) Agreed(now, sent, ttl time.Duration, c Connection) {
 	}
 	// A node can be cut off and still reach a server, such as its local etcd. No election explains
 	// two ttls without an agreed proposal.
-	if cutOff || started && o.booted || !started && now-o.sent > 2*ttl {
+	if cutOff || started && !o.Reloaded || !started && now-o.sent > 2*ttl {
 		o.graceFrom, o.grace = now, c.Grace
 	}
 	o.agreed, o.sent, o.losses = true, max(o.sent, sent), c.Losses

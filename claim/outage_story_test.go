@@ -14,7 +14,7 @@ type linkStage struct {
 
 // aboutOutages are the verbs of stories in which nodes need time to reach the ledger. "reconnect 9s"
 // comes first, and is what the backend says. "cut-off" is that it reached none of its servers.
-// "reconnect-grace 30s" is the configuration's key. "booted" comes before the node has registered.
+// "reconnect-grace 30s" is the configuration's key. "reloaded" comes before the first beat.
 func (s *story) aboutOutages(w []string) (err error) {
 	switch w[0] {
 	case "reconnect":
@@ -22,8 +22,8 @@ func (s *story) aboutOutages(w []string) (err error) {
 		s.link.Reconnect, err = time.ParseDuration(w[1])
 	case "reconnect-grace":
 		s.link.Grace, err = time.ParseDuration(w[1])
-	case "booted":
-		s.link.shared.Outage.Started(s.cfg.Self, s.ledger)
+	case "reloaded":
+		s.link.shared.Outage.Reloaded = true
 	case "cut-off":
 		s.link.Losses++
 	default:

@@ -1,6 +1,7 @@
 package claim
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -24,7 +25,7 @@ func (s *Session) lateRelease() (arbiter.Release, bool) {
 	for _, r := range s.Unreleased {
 		g := s.rec.Groups[r.Group]
 		unchanged := g.Epoch == r.Epoch && (g.Holder == r.Boot || g.Suspect == r.Boot)
-		takenOver := g.Epoch == r.Epoch+1 && g.Suspect == r.Boot && !g.Holder.IsZero()
+		takenOver := g.Epoch == r.Epoch+1 && g.Suspect == r.Boot && cmp.Or(g.Holder.Node, g.Previous) != s.self.Node
 		if r.Boot != s.former().Boot || r.Boot.Kernel == s.self.Kernel || !unchanged && !takenOver {
 			continue
 		}

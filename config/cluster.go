@@ -25,7 +25,7 @@ type Cluster struct {
 	// Insecure turns TLS off, so the nodes trust any connection.
 	Insecure bool   `mapstructure:"insecure" default:"false"`
 	Rejoin   Rejoin `mapstructure:"rejoin" default:"auto" oneof:"auto manual"`
-	// ReconnectGrace is how long a node that was cut off, or has booted, waits for a silent holder
+	// ReconnectGrace is how long a node that was cut off, or has started, waits for a silent holder
 	// before it fences that holder. The ledger's own time to reconnect is the minimum.
 	ReconnectGrace time.Duration `mapstructure:"reconnect_grace" default:"0s" range:"0s-1h"`
 	// Watchdog is nil if the cluster has none.

@@ -50,6 +50,7 @@ func New(o Options) (*Daemon, error) {
 	if err != nil {
 		log.Warn("could not read the previous daemon's reload state", "error", err)
 	}
+	tracker.Shared().Outage.Reloaded = former != nil
 	var notifier *alert.Notifier
 	if o.Notify != nil {
 		notifier = alert.NewNotifier(o.Cluster, o.Node, rundir.ReadIncidents(o.RunDir, groups.configured), o.Notify)

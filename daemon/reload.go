@@ -120,7 +120,7 @@ func (rl *reload) refusal(now time.Duration) error {
 		return nil
 	}
 	for _, g := range rl.groups.all {
-		if g.protected() && g.machine.Holds() {
+		if g.protected() && g.machine.View().Up {
 			return &api.Error{
 				What: g.o.Name + " is in failsafe mode, and a reload or a restart would take it down",
 				Hint: "try again when the ledger is back; see solevip status",

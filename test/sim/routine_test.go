@@ -32,7 +32,7 @@ var routineMistakes = []mistake{
 		"claim/outage.go", "if o.grace > 0 &&", "if !planted && o.grace > 0 &&",
 	}}},
 	{name: "no grace after a boot", in: under(fenced, unattended, graced), play: shutDownAndStarted, edits: []edit{{
-		"claim/outage.go", "o.booted = ", "o.booted = !planted && ",
+		"claim/outage.go", "started && !o.Reloaded", "started && !o.Reloaded && !planted",
 	}}},
 	{name: "the grace outlasts the suspect's beat", in: under(fenced, unattended, graced), play: crashesWithTheLeader, edits: []edit{{
 		"claim/outage.go", "p.At <= o.graceFrom", "(planted || p.At <= o.graceFrom)",

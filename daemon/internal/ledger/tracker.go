@@ -56,9 +56,6 @@ func (t *Tracker) Learn(now time.Duration, r arbiter.Record) (isNew bool) {
 	if t.state.Known && r.Index <= t.state.Record.Index {
 		return false
 	}
-	if !t.state.Known {
-		t.shared.Outage.Started(t.state.Boot, r)
-	}
 	t.state.Record, t.state.Known, t.undelivered = r, true, true
 	t.state.NoteReturns(now, r)
 	t.shared.Pulses.Observe(now, r)
