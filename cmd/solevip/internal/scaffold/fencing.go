@@ -157,16 +157,16 @@ func (p *plan) complete(c *cobra.Command, s *setup) error {
 	return nil
 }
 
-// fences reports whether a member has a device.
-func (p *plan) fences(member string) bool {
-	return slices.ContainsFunc(p.levels, func(l *level) bool { return l.covers(member) })
+// depth returns the number of a member's levels.
+func (p *plan) depth(member string) int {
+	return len(slices.DeleteFunc(slices.Clone(p.levels), func(l *level) bool { return !l.covers(member) }))
 }
 
 // render writes the section fencing. The function file returns the path of a node's file.
 func (p *plan) render(b *bytes.Buffer, members []host, file func(string) string) {
 	heading := "\nfencing:  # how to power off each member\n"
 	for _, m := range members {
-		if !p.fences(m.Name) {
+		if p.depth(m.Name) == 0 {
 			continue
 		}
 		then := "on  # power it on again after the failover"
