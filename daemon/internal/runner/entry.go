@@ -77,13 +77,13 @@ func (e *entry) look(ctx context.Context, expected service.State) service.State 
 	if ctx.Err() != nil {
 		return service.Unknown
 	}
+	if result.State != service.Unknown {
+		e.spec.Own = result.Own
+	}
 	if stuck != nil && result.State == service.Stopped {
 		result = service.Result{State: service.Unknown, Why: stuck.Processes + " was killed, but hangs in the kernel"}
 	}
 	now := e.o.Clock()
-	if result.State != service.Unknown {
-		e.spec.Own = result.Own
-	}
 	result.Why = arbiter.Brief(result.Why)
 	another := result.State == service.Changing && e.result.State == service.Unknown // it may have run unseen
 	e.result, e.lookAt = result, now+e.spec.Timing.Interval
