@@ -69,4 +69,4 @@ fencing:
   # Root of the other members may log in to the hypervisor by key.
   libvirt1:
     levels:
-      - - script: {path: /etc/solevip/fence-virsh.sh, args: [hypervisor1, libvirt1]}
+      - - script: {path: /etc/solevip/fence-virsh.sh, args: [hypervisor1, libvirt1], off_must_succeed: true}

@@ -99,7 +99,7 @@ func hypervisorEntry(t *testing.T, kind string) string {
 }
 
 func scriptDevice(s *config.Script) fence.Device {
-	return must(script.New(script.Options{Path: s.Path, Args: s.Args, Timeout: s.Timeout}))
+	return must(script.New(script.Options{Path: s.Path, Args: s.Args, Timeout: s.Timeout, OffMustSucceed: s.OffMustSucceed}))
 }
 
 // server handles one request at a time, and can be made to give one answer to everything.
