@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -40,6 +41,9 @@ type nodeFile struct {
 type sources map[string][]byte
 
 func (s sources) read(path string) (content []byte, err error) {
+	if home, err := os.UserHomeDir(); err == nil && strings.HasPrefix(path, "~/") { // no shell expands an answer or a list
+		path = home + path[1:]
+	}
 	if content, known := s[path]; known {
 		return content, nil
 	}
@@ -55,7 +59,7 @@ func (d *device) set(st setting, value string, from sources) error {
 	case formMethod:
 		value = strings.ToUpper(value)
 		fallthrough
-	case formWord, formText, formBMC:
+	case formWord, formText, formBody, formBMC:
 		d.fields = append(d.fields, field{key: st.key, value: yamlText(value)})
 	case formArguments:
 		words, err := splitWords(value, false)

@@ -118,6 +118,10 @@ groups:
 	b.WriteString("    #   - addresses\n    #   - unit: nginx.service\n")
 }
 
+func existsAlready(dir string) error {
+	return hint.With(fmt.Errorf("%s exists already; nothing was written", dir), "name a new directory with --dir")
+}
+
 // write makes a new directory with the files of all nodes, and checks them. After an error nothing
 // is left of it.
 func (s *setup) write(ctx context.Context, dir string) (_ *config.Config, err error) {
@@ -129,7 +133,7 @@ func (s *setup) write(ctx context.Context, dir string) (_ *config.Config, err er
 		return nil, err
 	}
 	if err := os.Mkdir(dir, 0o700); errors.Is(err, fs.ErrExist) {
-		return nil, hint.With(fmt.Errorf("%s exists already; nothing was written", dir), "name a new directory with --dir")
+		return nil, existsAlready(dir)
 	} else if err != nil {
 		return nil, err
 	}

@@ -27,6 +27,7 @@ type form int
 const (
 	formWord        form = iota // text that never contains ",NAME="
 	formText                    // any text
+	formBody                    // likewise, but double quotes around it are JSON
 	formBMC                     // an IP address
 	formMethod                  // of HTTP, in any letter case
 	formArguments               // words, with quotes
@@ -55,10 +56,10 @@ var kinds = []kind{
 	{"webhook", append([]setting{
 		{flag: "webhook", key: "url", form: formText, text: "URL that switches the power, as HOSTNAME=URL,HOSTNAME=URL; {action} becomes off or on", required: true},
 		{flag: "webhook-method", key: "method", form: formMethod, text: "other method than POST for that request", offered: always},
-		{flag: "webhook-body", key: "body", form: formText, text: `body of that request, such as {"power": "{action}"}`, offered: always},
+		{flag: "webhook-body", key: "body", form: formBody, text: `body of that request, such as {"power": "{action}"}`, offered: always},
 		{flag: "webhook-status", key: "status.url", form: formText, text: "URL that reports the power state, as HOSTNAME=URL,HOSTNAME=URL", required: true},
 		{flag: "webhook-status-method", key: "status.method", form: formMethod, text: "other method than GET for the status request", offered: always},
-		{flag: "webhook-status-body", key: "status.body", form: formText, text: "body of the status request", offered: func(l *level) bool { return strings.EqualFold(l.answer("webhook-status-method"), "POST") }},
+		{flag: "webhook-status-body", key: "status.body", form: formBody, text: "body of the status request", offered: func(l *level) bool { return strings.EqualFold(l.answer("webhook-status-method"), "POST") }},
 		{flag: "webhook-status-off", key: "status.off", form: formText, text: "response that means off, such as power.state = off (JSON) or ~ ^off$ (text)", required: true},
 		{flag: "webhook-status-on", key: "status.on", form: formText, text: "response that means on, if the device has an unusual word for it"},
 		{flag: "webhook-headers-file", key: "headers_file", form: formHeaders, text: `file with headers, such as "Authorization: Bearer TOKEN"`},

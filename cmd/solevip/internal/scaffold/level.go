@@ -46,7 +46,12 @@ func (l *level) covers(member string) bool {
 func (l *level) collect(c *cobra.Command, s *setup) error {
 	earlier := l.typed
 	l.typed, l.values = map[string]string{}, map[string]map[string][]string{}
-	for _, st := range l.settings {
+	// The user name comes last: people type the password next, and any other question would show it.
+	settings := l.settings
+	if i := slices.IndexFunc(settings, func(st setting) bool { return st.flag == l.name+"-user" }); i >= 0 {
+		settings = slices.Concat(settings[:i], settings[i+1:], settings[i:i+1])
+	}
+	for _, st := range settings {
 		if given := l.flags[st.flag]; given != nil {
 			if err := l.parseFlag(st, given, s.Members); err != nil {
 				return cli.UsageError(fmt.Errorf("--%s: %w", st.flag, err))

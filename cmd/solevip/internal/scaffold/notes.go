@@ -38,9 +38,9 @@ or --agent), or add --watchdog.`)
 a virtual machine that long, so use --ttl %v there. A failover after a crash takes about one ttl.`, conf.Timing.TTL, effect, doctor.VirtualTTL)
 	add(s.machines == virtual && conf.Timing.TTL >= doctor.VirtualTTL, `The ttl is %v, because a virtual machine that pauses for longer than the ttl %s.
 A failover after a crash takes about one ttl.`, conf.Timing.TTL, effect)
-	add(s.acceptsWatchdog(), `The watchdog counts as fencing: a failed holder is taken for reset, without a check, after the ttl
-of %v and half as long again. That is unsafe with shared storage, or if a machine may be paused.
-Each member needs %s (see wdctl); softdog does not count.`, conf.Timing.TTL, s.plan.watchdog)
+	add(s.acceptsWatchdog(), `The watchdog counts as fencing: a failed holder is assumed to be reset after about %v,
+without a check. That is unsafe with shared storage, or if a machine may be paused.
+Each member needs %s (see wdctl); softdog does not count.`, conf.Timing.TTL*3/2, s.plan.watchdog)
 	add(s.acceptsWatchdog() && s.machines != physical && len(order) == 0, `A reboot does not count as fencing, because a hypervisor could run a machine twice. If a holder boots
 before the failover, run solevip fence confirm. To avoid that, add a power device, or give
 --machines physical if that is true.`)

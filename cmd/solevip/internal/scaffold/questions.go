@@ -36,6 +36,7 @@ type setup struct {
 	ttl       time.Duration // zero: the default
 	onlyArmed bool          // the watchdog's reset is no evidence
 
+	dir      string // to write to
 	terminal bool
 	guided   bool // a person at a terminal describes the group, so optional settings are asked, too
 	ledger   ledger
@@ -130,6 +131,10 @@ func (s *setup) complete(c *cobra.Command) error {
 			if err := q.ask(c); err != nil {
 				return err
 			}
+		}
+		s.dir = cmp.Or(s.dir, s.Cluster)
+		if _, err := os.Lstat(s.dir); err == nil && s.terminal { // before a person types the other answers in vain
+			return existsAlready(s.dir)
 		}
 	}
 	// A watchdog gets half the ttl. Many can't be set to a second, and a stall must not trigger one.
