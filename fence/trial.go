@@ -122,14 +122,15 @@ func (r *runner) undo(ctx context.Context, c *cutDevice, late bool) (err error) 
 	if !trustsAck(d.Device) {
 		power, err = r.status(ctx, c.level, d)
 	}
-	if c.settled && power == PowerOn {
+	on := power == PowerOn && d.unexpected(power) == ""
+	if c.settled && on {
 		return nil
 	}
 	if !c.settled && (power == PowerOff || late) { // an earlier power-on may have come too soon
 		c.settled, c.onAt = true, time.Time{}
 	}
 	if c.onAt.IsZero() {
-		if err := r.switchOn(ctx, c.level, d); err != nil && power != PowerOn {
+		if err := r.switchOn(ctx, c.level, d); err != nil && !on {
 			return err
 		}
 		c.onAt = time.Now()
