@@ -17,6 +17,7 @@ import (
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // absence is how long it takes until a replaced daemon is back.
@@ -85,6 +86,33 @@ func TestNothingMovesWhenADaemonIsReplaced(t *testing.T) {
 			})
 		})
 	}
+}
+
+// stalledDisk is a ledger whose disk on db1 hangs.
+type stalledDisk struct{ *replica }
+
+func (d stalledDisk) Status() daemonLedgerStatus {
+	s := d.replica.Status()
+	s.Problems = append(s.Problems, problem.Problem{Code: problem.LedgerDiskStalled, Node: "db1", What: "stalled"})
+	return s
+}
+
+func TestAReloadIsRefusedWhileTheDiskIsStalled(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		m := c.machine["db1"]
+		r := &running{process: &process{kernel: m.kernel}, replica: &replica{ledger: c.ledger, node: "db1"}}
+		o := c.options(m, r)
+		o.Ledger = stalledDisk{r.replica}
+		d, ended := mustNew(t, o), make(chan error)
+		ctx, stop := context.WithCancel(t.Context())
+		go func() { ended <- d.Run(ctx) }()
+		c.await("db1 announces db", 3*takeover)
+		if err := d.Leave(ctx, []string{"db"}); err == nil || !strings.Contains(err.Error(), "disk is stalled") {
+			t.Errorf("reload: %v", err)
+		}
+		stop()
+		<-ended
+	})
 }
 
 // What a process told its successor is true until the successor does something.

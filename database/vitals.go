@@ -91,6 +91,7 @@ type vitals struct {
 	ailment ailment
 	ailing  time.Duration // since when the cause is this node's own
 	waiting time.Duration // since when there is any cause
+	cutOff  time.Duration // when the ledger was last away
 	noted   time.Duration // when those were last brought up to date
 }
 
@@ -158,6 +159,9 @@ func (k *Keeper) noteAilment(now time.Duration) {
 	}
 	if now-k.report.At > lookOverdue { // a look can hang on the server's disk
 		s = State{Process: ProcessRuns}
+	}
+	if g.CutOff {
+		v.cutOff = now
 	}
 	if s.LockedOut { // the server has responded, so an earlier stall is over
 		v.ailing = 0

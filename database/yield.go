@@ -117,6 +117,8 @@ func (k *Keeper) mustYield(now time.Duration) bool {
 	switch {
 	case !a.isOwn() || k.missed != "" || k.breached || (g.Aside || g.CutOff) && a != gone:
 		return false
+	case a != gone && k.vitals.cutOff != 0 && now-k.vitals.cutOff < k.o.DownAfter:
+		return false // after a snapshot of all disks, the ledger's may thaw before this one
 	case a == gone && k.serves != 0 && !g.Aside && g.partnerIsReady():
 		return true
 	case a == silent && k.vitals.unseen != 0 && now-k.vitals.unseen < k.o.DownAfter:

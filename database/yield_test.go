@@ -113,6 +113,23 @@ func TestAStalledWriterStaysUnlessItsPartnerDoesBetter(t *testing.T) {
 	}
 }
 
+func TestAStallCountsFromTheLedgersReturn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, 5*time.Second, open, serving)
+		b.after(1100 * time.Millisecond)
+		b.partnerSays(ready, func(g *Standing) { g.CutOff = true })
+		b.stalls(on(OnStorage))
+		b.after(15 * time.Second)
+		b.partnerSays(ready, ledgerReturns)
+		if b.after(defaultDownAfter / 2); b.Fault() != "" {
+			t.Errorf("too early: %s", b.Fault())
+		}
+		if b.after(defaultDownAfter); b.Fault() == "" {
+			t.Error("a primary whose disk stays frozen doesn't hand over")
+		}
+	})
+}
+
 func TestALockBehindASilentPartnerIsThePartnersFault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, 5*time.Second, open, serving)
