@@ -283,7 +283,7 @@ func (a advertiser) Send(advert vrrp.Advert) error {
 	p := a.p
 	p.do(func() {
 		for _, m := range p.w.members {
-			if m == p.machine || m.running == nil || p.w.net.path(p.machine, m).cuts > 0 {
+			if m == p.machine || m.running == nil || p.w.noAdverts || p.w.net.path(p.machine, m).cuts > 0 {
 				continue
 			}
 			select {

@@ -99,6 +99,7 @@ func (w *world) restoreVoter() func() {
 	}
 	w.sleep(w.plan.timing.TTL + between(w.dice, 0, w.plan.timing.Beat))
 
+	w.noAdverts = true // they would keep the heir waiting
 	w.part([]*machine{holder, witness}, []*machine{absent, restored})
 	w.part([]*machine{heir}, []*machine{witness})
 	start = restored.loseDaemon()
@@ -106,6 +107,11 @@ func (w *world) restoreVoter() func() {
 	w.must(errors.Join(os.RemoveAll(restored.home()), copyTree(snapshot, restored.home())))
 	w.audit.forgotten = holder
 	all([]func(){start, startAbsent, startHeir})()
+	if !heir.votes && w.plan.failsafe { // the heir promises until the arbiters' wait is over
+		reconnect := w.part([]*machine{heir}, w.voters)
+		w.sleep(2 * w.plan.timing.TTL)
+		reconnect()
+	}
 	if !w.await(limit, func() bool { return heir.holds(w.plan.groups[0]) }) {
 		w.audit.broken(staysDown, "%s takes nothing after the forgotten lease", heir)
 	}

@@ -41,6 +41,8 @@ type world struct {
 	logs     []io.Closer // of all Raft nodes that ever ran
 	lines    []string
 	over     bool
+
+	noAdverts bool // VRRP is blocked
 }
 
 // play runs a story in a new world. It must be called in a bubble of virtual time.
