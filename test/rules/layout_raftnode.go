@@ -10,7 +10,7 @@ var raftnodeArea = area{
 		"raftnode/internal/reply":    {may: []string{"arbiter", "arbiter/wire", "raftnode/internal/proposal"}, why: "it knows nothing of Raft"},
 		"raftnode/internal/tenant":   {may: []string{"arbiter", "arbiter/wire", "internal/batch", "raftnode/internal/proposal", "raftnode/internal/reply"}, why: "it knows nothing of Raft"},
 
-		"raftnode/internal/commit":        {may: append(raftParts("disk", "engine", "fsm", "lifecycle", "nodeconf", "proposal", "raftconf", "replica", "reply"), "arbiter", "arbiter/wire"), why: "the leader's side neither retries nor routes"},
+		"raftnode/internal/commit":        {may: append(raftParts("disk", "election", "engine", "fsm", "lifecycle", "logging", "nodeconf", "proposal", "raftconf", "replica", "reply"), "arbiter", "arbiter/wire"), why: "the leader's side neither retries nor routes"},
 		"raftnode/internal/disk":          {may: append(raftParts("logging", "raftconf"), "arbiter/wire", "durable", "internal/rafttrace"), why: "it uses no network, and reads no command"},
 		"raftnode/internal/election":      {may: raftParts("disk", "hello", "lifecycle", "logging", "mesh", "nodeconf", "raftconf", "replica"), why: "it judges votes, and leaves their enforcement to raftrpc"},
 		"raftnode/internal/engine":        {may: append(raftParts("disk", "lifecycle", "logging", "nodeconf", "proposal", "raftconf", "raftrpc", "replica", "reply", "transport"), "arbiter/wire"), why: "it runs Raft, and leaves every policy to its callers"},
