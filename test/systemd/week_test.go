@@ -221,7 +221,7 @@ func (w *week) shutDown(machines ...string) {
 		return nil
 	})
 	took := time.Since(began)
-	if w.t.Logf("the shutdown of %v took %v", machines, took); took > tier.Limit(30*time.Second) {
+	if w.t.Logf("the shutdown of %v took %v", machines, took); took > tier.Limit(25*time.Second) {
 		w.t.Error("that is too long")
 	}
 }
