@@ -12,13 +12,13 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// Trial is an operator's fence, which remembers its commands so that they can be undone.
+// Trial is a fence that remembers its commands so that they can be undone.
 type Trial struct {
 	Result
 	r *runner
 }
 
-// Try is [Run] for an operator. It uses only the level with this number, unless that is 0.
+// Try is [Run] with a result that can be undone. It uses only the level with this number, unless that is 0.
 func Try(ctx context.Context, p *Plan, s Shot, level int, guard func() error, log *slog.Logger) *Trial {
 	r := newRunner(p, s.WithGuard(guard), log)
 	if level > 0 {

@@ -10,6 +10,7 @@ import (
 var routineStories = []story{
 	{"a switch reboots, and some ports are late", under(fenced, unattended, graced), switchReboots},
 	{"a switch reboots, with a database", under(fenced, virtual, unattended, graced), switchReboots},
+	{"a port returns just after the power-off command", under(fenced, unattended), releasesUnderFire},
 	{"the holder crashes, and gets no grace", under(fenced, unattended, graced), crashesWithTheLeader},
 	{"all are shut down and started", under(fenced, unattended, graced), shutDownAndStarted},
 	{"all are shut down and started, with services", under(fenced, withServices, unattended, graced), shutDownAndStarted},
@@ -30,6 +31,9 @@ func TestRoutineStories(t *testing.T) { playAll(t, routineStories, *seeds/8) }
 var routineMistakes = []mistake{
 	{name: "no grace after an outage", in: under(fenced, unattended, graced), play: switchReboots, edits: []edit{{
 		"claim/outage.go", "if o.grace > 0 &&", "if !planted && o.grace > 0 &&",
+	}}},
+	{name: "a fence that is called off leaves its target off", in: under(fenced, unattended), play: releasesUnderFire, edits: []edit{{
+		"daemon/internal/fencer/fencer.go", "if !e.Off && e.Commanded", "if !planted && !e.Off && e.Commanded",
 	}}},
 	{name: "no grace after a boot", in: under(fenced, unattended, graced), play: shutDownAndStarted, edits: []edit{{
 		"claim/outage.go", "started && !o.Reloaded", "started && !o.Reloaded && !planted",
@@ -82,6 +86,19 @@ func switchReboots(w *World) {
 	}
 	w.runTo(w.now + w.plan.Grace)
 	w.wellUnshot()
+}
+
+// releasesUnderFire is a holder that comes back and releases while a slow BMC cuts its power.
+func releasesUnderFire(w *World) {
+	holder := w.begun()
+	if w.Found != "" {
+		return
+	}
+	holder.bmc.mood, holder.cutForGood = bmcSlow, true
+	w.cut(holder, bothWays, time.Hour)
+	w.awaits("the command is sent", func() bool { return w.audit.Shots > 0 })
+	w.mend(holder)
+	w.comesBack(1)
 }
 
 // shutDownAndStarted stops the nodes in any order, after the quorum has gone. Their daemons start

@@ -172,9 +172,17 @@ func (a *Audit) revived(p *Process, s fence.Shot) {
 	switch {
 	case s.Group == "" && a.owed[s.Target]:
 		a.owed[s.Target] = r.Nodes[s.Target].Cycle.Owed
+	case !proved && a.calledOff(p, s, r):
 	case !proved:
 		a.w.fail("then: on", "%v gives %v its power back, which the ledger doesn't have as proved off by it", p.boot, s.Boot)
 	case s.Group != "" && !p.n.answers(plain(s.Group)):
 		a.w.fail("then: on", "%v gives %v its power back, and %s is not up there", p.boot, s.Boot, s.Group)
 	}
+}
+
+// calledOff reports whether a daemon fenced a boot in vain that no group suspects any more.
+func (a *Audit) calledOff(p *Process, s fence.Shot, r arbiter.Record) bool {
+	return slices.ContainsFunc(r.Fences, func(f arbiter.Fence) bool {
+		return f.Target.String() == s.Boot && f.By == p.boot && f.Epoch == s.Epoch && s.Group != "" && !r.Involves(f.Target)
+	})
 }

@@ -295,8 +295,8 @@ var databaseMistakes = []mistake{
 }
 
 var skipFence = edit{
-	"daemon/internal/fencer/fencer.go", "r := fence.Run(ctx, plan, req, authorize, f.deviceLog)",
-	"r := fence.Result{Outcome: fence.Off, Steps: []fence.Step{{Level: 1}}}\nif !planted {\n r = fence.Run(ctx, plan, req, authorize, f.deviceLog)\n}",
+	"daemon/internal/fencer/fencer.go", "t := fence.Try(ctx, plan, req, 0, authorize, f.deviceLog)",
+	"t := &fence.Trial{Result: fence.Result{Outcome: fence.Off, Steps: []fence.Step{{Level: 1}}}}\nif !planted {\n t = fence.Try(ctx, plan, req, 0, authorize, f.deviceLog)\n}",
 }
 
 // adapterMistakes are caught by tests of package vip.

@@ -102,9 +102,13 @@ func (f *Fencer) Fence(a claim.Fence, permitted Permission, done Done) context.C
 		e.Causes = problem.ListFenceCauses(problem.FenceCause{Code: problem.NoFenceDevice, What: e.Detail})
 		if plan != nil {
 			began := time.Now()
-			r := fence.Run(ctx, plan, req, authorize, f.deviceLog)
+			t := fence.Try(ctx, plan, req, 0, authorize, f.deviceLog)
+			r := t.Result
 			f.recordResult(req.Target, r, time.Since(began))
 			e = fencedEvent(a.Suspect, r)
+			if !e.Off && e.Commanded && ctx.Err() != nil && plan.CanRevive() == nil {
+				defer cancelledFence{t, intent, f.devices.Client, f.log}.undo(f.mailbox.Context())
+			}
 		}
 		f.mailbox.Post(func(now time.Duration) { done(now, e) })
 	})
