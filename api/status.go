@@ -391,4 +391,6 @@ type DeviceCheck struct {
 	Recorded string `json:"recorded,omitempty"` // recorded, as recorded, or not recorded
 	// Warning says what a working device will fail to prove.
 	Warning string `json:"warning,omitempty"`
+	// NeedsShoot says that the device answers, and its only error is a failed fence test --shoot.
+	NeedsShoot bool `json:"needs_shoot,omitempty"`
 }

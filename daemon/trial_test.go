@@ -60,6 +60,8 @@ func TestDeviceWithoutIdentityIsATaskUntilItsTestPasses(t *testing.T) {
 		c.want("the other machine's power", strip.power, fence.PowerOn)
 		c.want("declared dead", c.ledger.record().Nodes["db2"].Fenced, false)
 		wantTask("with a wrong outlet", command)
+		checks, _ := c.machine["db1"].running.FenceTest(t.Context(), api.FenceTestRequest{Node: "db2", Operator: "ann", Replaced: true})
+		c.want("the check fails", checks[1].Error != "" && checks[1].NeedsShoot, true)
 
 		c.silences(strip, "db2")
 		c.want("the test", shoot(2), nil)
@@ -72,6 +74,21 @@ func TestDeviceWithoutIdentityIsATaskUntilItsTestPasses(t *testing.T) {
 		c.kill("db1")
 		c.start("db1")
 		wantTask("with another outlet", command)
+	})
+}
+
+func TestDeviceThatFailedItsTestIsNotUsed(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		c.held()
+		c.machine["db1"].bmc.set(func(b *bmc) { b.cutOff = func() {} }) // another machine's outlet
+		_, err := c.machine["db2"].running.FenceOff(t.Context(), api.FenceOffRequest{Node: "db1", Operator: "ann", Reason: "test", ThenOn: true, Force: true})
+		c.says(err, "db1 keeps renewing its lease")
+		time.Sleep(2 * time.Minute)
+		c.want("the check", c.status("db2").Nodes[0].FencePaths[0].Code, problem.FenceFalseOff)
+		c.kill("db1")
+		time.Sleep(time.Minute)
+		c.want("up on db2", c.upOn("db2"), false)
+		c.want("shots", c.tape.count("db2 shoots"), 1)
 	})
 }
 

@@ -72,6 +72,9 @@ func Check(ctx context.Context, p *Plan, s Shot) []Health {
 			if h.Ready() && (h.Identity == "" || h.Identity == h.Device) { // an agent repeats its configuration
 				h.TrialKey = d.trialKey()
 			}
+			if h.Ready() && d.failedTrial(s) {
+				h.Err = ErrFailedTrial
+			}
 			all = append(all, h)
 		}
 	}

@@ -49,7 +49,7 @@ func ReadOff(ctx context.Context, p *Plan, s Shot) Result {
 
 // readTwice is nil when a level is the target's, can be believed, and is off in two readings.
 func (r *runner) readTwice(ctx context.Context, l level) error {
-	if err := r.identify(ctx, l); err != nil {
+	if err := r.admit(ctx, l); err != nil {
 		return err
 	}
 	switch off, err := r.read(ctx, l); {

@@ -75,6 +75,7 @@ type Shot struct {
 
 	guard       func() error
 	identities  map[string]string
+	trials      map[string]string
 	machines    Machines
 	beat        uint64 // see [Shot.SilentSince]
 	life        func(context.Context) Life

@@ -24,8 +24,9 @@ var ErrGuess = problem.Mark(problem.FenceMayGuess, errors.New("the fence device 
 // obeyed is the last command to switch off that a [Guesser] accepted. It was on until then: one that says
 // off is not commanded.
 type obeyed struct {
-	boot string    // whose power it was to cut
-	at   time.Time // of the command, or of the last off that was believed since
+	boot   string    // whose power it was to cut
+	at     time.Time // of the command, or of the last off that was believed since
+	proved bool      // the fence succeeded; this is recorded for every kind of device
 }
 
 // betweenAttempts is how long after a failed attempt the next one may begin. It believes what the first one did.
@@ -40,7 +41,7 @@ func (r *runner) believe(d *lane) error {
 	r.plan.mu.Lock()
 	defer r.plan.mu.Unlock()
 	last, commanded := r.plan.obeyed[d]
-	if !commanded || last.boot != r.shot.Boot || time.Since(last.at) > r.plan.budgets.Total+betweenAttempts {
+	if !commanded || !r.recent(last) {
 		return &deviceError{device: d.Name(), err: fmt.Errorf("%w (%s)", ErrGuess, g.Guesses())}
 	}
 	last.at = time.Now() // for as long as the other supply of the machine keeps the attempts going
@@ -65,6 +66,29 @@ func (r *runner) noteOrder(d *lane, a Action, err error) {
 	delete(r.plan.obeyed, d)
 	r.plan.early = nil
 	if a == ActionOff && err == nil {
-		r.plan.obeyed[d] = obeyed{r.shot.Boot, time.Now()}
+		r.plan.obeyed[d] = obeyed{boot: r.shot.Boot, at: time.Now()}
 	}
+}
+
+// recent reports whether a command still counts for this shot.
+func (r *runner) recent(last obeyed) bool {
+	return last.boot == r.shot.Boot && time.Since(last.at) <= r.plan.budgets.Total+betweenAttempts
+}
+
+// noteProof records which devices of a level that is proved off have accepted the command.
+func (r *runner) noteProof(l level) {
+	r.plan.mu.Lock()
+	defer r.plan.mu.Unlock()
+	for _, d := range l.devices {
+		if c, sent := r.offs[d]; sent && c.err == nil {
+			r.plan.obeyed[d] = obeyed{r.shot.Boot, time.Now(), true}
+		}
+	}
+}
+
+// provedBefore reports whether a device accepted the command in a recent, successful fence of this boot.
+func (r *runner) provedBefore(d *lane) bool {
+	r.plan.mu.Lock()
+	defer r.plan.mu.Unlock()
+	return r.plan.obeyed[d].proved && r.recent(r.plan.obeyed[d])
 }

@@ -67,7 +67,7 @@ func (r *runner) probeLife(ctx context.Context, l level) {
 func (r *runner) doubt(d *lane) error {
 	doubter, is := d.Device.(Doubter)
 	switch {
-	case r.switched(d):
+	case r.switched(d), !r.life.Certain && r.provedBefore(d):
 	case r.life.Sign != "":
 		return problem.Problem{Code: problem.FenceFalseOff, What: fmt.Sprintf("the device reports off, but %s %s", r.shot.Target, r.life.Sign)}
 	case is && doubter.Doubt() != "":
@@ -105,7 +105,13 @@ func (r *runner) corroborate(ctx context.Context, l level, detail string) (strin
 			return "", &deviceError{device: d.Name(), err: fmt.Errorf("%w; the power-off command failed: %w", doubt, failed)}
 		}
 	}
+	responded := r.life.Sign != ""
 	again, err := r.prove(ctx, l, nil)
+	for _, d := range l.devices {
+		if r.offs[d].foundOff && responded && r.life.Sign == "" { // the answers were the machine's own
+			r.noteCut(l, d)
+		}
+	}
 	switch {
 	case err != nil:
 		return "", err

@@ -74,6 +74,7 @@ func (r *runner) run(ctx context.Context) Result {
 			detail, err = r.corroborate(ctx, l, detail)
 		}
 		if err == nil {
+			r.noteProof(l)
 			res.Outcome, res.Detail, res.Steps, res.Commanded = Off, detail, r.steps, r.commanded
 			r.log.Info(r.shot.Target+" fenced: confirmed powered off", "method", res.Method, "detail", detail, "took", time.Since(r.began).Round(time.Millisecond))
 			return res
@@ -142,7 +143,7 @@ func newRunner(p *Plan, s Shot, log *slog.Logger) *runner {
 // level tries one level and returns what proved it.
 func (r *runner) level(ctx context.Context, l level) (string, error) {
 	r.life = Life{}
-	if err := r.identify(ctx, l); err != nil {
+	if err := r.admit(ctx, l); err != nil {
 		return "", err
 	}
 	apart, readBefore := r.takeEarly(l)
@@ -374,16 +375,23 @@ func (r *runner) command(ctx context.Context, l level, d *lane, a Action, do fun
 	return nil
 }
 
-// noteCommand records a command that may have arrived. A machine that was off, and showed no life,
-// still counts as found off: somebody may want it to stay so.
+// noteCommand records a command that may have arrived. A machine that was off, and showed no certain
+// life, still counts as found off: somebody may want it to stay so. A power cycle is meant to end
+// with the power on, so there any sign counts.
 func (r *runner) noteCommand(l level, d *lane, a Action, err error) {
 	if a == ActionOff {
 		r.offs[d] = offCommand{err: err, foundOff: r.last[d] == PowerOff}
-		if r.offs[d].foundOff && r.life.Sign == "" {
+		if r.offs[d].foundOff && !r.life.Certain && (!r.cycle || r.life.Sign == "") {
 			return
 		}
-		r.cut = append(slices.DeleteFunc(r.cut, func(c *cutDevice) bool { return c.device == d }), &cutDevice{level: l, device: d})
+		r.noteCut(l, d)
 	}
+	r.commanded = true
+}
+
+// noteCut records that a device may have cut the power of a running machine.
+func (r *runner) noteCut(l level, d *lane) {
+	r.cut = append(slices.DeleteFunc(r.cut, func(c *cutDevice) bool { return c.device == d }), &cutDevice{level: l, device: d})
 	r.commanded = true
 }
 

@@ -15,11 +15,12 @@ import (
 // reading is what the last run of status printed.
 //
 // A status such as "curl ... | grep -q on || exit 2" reports off when its device is unreachable.
-// The error message on standard error reveals that, if off then fails with the same message.
+// The error message on standard error reveals that, if off then fails too.
 type reading struct {
 	mu        sync.Mutex
 	printed   string // the last line, if it reported on
-	complaint string // the last line of standard error, if it reported off
+	complaint string // a suspicious line of standard error, if it reported off
+	seenOn    bool
 	// whenOn and whenOff are the whole output of the last such readings, without numbers.
 	whenOn, whenOff string
 }
@@ -29,37 +30,65 @@ var numbers = regexp.MustCompile(`[0-9]+`)
 
 func withoutNumbers(text string) string { return numbers.ReplaceAllString(text, "0") }
 
-func (d *Device) noteStatus(ctx context.Context, s fence.Shot, res proc.Result) {
+var (
+	// unreachable is how common clients report that they could not connect or log in.
+	unreachable = regexp.MustCompile(`(?i)timed out|no (route|response|answer)|unreachable|connection (refused|reset)|host is down|(not|n't|to) (connect|reach|establish)|(not|n't) resolve|permission denied \(|^curl: \(`)
+	// failure also matches harmless warnings, so it applies only to a line that a reading of on lacked.
+	failure = regexp.MustCompile(`(?i)error|fail|timeout|unable|denied|(can|could) ?(no|n?')t`)
+	// saysOff is a message about the power state.
+	saysOff = regexp.MustCompile(`(?i)(^|[:=]|\b(is|already|powered|shut)) ?(off|stopped)\W*$|not running`)
+)
+
+// noteStatus records a run of status. It may repeat the run, and returns the result that counts.
+func (d *Device) noteStatus(ctx context.Context, s fence.Shot, res proc.Result) proc.Result {
 	r, output := &d.last, withoutNumbers(string(res.Output))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.printed = ""
-	switch {
-	case res.Code == 0:
-		r.printed, r.whenOn, r.whenOff, r.complaint = res.LastLine(), output, "", ""
-	case res.Code == statusOff && output != r.whenOff:
+	if res.Code == statusOff && output != r.whenOff {
+		stderr := res
 		// The first run has both streams in one, because their order shows a broken program.
 		if output != "" && output != r.whenOn {
 			if again, err := d.run(ctx, s, "status", io.Discard); err == nil && again.Code == statusOff {
+				stderr = again
+			} else if err == nil && again.Code == 0 {
 				res = again
 			}
 		}
-		r.whenOff, r.complaint = output, res.LastLine()
-		if r.repeatedIn(r.whenOn) { // such as a login banner
-			r.complaint = ""
+		r.whenOff, r.complaint = output, r.complaintIn(stderr)
+	}
+	if res.Code == 0 {
+		r.seenOn, r.whenOn = true, withoutNumbers(string(res.Output))
+		r.printed, r.whenOff, r.complaint = res.LastLine(), "", ""
+	}
+	return res
+}
+
+// complaintIn returns the line that may report an error, or "". Without a reading of on to compare
+// with, an unknown message may be a login banner or a warning that is always printed.
+func (r *reading) complaintIn(stderr proc.Result) string {
+	for line := range strings.Lines(string(stderr.Output)) {
+		if line = strings.TrimSpace(line); unreachable.MatchString(line) && !repeats(r.whenOn, line) {
+			return line
 		}
 	}
+	if !r.seenOn || repeats(r.whenOn, stderr.LastLine()) {
+		return ""
+	}
+	return stderr.LastLine()
 }
 
-func (r *reading) repeatedIn(output string) bool {
-	return strings.Contains(withoutNumbers(output), withoutNumbers(strings.TrimSuffix(r.complaint, "...")))
+func repeats(output, line string) bool {
+	return strings.Contains(withoutNumbers(output), withoutNumbers(strings.TrimSuffix(line, "...")))
 }
 
-// noteOff drops the complaint if off has ended without repeating it.
+// noteOff drops the complaint unless it is an error message, or an unknown one that off has repeated.
 func (r *reading) noteOff(res proc.Result) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.repeatedIn(string(res.Output)) {
+	switch {
+	case unreachable.MatchString(r.complaint):
+	case saysOff.MatchString(r.complaint), !failure.MatchString(r.complaint) && !repeats(string(res.Output), r.complaint):
 		r.complaint = ""
 	}
 }

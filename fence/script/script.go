@@ -77,7 +77,7 @@ func (d *Device) Status(ctx context.Context, s fence.Shot) (fence.PowerState, er
 	if err != nil {
 		return fence.PowerUnknown, err
 	}
-	d.noteStatus(ctx, s, res)
+	res = d.noteStatus(ctx, s, res)
 	switch {
 	case res.Code == 0:
 		return fence.PowerOn, nil

@@ -82,9 +82,17 @@ def await_task(host, node, task):
         time.sleep(0.2)
 
 
+def read_secret(path):
+    with open(path, "rb") as file:
+        data = file.read()
+    text = data.decode("utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig", "replace")
+    if "\0" in text or "\ufffd" in text:
+        raise RuntimeError(f"{path} has an unknown encoding; save it as UTF-8")
+    return text.rstrip("\r\n")
+
+
 def main(addresses, vmid, token_file, ca_file, action):
-    with open(token_file, encoding="utf-8-sig") as file:
-        token = file.read().strip()
+    token = read_secret(token_file).strip()
     if not re.fullmatch(r"\S+@\S+!\S+=\S+", token):
         raise RuntimeError(f"{token_file} must have one line, USER@REALM!NAME=SECRET")
     trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)

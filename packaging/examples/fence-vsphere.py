@@ -115,9 +115,17 @@ def perform(vcenter, vm, action):
     return 0
 
 
+def read_secret(path):
+    with open(path, "rb") as file:
+        data = file.read()
+    text = data.decode("utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig", "replace")
+    if "\0" in text or "\ufffd" in text:
+        raise RuntimeError(f"{path} has an unknown encoding; save it as UTF-8")
+    return text.rstrip("\r\n")
+
+
 def main(address, name, user, password_file, ca_file, action):
-    with open(password_file, encoding="utf-8-sig") as file:
-        password = file.read().rstrip("\n")
+    password = read_secret(password_file)
     trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     try:
         trust.load_verify_locations(ca_file)

@@ -125,6 +125,14 @@ func TestProxmoxNamesMistakes(t *testing.T) {
 	d := dir.hypervisor(t, "proxmox", host.address())
 	dir.write("proxmox.token", proxmoxToken+"2")
 	expectFence(t, d, "401")
+	dir.write("proxmox.token", "\xff\xfe"+strings.Join(strings.Split(proxmoxToken+"\r\n", ""), "\x00")+"\x00")
+	expectFence(t, d, "")
+	for _, secret := range []string{"s\x003\x00", "s3cr\xe9t"} {
+		dir.write("proxmox.token", secret)
+		expectFence(t, d, "save it as UTF-8")
+		dir.write("vsphere.pass", secret)
+		expectFence(t, dir.hypervisor(t, "vsphere", host.address()), "save it as UTF-8")
+	}
 	dir.write("proxmox.token", "s3cret")
 	expectFence(t, d, "USER@REALM!NAME=SECRET")
 	dir.write("proxmox.token", proxmoxToken)

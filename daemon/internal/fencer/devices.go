@@ -42,7 +42,8 @@ func (d *Devices) VerifyTimeout() (longest time.Duration) {
 // Request completes a fence request with the identities that the ledger has recorded, so that a
 // device of the wrong node is noticed.
 func (d *Devices) Request(s fence.Shot, r arbiter.Record) fence.Shot {
-	return s.WithIdentities(r.Identities(s.Target)).WithMachines(d.Machines(r))
+	recorded := r.Identities(s.Target)
+	return s.WithIdentities(recorded).WithTrials(recorded).WithMachines(d.Machines(r))
 }
 
 // Machines returns the nodes' hardware UUIDs. This node knows its own before the ledger does.

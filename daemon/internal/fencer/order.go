@@ -87,12 +87,16 @@ func (f *Fencer) carryOut(ctx, operator context.Context, plan *fence.Plan, o arb
 		}
 		return nil
 	}
+	// A device that can't switch on has no other test than a plain order.
+	isTest := asked.ThenOn || plan.CanRevive() != nil
+	if isTest && running { // the result is verified, so a device that has failed may try again
+		req = req.WithTrials(nil)
+	}
 	began := time.Now()
 	trial := orderTrial{fence.Try(ctx, plan, req, asked.Level, authorize, f.deviceLog), o, f.devices, f.log}
 	c.off = trial.Result
 	cutIn := time.Since(began)
-	// A device that can't switch on has no other test than a plain order.
-	if running && c.off.Outcome == fence.Off && (asked.ThenOn || plan.CanRevive() != nil) {
+	if running && c.off.Outcome == fence.Off && isTest {
 		c.off = trial.verify(ctx)
 	}
 	f.recordResult(req.Target, c.off, cutIn)

@@ -27,7 +27,7 @@ type orderTrial struct {
 func (t orderTrial) verify(ctx context.Context) fence.Result {
 	res, node, verdict := t.Result, t.order.Target.Node, snapshot.TrialPassed
 	if p := t.awaitSilence(ctx, t.order.Target); !p.IsZero() {
-		res.Outcome, res.Err, res.Detail, verdict = fence.Unknown, p, p.What, "failed"
+		res.Outcome, res.Err, res.Detail, verdict = fence.Unknown, p, p.What, fence.TrialFailed
 		res.Causes = problem.ListFenceCauses(problem.FenceCause{Device: t.Method, Code: p.Code, What: p.What})
 		if p.Code == problem.FenceNoResult {
 			return res

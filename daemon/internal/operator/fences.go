@@ -317,7 +317,7 @@ func (q *Fences) Test(ctx context.Context, req api.FenceTestRequest) ([]api.Devi
 			Warning: fence.Warning(ctx, plan, h),
 		}
 		if h.Err != nil {
-			c.Error = h.Err.Error()
+			c.Error, c.NeedsShoot = h.Err.Error(), errors.Is(h.Err, fence.ErrFailedTrial)
 		} else if h.Identity != "" {
 			c.Recorded, c.Error = q.identify(ctx, record, req, h)
 		}
