@@ -55,5 +55,5 @@
 //
 // A node that meets a ledger for the first time waits a little longer than the ttl before its first
 // Take: if the ledger is new because etcd was emptied, whoever held something has stopped by then.
-// So does a node that has just connected while an endpoint is missing (startwait.go).
+// So does a node that has just connected while a member is missing (startwait.go).
 package etcd

@@ -50,7 +50,7 @@ type Ledger struct {
 	wentBack string
 	since    time.Time
 	// connected is when etcd first answered, after the start or a whole lease without an answer. It is
-	// zero once all endpoints have answered.
+	// zero once all members have answered.
 	connected time.Time
 	// met is when a ledger that this node had no memory of was first seen.
 	met      time.Time

@@ -27,6 +27,9 @@ func (l *Ledger) Propose(ctx context.Context, cmd arbiter.Command) (arbiter.Reco
 	return l.agree(ctx, seen, cmd)
 }
 
+// errJustConnected postpones a take. It says nothing about etcd's quorum.
+var errJustConnected = errors.New("this node has just connected to the ledger")
+
 // agree is [Ledger.Propose] whatever version is in force.
 func (l *Ledger) agree(ctx context.Context, seen arbiter.Record, cmd arbiter.Command) (arbiter.Record, error) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -36,7 +39,9 @@ func (l *Ledger) agree(ctx context.Context, seen arbiter.Record, cmd arbiter.Com
 	if out.err == nil {
 		return out.view.record, out.refusals[0]
 	}
-	l.doubted()
+	if !errors.Is(out.err, errJustConnected) {
+		l.doubted()
+	}
 	return arbiter.Record{}, fmt.Errorf("%v: %w", cmd, out.err)
 }
 
@@ -141,7 +146,7 @@ func (l *Ledger) admit(ctx context.Context, cmds ...arbiter.Command) error {
 		pause(ctx, left)
 	}
 	if ctx.Err() != nil {
-		return fmt.Errorf("this node has just connected to the ledger, and waits %v before taking a group: %w", l.timing.wait, arbiter.ErrNotProposed)
+		return fmt.Errorf("%w, and waits %v before taking a group: %w", errJustConnected, l.timing.wait, arbiter.ErrNotProposed)
 	}
 	return nil
 }

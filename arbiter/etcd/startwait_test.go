@@ -28,6 +28,15 @@ func TestANodeThatJustConnectedTakesNothingWhileAMemberIsMissing(t *testing.T) {
 		t.Fatalf("a take without %s: %v", m.name, err)
 	}
 	must(t, l, arbiter.Beat{Boot: self})
+
+	o := testOptions(t, e, time.Hour, "started", "b")
+	o.Endpoints = slices.Delete(slices.Clone(o.Endpoints), slices.Index(e.members, m), slices.Index(e.members, m)+1)
+	partial := opened(t, o)
+	must(t, partial, arbiter.Register{Boot: arbiter.Boot{Node: "b", Kernel: "k", Incarnation: "i"}})
+	if partial.startWait(t.Context()) == 0 {
+		t.Errorf("a node whose endpoints lack %s does not wait for it", m.name)
+	}
+
 	e.start(m)
 	e.until("the end of the wait", func(ctx context.Context) bool { return l.startWait(ctx) == 0 })
 	must(t, l, take)

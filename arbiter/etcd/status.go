@@ -181,8 +181,8 @@ var deniedWarning = problem.Problem{
 func (l *Ledger) inspect(ctx context.Context) {
 	var leader uint64
 	reports := askAll(ctx, l.ends.links, l.timing.slow)
-	l.endStartWait(reports)
 	others, absent := l.absentees(ctx, reports)
+	l.endStartWait(l.roster.members, slices.Concat(reports, others))
 	s := survey{warnings: absent, seats: l.seating.seats(ctx, l.roster.voters(slices.Concat(reports, others)), l.roster.working(reports))}
 	for _, r := range reports {
 		if r.denied() {
