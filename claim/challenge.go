@@ -41,6 +41,8 @@ func (m *Machine) challenge(now time.Duration) (Action, reason) {
 		return nil, because(problem.ReasonLeaseRuns, "no active holder; waiting for the previous holder's lease to expire")
 	case m.underFire(now):
 		return nil, because(problem.ReasonBeingFenced, "this node is being fenced, because its previous boot is not confirmed stopped")
+	case m.orderedOff(now):
+		return nil, because(problem.ReasonBeingFenced, "this node is being powered off at an operator's request")
 	case now < m.shotBy:
 		return nil, because(problem.ReasonBeingFenced, "fencing of this node was cancelled just now; waiting in case the power-off still arrives")
 	case g.Epoch == 0 && m.cfg.Asks && !m.strangers.alone(now, take.Addresses):

@@ -75,6 +75,13 @@ func (f *facts) underFire(now time.Duration) bool {
 	return is && f.elsewhere(open, now)
 }
 
+// orderedOff reports whether a living node is cutting this boot's power for an operator. A real BMC
+// takes seconds, in which a group would come up here only to go down again.
+func (f *facts) orderedOff(now time.Duration) bool {
+	open, is := f.rec.OpenFence(f.cfg.Self.Node)
+	return is && open.Operator != "" && open.Target == f.cfg.Self && f.elsewhere(open, now)
+}
+
 // heardBy is when every living node will have beaten since the ledger stood still. A network that
 // was down and is back must not begin with a shot at a node that could neither renew nor release.
 func (f *facts) heardBy() time.Duration {

@@ -62,10 +62,9 @@ func (a *Audit) showsNoLife(c arbiter.Clear) {
 	}
 }
 
-// trialUndone is the invariant that a fence test leaves no machine off. A target that took a group
-// before its power dropped may be fenced again by a failover, which follows its own rules.
+// trialUndone is the invariant that a fence test leaves no machine off.
 func (a *Audit) trialUndone(n *Node) {
-	if !n.powered && a.Shots == a.Orders {
+	if !n.powered {
 		a.w.fail("fence test", "%s is left off", n.name)
 	}
 }
