@@ -110,6 +110,7 @@ func (s *site) rebootWriter() {
 
 // cutWriter leaves a commit on the writer that nobody has acknowledged, which its next boot must set aside.
 func (s *site) cutWriter() {
+	s.mayFence = true
 	before := s.awaitPair()
 	s.must(s.lab.Unplug(before.writer))
 	_, _ = s.try(before.writer, "("+s.engine.sql("insert into t values (-1)")+") >/dev/null 2>&1 & sleep 0.3") // a fence may end it
@@ -123,6 +124,7 @@ func (s *site) cutWriter() {
 
 // cutAll pulls the cables first, so that no node sees another one fail. Each machine is switched on once.
 func (s *site) cutAll() {
+	s.mayFence = true
 	s.awaitPair()
 	for _, act := range []func(string) error{s.lab.Unplug, s.lab.PowerOff, s.lab.Plug, s.lab.PowerOn} {
 		for _, node := range nodes {

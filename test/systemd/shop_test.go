@@ -106,7 +106,6 @@ func (s *site) awaitShop() (p shop) {
 	return p
 }
 
-// expectShop also rules out a fence, because a fenced member stays off.
 func (s *site) expectShop(want shop) {
 	s.t.Helper()
 	if got := s.awaitShop(); got != want {

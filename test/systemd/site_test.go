@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -35,6 +36,8 @@ type site struct {
 	engine engine
 	client *client // nil until the application has a table
 	last   pair    // the roles before the servers were detached
+
+	mayFence bool // the present step has a fault that calls for a fence
 }
 
 // builtPackage is the content of the .deb. SOLEVIP_DEB names one that is built already.
@@ -85,7 +88,7 @@ func newSite(t *testing.T, e engine, extras ...nspawn.Database) *site {
 	return s
 }
 
-// play does one step of the journey. No step may leave a unit failed.
+// play does one step of the journey. No step may leave a unit failed, or cut the power without cause.
 func (s *site) play(t *testing.T, step func(*site)) {
 	s.t = t
 	began := time.Now()
@@ -94,8 +97,12 @@ func (s *site) play(t *testing.T, step func(*site)) {
 			s.report(began)
 		}
 	}()
-	paired := s.client != nil
+	paired, cuts := s.client != nil, s.powerCuts()
+	s.mayFence = false
 	step(s)
+	if cuts = s.powerCuts() - cuts; cuts > 0 && !s.mayFence {
+		t.Errorf("a healthy machine's power was cut %d times", cuts)
+	}
 	for _, node := range nodes {
 		s.awaitBoot(node)
 		if failed := s.run(node, "systemctl list-units --failed --plain --no-legend"); failed != "" {
@@ -103,6 +110,18 @@ func (s *site) play(t *testing.T, step func(*site)) {
 		}
 		s.checkJournal(node, began, paired)
 	}
+}
+
+// powerCuts counts the commands to power off that the BMCs have got.
+func (s *site) powerCuts() (n int) {
+	for _, member := range members {
+		b, err := s.lab.BMC(member)
+		s.must(err)
+		commands, err := b.Commands()
+		s.must(err)
+		n += len(slices.DeleteFunc(commands, func(c string) bool { return c != "set power 0" }))
+	}
+	return n
 }
 
 // slowDown sets the ttl to SOLEVIP_TTL, for trials on an overloaded machine. By default the file stays as it is.

@@ -21,7 +21,6 @@ import (
 type week struct {
 	*site
 	disks string // has a mount point for each node
-	cuts  int    // how often the set-up cut a member's power
 }
 
 // TestAnOrdinaryWeek plays routine events with the file that init wrote. After each one a failover
@@ -94,7 +93,6 @@ func (w *week) setUp() {
 	} else {
 		w.protectDatabase()
 	}
-	w.cuts = w.powerCuts()
 }
 
 // settled waits until the group works and can fail over.
@@ -107,22 +105,7 @@ func (w *week) settled() (now shop) {
 		now = shop{p.writer, p.partner, p.epoch}
 	}
 	w.await("a failover is possible", func() error { return w.onAll(nodes, "solevip status --require-failover") })
-	if cuts := w.powerCuts() - w.cuts; cuts > 0 {
-		w.t.Fatalf("a healthy machine's power was cut %d times", cuts)
-	}
 	return now
-}
-
-// powerCuts counts the commands to power off that the BMCs have got.
-func (s *site) powerCuts() (n int) {
-	for _, member := range members {
-		b, err := s.lab.BMC(member)
-		s.must(err)
-		commands, err := b.Commands()
-		s.must(err)
-		n += len(slices.DeleteFunc(commands, func(c string) bool { return c != "set power 0" }))
-	}
-	return n
 }
 
 func (w *week) nothingMoves(during func()) {
