@@ -25,10 +25,11 @@ type Log struct {
 	wait        wait
 	vrrp        struct{ peer, why string } // see [Log.RouterWants]
 
-	vips     string // as logged when they came up; valid while up is set
-	up       bool
-	leaving  bool   // the reason for giving the group up was logged
-	followed uint64 // the last epoch of another holder that was logged
+	vips      string // as logged when they came up; valid while up is set
+	up        bool
+	leaving   bool   // the reason for giving the group up was logged
+	releasing bool   // a release has no answer yet
+	followed  uint64 // the last epoch of another holder that was logged
 }
 
 // New returns the log of a group.
@@ -50,6 +51,7 @@ func (l *Log) Action(cl *snapshot.Cluster, m *claim.Machine, a claim.Action) {
 		case arbiter.Take:
 			l.begin(cl, c)
 		case arbiter.Release:
+			l.releasing = true
 			l.leave(cl, &v, m.WhyLeaving())
 		}
 	case claim.Promote:
@@ -72,7 +74,9 @@ func (l *Log) Stepped(cl *snapshot.Cluster, v *claim.View, serves bool, ended *a
 		l.complete(cl, v, ended)
 	}
 	l.follow(cl, v)
-	l.wait.explain(cl, v, &l.takeover)
+	if !l.releasing { // a record can show the release before its answer, which is logged first
+		l.wait.explain(cl, v, &l.takeover)
+	}
 }
 
 // advance logs the stages that have ended since the last call.

@@ -192,6 +192,7 @@ func (l *Log) leave(cl *snapshot.Cluster, v *claim.View, why claim.Leaving) {
 
 // Answered takes the ledger's answer to a proposal, and logs a release.
 func (l *Log) Answered(p claim.Proposed) {
+	l.releasing = false
 	switch release, is := p.Command.(arbiter.Release); {
 	case !is || p.Err != nil:
 	case release.Dirty:
