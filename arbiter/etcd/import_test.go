@@ -18,7 +18,12 @@ func importsOnEtcd(t *testing.T, e *members) {
 	defer cancel()
 	ls := newCluster(t, e, slowTTL, "a", "d")
 	l := ls["a"]
-	_, err := l.Import(ctx, arbiter.Imported(arbitertest.Export("s", 8000), "large"))
+	large := arbiter.Imported(arbitertest.Export("s", 8000), "large")
+	_, err := l.Import(ctx, large)
+	// On a busy machine an attempt can time out before etcd refuses it, which leaves the outcome unknown.
+	for err != nil && strings.Contains(err.Error(), context.DeadlineExceeded.Error()) && ctx.Err() == nil {
+		_, err = l.Import(ctx, large)
+	}
 	if !errors.Is(err, arbiter.ErrNotProposed) || !strings.Contains(err.Error(), "--max-request-bytes") {
 		t.Errorf("an import beyond etcd's limit: %v", err)
 	}
