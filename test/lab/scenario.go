@@ -150,6 +150,10 @@ func (l *Lab) Mend(ctx context.Context, o *Observer, r Result) error {
 	if err := l.AwaitWhole(ctx); err != nil {
 		return err
 	}
+	// A node that has just booted treats the holder as booting too, until it sees a renewal.
+	if err := o.watchUntil(ctx, wall().Add(l.TTL/2)); err != nil {
+		return err
+	}
 	_, err := o.soleHolder(ctx)
 	return err
 }
