@@ -144,9 +144,10 @@ func (h handOver) callElection(ctx context.Context) error {
 }
 
 // awaitDefeat waits until the successor's election has ended this node's term. Raft can't notice
-// that while its disk is stalled.
+// that while its disk is stalled. The step then takes its full time, because a second hand-over
+// during the election would split the vote.
 func (h handOver) awaitDefeat(ctx context.Context) error {
-	if err := h.until(ctx, h.monitor.Stalled); err != nil && !errors.Is(err, ErrNotLeader) {
+	if err := h.until(ctx, func() bool { return false }); !errors.Is(err, ErrNotLeader) && !h.monitor.Stalled() {
 		return ErrNotElected
 	}
 	return nil
