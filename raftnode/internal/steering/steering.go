@@ -216,7 +216,7 @@ func (s *Steerer) writesFaster(peer hello.Answer, manyTenants bool) bool {
 // node's disk is still slow.
 func (s *Steerer) recovered(peer hello.Answer) bool {
 	reported := peer.Writes > 0 // an older release doesn't report its writes
-	return reported && peer.Writes < s.cfg.Slow/10 && s.monitor.WriteTime() >= s.cfg.Slow
+	return reported && peer.Writes < s.cfg.Slow/10 && (s.monitor.Stalled() || s.monitor.WriteTime() >= s.cfg.Slow)
 }
 
 // improveReach hands over to a node that reaches all the nodes that this one does, and at least one
