@@ -86,6 +86,9 @@ func (p *Process) hook(ctx context.Context, h hook.Hook, stage string, f hook.Fa
 		case hooksSlow:
 			took = w.between(time.Second, 5*time.Second)
 		}
+		if n.slowToDemote == group && stage == "demote" {
+			took = hookLimit - time.Second
+		}
 		if n.promotesFail && stage == "promote" {
 			err = errHook
 		}

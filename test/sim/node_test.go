@@ -59,6 +59,7 @@ type Node struct {
 	dog           *Dog
 	hooks         hookMood
 	promotesFail  bool     // whatever the mood
+	slowToDemote  string   // a group whose demote hook takes nearly all of its time
 	stuck         sync.Map // by group: its hook that hangs in the kernel; daemons read it
 }
 

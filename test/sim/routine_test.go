@@ -11,6 +11,7 @@ var routineStories = []story{
 	{"a switch reboots, and some ports are late", under(fenced, unattended, graced), switchReboots},
 	{"a switch reboots, with a database", under(fenced, virtual, unattended, graced), switchReboots},
 	{"a port returns just after the power-off command", under(fenced, unattended), releasesUnderFire},
+	{"a port returns just after the command, and one group is slow to stop", under(fenced, unattended, twoGroupsThenOn), releasesOneUnderFire},
 	{"the holder crashes, and gets no grace", under(fenced, unattended, graced), crashesWithTheLeader},
 	{"all are shut down and started", under(fenced, unattended, graced), shutDownAndStarted},
 	{"all are shut down and started, with services", under(fenced, withServices, unattended, graced), shutDownAndStarted},
@@ -34,6 +35,9 @@ var routineMistakes = []mistake{
 	}}},
 	{name: "a fence that is called off leaves its target off", in: under(fenced, unattended), play: releasesUnderFire, edits: []edit{{
 		"daemon/internal/fencer/fencer.go", "if !e.Off && e.Commanded", "if !planted && !e.Off && e.Commanded",
+	}}},
+	{name: "a fence forgets the command of another group's fence", in: under(fenced, unattended, twoGroupsThenOn), play: releasesOneUnderFire, edits: []edit{{
+		"daemon/internal/fencer/fencer.go", "e.Off && f.undoing", "!planted && e.Off && f.undoing",
 	}}},
 	{name: "no grace after a boot", in: under(fenced, unattended, graced), play: shutDownAndStarted, edits: []edit{{
 		"claim/outage.go", "started && !o.Reloaded", "started && !o.Reloaded && !planted",
@@ -99,6 +103,29 @@ func releasesUnderFire(w *World) {
 	w.awaits("the command is sent", func() bool { return w.audit.Shots > 0 })
 	w.mend(holder)
 	w.comesBack(1)
+}
+
+func twoGroupsThenOn(p *Plan) { p.Members, p.Groups, p.Revive = 2, 2, true }
+
+// releasesOneUnderFire is [releasesUnderFire] with a second group that is still stopping when the
+// power goes. That group's fence finds the machine off.
+func releasesOneUnderFire(w *World) {
+	holder := w.begun()
+	if w.Found != "" {
+		return
+	}
+	backup := w.others(holder)[0]
+	w.check(backup, "g2", false)
+	w.awaits("one node has both groups", func() bool { return holder.answers("g2") })
+	w.check(backup, "g2", true)
+	w.runTo(w.now + 2*w.plan.TTL)
+	holder.bmc.mood, holder.cutForGood, holder.slowToDemote = bmcSlow, true, "g2"
+	w.cut(holder, bothWays, time.Hour)
+	w.awaits("the command is sent", func() bool { return w.audit.Shots > 0 })
+	w.mend(holder)
+	holder.slowToDemote = ""
+	w.runTo(w.now + recovery)
+	w.audit.recovered()
 }
 
 // shutDownAndStarted stops the nodes in any order, after the quorum has gone. Their daemons start
