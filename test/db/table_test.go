@@ -60,7 +60,9 @@ func TestMemberTable(t *testing.T) {
 			b.insist(replica, b.engine.say(delayApplier))
 			for _, asked := range []string{"arb", standby, replica} {
 				b.showsRows(asked, map[string]string{replica: `replica [a-z ]+ ([3-9]|\d\d+) s, [1-9]\S* .B .* no.*`})
-				if out, _ := b.ask(asked, "db", "status"); strings.Count(out, "powered off") > 2 || strings.Count(out, "delayed") > 1 {
+				out, _ := b.ask(asked, "db", "status")
+				remedies := strings.Count(out, "on the delayed replica:")
+				if strings.Count(out, "powered off") > 2 || strings.Count(out, "delayed")-remedies > 1 || remedies > 1 {
 					t.Errorf("%s repeats a problem:\n%s", asked, out)
 				}
 			}
