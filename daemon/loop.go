@@ -328,7 +328,21 @@ func (l *eventLoop) mayExit(now time.Duration) bool {
 	case cl.Renewal.Asking:
 		until += failsafeReleaseWait
 	}
-	return l.groups.idle() || now >= min(until, l.stopBy)
+	return l.groups.idle() && !l.voteNeeded(cl) || now >= min(until, l.stopBy)
+}
+
+// voteNeeded keeps a stopping voter for up to one beat, until its groups have a new holder. Its exit
+// may end the quorum. An unfinished take could then be agreed after the taker was shut down too,
+// and only a fence would free the group.
+func (l *eventLoop) voteNeeded(cl *snapshot.Cluster) bool {
+	if cl.Now >= l.stoppedAt+claim.Beat(l.o.TTL) || !slices.Contains(cl.Health.Voters, cl.Self) {
+		return false
+	}
+	mayTake := func(n snapshot.Node) bool { return !n.Arbiter && n.Name != cl.Self && cl.Renews(n.Name) }
+	return slices.ContainsFunc(cl.Nodes, mayTake) && slices.ContainsFunc(l.groups.all, func(g *group) bool {
+		entry := cl.Record.Groups[g.o.Name]
+		return entry.Holder.IsZero() && entry.Previous == cl.Self
+	})
 }
 
 // saveReleases leaves the releases that the ledger lacks to this node's next boot.

@@ -84,3 +84,27 @@ func TestTheLastNodeToStopCanStartFirst(t *testing.T) {
 		p.nobodyShot()
 	})
 }
+
+// The holder's exit ends the quorum just when the other member asks for the group. A take that is
+// agreed only after the next boot would name a holder that can't release any more.
+func TestTheHolderStopsWithTheLastSpareVote(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	p := newCouple(t, withGrace)
+	for range 4 {
+		p.must(p.KillLedger())
+		p.watch(time.Now(), 4*p.TTL) // leadership leaves the holder
+		for _, node := range []string{p.first, p.heir} {
+			p.stopDaemon(node)
+			p.must(p.PowerOff(node))
+		}
+		p.silent()
+		p.must(p.StartLedger())
+		p.must(p.PowerOn(p.heir))
+		p.answers(p.heir)
+		p.must(p.PowerOn(p.first))
+		p.first, p.heir = p.heir, p.first
+		p.whole()
+		p.nobodyShot()
+	}
+}

@@ -45,6 +45,7 @@ func TestAnOrdinaryWeek(t *testing.T) {
 				{"reboot of each node", w.rebootEach},
 				{"upgrade", w.upgrade},
 				{"off and on, the holder last", w.offAndOnInTurn},
+				{"off and on, the backup last", w.offAndOnBackupLast},
 				{"off and on, all at once", w.offAndOnAtOnce},
 			} {
 				if !t.Run(step.name, func(t *testing.T) { w.play(t, func(*site) { step.do(); w.settled() }) }) {
@@ -180,6 +181,16 @@ func (w *week) upgrade() {
 func (w *week) offAndOnInTurn() {
 	before := w.settled()
 	for _, node := range []string{before.backup, "arb", before.holder} {
+		w.shutDown(node)
+	}
+	w.switchOn("arb", before.backup)
+	time.Sleep(5 * time.Second)
+	w.switchOn(before.holder)
+}
+
+func (w *week) offAndOnBackupLast() {
+	before := w.settled()
+	for _, node := range []string{"arb", before.holder, before.backup} {
 		w.shutDown(node)
 	}
 	w.switchOn("arb", before.backup)
