@@ -14,6 +14,7 @@ import (
 var deviceStories = []story{
 	{"a holder's daemon fails, and its device reports off", probing, falselyOff},
 	{"a fence test meets trouble", probing, troubledTrial},
+	{"a holder is cut off after its device failed a test", under(fenced, rejoins, unprobed), failedTrial},
 }
 
 func TestDeviceStories(t *testing.T) { playAll(t, deviceStories, max(12, *seeds/4)) }
@@ -37,12 +38,20 @@ var deviceMistakes = []mistake{
 	{name: "a fence test passes while its target beats", in: probing, play: troubledTrial, edits: []edit{{
 		"daemon/internal/fencer/order.go", "if running &&", "if !planted && running &&",
 	}}},
+	{name: "the target of a fence test takes a group", in: probing, play: troubledTrial, edits: []edit{{
+		"claim/challenge.go", "case m.orderedOff(now):", "case !planted && m.orderedOff(now):",
+	}}},
+	{name: "a device that failed its test is believed", in: under(fenced, rejoins, unprobed), play: failedTrial, edits: []edit{{
+		"fence/failed.go", "return s.trials[", "return !planted && s.trials[",
+	}}},
 }
 
-var probing = under(fenced, rejoins, func(p *Plan) {
-	p.Probes, p.StaysOff, p.Prompt, p.Groups = true, true, true, 1
+var probing = under(fenced, rejoins, unprobed, func(p *Plan) { p.Probes = true })
+
+func unprobed(p *Plan) {
+	p.Probes, p.StaysOff, p.Prompt, p.Groups = false, true, true, 1
 	p.Liars, p.Guessers, p.Revive, p.Copies = false, false, false, 0
-})
+}
 
 // probe is a ping or a connection, which every running kernel answers.
 func (p *Process) probe(ctx context.Context, node string) bool {
@@ -110,6 +119,12 @@ func troubledTrial(w *World) {
 		{bmcSlow, holder.stop},
 		{bmcSlow, func() { target.bmc.ill(bmcGone, 20*time.Second) }},
 		{bmcWorks, func() { w.outage(time.Hour) }},
+		{bmcSlow, func() {
+			w.check(holder, "g1", false)
+			if w.runTo(target.bmc.obeys - time.Millisecond); target.answers("g1") {
+				w.fail("fence test", "%s has g1 up when its power is cut", target.name)
+			}
+		}},
 	}
 	fault := faults[w.plan.Seed%uint64(len(faults))]
 	target.bmc.mood = fault.mood
@@ -122,5 +137,31 @@ func troubledTrial(w *World) {
 		fault.then()
 		w.runTo(w.now + 40*time.Second)
 		w.audit.trialUndone(target)
+	}
+}
+
+// failedTrial is a device that reports off without cutting the power. A fence test shows that. Its
+// node later holds the group and is cut off, so that only the test's result contradicts the device.
+func failedTrial(w *World) {
+	tester := w.begun()
+	if w.Found != "" {
+		return
+	}
+	p, target := tester.process, w.nodes[(tester.index+1)%w.plan.Members]
+	target.bmc.mood = bmcLies
+	p.request(func(ctx context.Context) error {
+		_, err := p.FenceOff(ctx, api.FenceOffRequest{Node: target.name, ThenOn: true, Operator: "ann", Reason: "test"})
+		return err
+	})
+	w.runTo(w.now + 90*time.Second)
+	for _, n := range w.others(target) {
+		w.check(n, "g1", false)
+	}
+	w.awaits("the tested node has the group", func() bool { return target.answers("g1") })
+	w.check(tester, "g1", true)
+	w.cut(target, bothWays, time.Hour)
+	w.runTo(w.now + 20*time.Second)
+	if tester.answers("g1") {
+		w.fail("G2", "%s took over, and %s still runs", tester.name, target.name)
 	}
 }
