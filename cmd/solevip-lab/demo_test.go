@@ -112,6 +112,13 @@ func TestSimulatedNetworkShowsSplitBrain(t *testing.T) {
 	expect(t, labCommand(t, "demo", "--network", "simulated", "--faults", "firewall", "--protection", "vrrp", "--advert", "200ms"), `TWO HOLDERS`)
 }
 
+// The second fault meets a node that has just rebooted.
+func TestDemoPlaysOneFaultAfterAnother(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	expect(t, withNamespaces(t, "demo", "--faults", "power,freeze"), `fenced db1 by`, `fenced db2 by`)
+}
+
 func TestDatabaseDemo(t *testing.T) {
 	tier.Lab(t)
 	need.Available(t, demo.MariaDBAvailable())
