@@ -250,6 +250,7 @@ func TestASlowNetworkIsNoReasonForARelay(t *testing.T) {
 		}
 		keepsItsLeader(t, c, func() {
 			delay.Store(int64(c.timing().Heartbeat * 3 / 10))
+			time.Sleep(c.ttl) // Raft's calls now overlap, so it opens more connections, which delays one entry
 			for range 24 {
 				sent := time.Now()
 				if _, err := c.try(arbiter.Beat{Boot: boot("a")}, c.ttl/4); err != nil {
