@@ -131,6 +131,8 @@ func restartAfterPasswordChange(b *bed, primary, standby string) {
 	}
 	b.mustDo(primary, "SELECT 1")
 	b.stopServer(primary) // the daemon starts it again
+	b.must(b.up(primary))
+	b.heartbeats(standby, 2) // the verdict from before the stop has the same cause
 	b.unpaired(standby, "while its server refuses the login")
 	b.flows("without a synchronous standby") // until then commits do wait, which is an outage
 	b.awaitLoginVerdict(api.StateNoFailover)
