@@ -92,6 +92,23 @@ func reloadAtRandom(t *testing.T, rng *rand.Rand) {
 	}
 }
 
+// A node that starts during an election spoils it, so a holder keeps leading while one may return.
+func TestAnOptionalHandOverWaitsForAReloadingNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := held(t)
+		defer c.stopAll()
+		time.Sleep(time.Minute) // earlier hand-overs no longer delay the next
+		if err := c.nodes["arb"].TransferLeadership(t.Context(), "a"); err != nil {
+			t.Fatal(err)
+		}
+		c.stop("b")
+		if time.Sleep(c.ttl); c.leader() != "a" {
+			t.Error("the holder handed over while b could have been reloading")
+		}
+		c.until("the arbiter leading without b", c.ttl, func() bool { return c.leader() == "arb" })
+	})
+}
+
 // What the other follower knows of the one that ended is older than what the leader knows.
 func TestAFollowerThatEndsMovesNoLeadership(t *testing.T) {
 	for pause := time.Duration(0); pause < 400*time.Millisecond; pause += 50 * time.Millisecond {

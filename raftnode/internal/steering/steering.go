@@ -102,12 +102,12 @@ func New(cfg *nodeconf.Config, state *lifecycle.State, p Parts) *Steerer {
 func (s *Steerer) Run(ctx context.Context) {
 	pace := s.cfg.Pace
 	wait, led := firstBackoff, false
-	var notBefore, last time.Time
+	var notBefore, last, missingSince time.Time
 	asked := map[string]time.Time{}
 	for ctx.Err() == nil {
 		pause := pace + rand.N(pace/2)
 		if !led && s.routes.AwaitLeader(ctx, s.cfg.Self) { // a follower has nothing to steer
-			pause /= 2
+			pause, missingSince = pause/2, time.Time{}
 		}
 		select {
 		case <-time.After(pause):
@@ -133,6 +133,13 @@ func (s *Steerer) Run(ctx context.Context) {
 		if to == "" {
 			continue
 		}
+		// A missing node may be reloading. If it starts during the election, it finds no leader and
+		// forces a second one (see package election). This hand-over can wait a ttl for it.
+		missingSince = cmp.Or(missingSince, now)
+		if now.Sub(missingSince) < s.cfg.TTL && !s.mesh.AllAnswer(ctx, s.cfg.Others()) {
+			continue
+		}
+		missingSince = time.Time{}
 		if now.Sub(last) > 2*maxBackoff {
 			wait = firstBackoff
 		}
