@@ -159,6 +159,7 @@ func failedTrial(w *World) {
 	}
 	w.awaits("the tested node has the group", func() bool { return target.answers("g1") })
 	w.check(tester, "g1", true)
+	target.cutForGood = true // a release that got through would rightly free the group
 	w.cut(target, bothWays, time.Hour)
 	w.runTo(w.now + 20*time.Second)
 	if tester.answers("g1") {
