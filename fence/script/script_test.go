@@ -48,7 +48,7 @@ func TestExitStatusOfStatus(t *testing.T) {
 		{"1 is unknown", "echo no route to the strip >&2; exit 1", fence.PowerUnknown, "exit status 1: no route to the strip"},
 		{"any other is unknown", "exit 3", fence.PowerUnknown, "exit status 3"},
 		{"2 is off, whatever a program says beside it", "echo outlet: 5: off; exit 2", fence.PowerOff, ""},
-		{"2 is off, whatever the shell went on after", "nosuchlogger off; exit 2", fence.PowerOff, ""},
+		{"2 is off, whatever the shell went on after", "PATH=/bin; nosuchlogger off; exit 2", fence.PowerOff, ""},
 		{"2 is off, whatever bash went on after", `exec bash -c 'nosuchlogger off; exit 2'`, fence.PowerOff, ""},
 		{"a library that is missing is unknown", ". nosuchlibrary.sh; exit 2", fence.PowerUnknown, "the program is broken"},
 		{"a directory that is missing is unknown", "set -e; cd /nowhere; exit 0", fence.PowerUnknown, "the program is broken"},
