@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/solevip/solevip/internal/printable"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // Socket is the control socket's path in a run directory.

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/solevip/solevip/internal/limit"
+	"github.com/solevip/solevip/internal/network/limit"
 )
 
 // ReloadPath is where a reload is asked for.

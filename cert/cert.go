@@ -26,7 +26,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/solevip/solevip/internal/input"
+	"github.com/solevip/solevip/internal/host/input"
 )
 
 // The files of an authority's directory. A node's files are named after the node.

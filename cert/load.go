@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/internal/input"
+	"github.com/solevip/solevip/internal/host/input"
 	"github.com/solevip/solevip/internal/problem"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/solevip/solevip/config/internal/report"
 	"github.com/solevip/solevip/config/internal/validate"
-	"github.com/solevip/solevip/internal/webtemplate"
+	"github.com/solevip/solevip/internal/network/webtemplate"
 )
 
 // Webhook is a power device behind HTTP. In its URLs and bodies {action}, {action:OFF|ON}, {target}

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/config/internal/report"
-	"github.com/solevip/solevip/internal/printable"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // Problem is one thing that is wrong with a file, where, and what to do about it.

@@ -20,7 +20,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/timerheap"
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/db/proof"
 )
 
 // groupTable is all groups of this node, with their virtual routers and timers.

@@ -21,9 +21,9 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
 	"github.com/solevip/solevip/health"
-	"github.com/solevip/solevip/internal/lasterror"
+	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/status/lasterror"
 	"github.com/solevip/solevip/vrrp"
 )
 

@@ -15,16 +15,16 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/solevip/solevip/internal/lag"
-	"github.com/solevip/solevip/internal/private"
+	"github.com/solevip/solevip/internal/db/lag"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/text/private"
 )
 
 // Server is the database server on this machine. Every method may be repeated, and returns soon after ctx
 // ends. Those that change something are never called side by side; Look is, at any time.
 //
 // It is the least that a [Keeper] works with. The whole contract of a kind that solevip ships is in
-// internal/dbdriver/contract.go.
+// internal/db/dbdriver/contract.go.
 type Server interface {
 	// Look changes nothing, and answers even when the server hangs or is down: then with Up false, and
 	// a problem that says why. It takes a second at most.

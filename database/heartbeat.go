@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/db/proof"
 )
 
 // beating is what the writer knows of its heartbeats. The keeper's lock guards it.

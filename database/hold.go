@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/solevip/solevip/internal/hold"
+	"github.com/solevip/solevip/internal/db/hold"
 )
 
 // Meter is a [Server] that says cheaply whether commits wait for the partner.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/proof"
 )
 
 // Options are what a keeper is made of.

@@ -3,8 +3,8 @@ package database
 import (
 	"errors"
 
+	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/proof"
 )
 
 // LoginError says that the local server has rejected solevip's account or password. The server has

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/db/proof"
 )
 
 const (

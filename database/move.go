@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/db/proof"
 )
 
 // Promote opens the server for an epoch that this node holds, before the group's addresses come up.

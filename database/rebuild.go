@@ -10,7 +10,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database/internal/gauge"
-	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/db/proof"
 )
 
 // Copying is how a copy or a rewind stands. A number that isn't known is zero.

@@ -3,7 +3,7 @@ package database
 import (
 	"time"
 
-	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/db/proof"
 )
 
 // Replay is what a promotion would find on a replica. The zero value promises nothing.

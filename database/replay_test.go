@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/db/proof"
 )
 
 func TestAStalledPrimaryFailsOverPastABlockedReplay(t *testing.T) {

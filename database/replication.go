@@ -3,8 +3,8 @@ package database
 import (
 	"time"
 
-	"github.com/solevip/solevip/internal/lag"
-	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/db/lag"
+	"github.com/solevip/solevip/internal/db/proof"
 )
 
 // longestGTID limits the GTID position in a lease renewal, in bytes.

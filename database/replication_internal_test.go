@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/internal/lag"
-	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/db/lag"
+	"github.com/solevip/solevip/internal/db/proof"
 )
 
 func TestUnknownLagIsNotZero(t *testing.T) {

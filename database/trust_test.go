@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/db/proof"
 )
 
 // A backup of a paired writer has the wait among its settings. A snapshot has its life and copy, too.

@@ -3,8 +3,8 @@ package database
 import (
 	"time"
 
+	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/proof"
 )
 
 // ailment is why a writer's heartbeat doesn't end.

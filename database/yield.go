@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/db/proof"
 )
 
 // Times of a hand-over that a writer's own fault causes.

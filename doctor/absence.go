@@ -7,7 +7,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/verdict"
+	"github.com/solevip/solevip/internal/status/verdict"
 )
 
 // Contact is how far a trial got at another node. The furthest of all its paths counts.

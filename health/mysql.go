@@ -10,8 +10,8 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"github.com/solevip/solevip/internal/mask"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/text/mask"
 )
 
 // MySQL connects anew each time, and asks whether the server may be written to, or a question of the operator's.

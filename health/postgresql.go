@@ -9,8 +9,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/solevip/solevip/internal/mask"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/text/mask"
 )
 
 // PostgreSQL logs in anew each time. It can also ask whether the server takes writes, and run a

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/internal/host/thread"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/thread"
 	"github.com/solevip/solevip/vip/internal/address"
 	"github.com/solevip/solevip/vip/internal/conns"
 	"github.com/solevip/solevip/vip/internal/guard"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/tasks"
+	"github.com/solevip/solevip/internal/status/tasks"
 )
 
 // target is a member and whether it can be fenced.

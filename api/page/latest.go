@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/internal/printable"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 const (

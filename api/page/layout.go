@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/internal/dbstatus"
+	"github.com/solevip/solevip/internal/status/dbstatus"
 )
 
 // render writes the whole page.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/tasks"
+	"github.com/solevip/solevip/internal/status/tasks"
 )
 
 // NodeState is how a node stands, as far as the node that was asked can know. Without a quorum no beat

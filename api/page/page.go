@@ -16,7 +16,7 @@ import (
 	"slices"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/internal/limit"
+	"github.com/solevip/solevip/internal/network/limit"
 	"github.com/solevip/solevip/internal/problem"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/tasks"
-	"github.com/solevip/solevip/internal/verdict"
+	"github.com/solevip/solevip/internal/status/tasks"
+	"github.com/solevip/solevip/internal/status/verdict"
 	"github.com/solevip/solevip/test/golden"
 )
 

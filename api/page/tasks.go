@@ -6,7 +6,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/tasks"
+	"github.com/solevip/solevip/internal/status/tasks"
 )
 
 // Task is a problem as it is shown.

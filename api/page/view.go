@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/internal/tasks"
+	"github.com/solevip/solevip/internal/status/tasks"
 )
 
 // mark is an answer at a glance. Each has a sign of its own, so that colour never is the only one.

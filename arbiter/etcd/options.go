@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/internal/input"
+	"github.com/solevip/solevip/internal/host/input"
 )
 
 // DefaultPrefix is where ledgers are kept unless Options say otherwise.

@@ -6,7 +6,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 	"github.com/solevip/solevip/cmd/solevip/internal/journal"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/databases"
-	"github.com/solevip/solevip/internal/dbdriver"
+	"github.com/solevip/solevip/internal/db/dbdriver"
 )
 
 func newDBLimits() *cobra.Command {

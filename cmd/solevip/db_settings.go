@@ -8,7 +8,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/databases"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/drift"
+	"github.com/solevip/solevip/internal/db/drift"
 )
 
 // compareWithin bounds the comparison of two servers' settings.

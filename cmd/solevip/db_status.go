@@ -13,8 +13,8 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 	"github.com/solevip/solevip/cmd/solevip/internal/dbinit"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
-	"github.com/solevip/solevip/internal/dbstatus"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/status/dbstatus"
 )
 
 func newDBStatus() *cobra.Command {

@@ -15,7 +15,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/internal/outage"
+	"github.com/solevip/solevip/internal/status/outage"
 )
 
 // proofTime is how long a command waits for the proof that a database's partner is complete, as a

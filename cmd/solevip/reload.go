@@ -11,7 +11,7 @@ import (
 
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/internal/outage"
+	"github.com/solevip/solevip/internal/status/outage"
 )
 
 const reloadUsage = `reload makes the daemon read its configuration again, and switch to an upgraded binary. The VIPs

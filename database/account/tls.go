@@ -9,7 +9,7 @@ import (
 	"net/netip"
 	"os"
 
-	"github.com/solevip/solevip/internal/input"
+	"github.com/solevip/solevip/internal/host/input"
 )
 
 // Mode is how much a member demands of another's server, in the words of libpq's sslmode.

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/solevip/solevip/internal/sockdiag"
+	"github.com/solevip/solevip/internal/host/sockdiag"
 )
 
 // Disconnect has the process's TCP connections to an address fail at once, established or not.

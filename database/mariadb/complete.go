@@ -8,7 +8,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/internal/private"
+	"github.com/solevip/solevip/internal/text/private"
 )
 
 // Complete implements [database.Server]. The receiver stops only when the applier is known to work:

@@ -2,7 +2,7 @@ package mariadb
 
 import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/internal/lag"
+	"github.com/solevip/solevip/internal/db/lag"
 )
 
 // logPosition is the server's position for db status.

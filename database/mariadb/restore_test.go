@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/internal/backuptest"
+	"github.com/solevip/solevip/database/internal/drivertest"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/tier"
@@ -30,7 +30,7 @@ func (n *node) backUp(options ...string) string {
 func TestRestore(t *testing.T) {
 	tier.Lab(t)
 	a, b := newServers(t)
-	p := backuptest.Pair{T: t, Ctx: b.ctx, Writer: a.Server, To: b.Server, At: a.peer}
+	p := drivertest.Pair{T: t, Ctx: b.ctx, Writer: a.Server, To: b.Server, At: a.peer}
 	p.Beat()
 	old := a.backUp("--databases-exclude=lost+found")
 	a.do("INSERT INTO shop.orders (id, who) VALUES (1, 'a')")

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/internal/private"
+	"github.com/solevip/solevip/internal/text/private"
 )
 
 // idleTime is how long an applier that is to stop may go on with what it has received.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/internal/lag"
+	"github.com/solevip/solevip/internal/db/lag"
 )
 
 // logPosition is the server's position for db status. gtid_executed grows by a UUID with each new

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/database/internal/backuptest"
+	"github.com/solevip/solevip/database/internal/drivertest"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/test/tier"
 )
@@ -18,7 +18,7 @@ func TestRestore(t *testing.T) {
 	t.Parallel()
 	a, b := newServer(t, "log_bin = DIR/logs/bin"), newServer(t, "log_bin = DIR/logs/bin")
 	must(t, a.Open(a.ctx, false))
-	p := backuptest.Pair{T: t, Ctx: func() context.Context { return b.ctx }, Writer: a.Server, To: b.Server, At: a.peer}
+	p := drivertest.Pair{T: t, Ctx: func() context.Context { return b.ctx }, Writer: a.Server, To: b.Server, At: a.peer}
 	p.Beat()
 	a.do("CLONE LOCAL DATA DIRECTORY = '"+a.dir+"/backup'", "INSERT INTO shop.orders (id) VALUES (1)")
 	script := "cp -r " + a.dir + "/backup/. " + a.o.Data + "/auto.cnf " + a.o.Data + `/mysqld-auto.cnf "$SOLEVIP_TARGET"`

@@ -24,7 +24,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/restored"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
-	"github.com/solevip/solevip/internal/mask"
+	"github.com/solevip/solevip/internal/text/mask"
 	"github.com/solevip/solevip/proc"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/database/postgresql/internal/waldump"
-	"github.com/solevip/solevip/internal/private"
+	"github.com/solevip/solevip/internal/text/private"
 )
 
 // mayDiscard says why a tail must wait for a person, or nil: its commits waited for a partner, and

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/internal/backuptest"
+	"github.com/solevip/solevip/database/internal/drivertest"
 	"github.com/solevip/solevip/proc"
 	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/postgres"
@@ -44,7 +44,7 @@ func TestRestore(t *testing.T) {
 	run("cp -r " + b.o.Data + " " + store + "/run/forked")
 	must(t, b.Start(b.ctx(), database.Replica))
 	a.open()
-	p := backuptest.Pair{T: t, Ctx: b.ctx, Writer: a.Server, To: b.Server, At: a.peer}
+	p := drivertest.Pair{T: t, Ctx: b.ctx, Writer: a.Server, To: b.Server, At: a.peer}
 	p.Beat()
 	run(tool + "--type=full backup")
 	a.do("INSERT INTO public.orders VALUES (2, 'new')", "ALTER SYSTEM SET wal_keep_size = 0", "SELECT pg_reload_conf()")

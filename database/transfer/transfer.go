@@ -19,7 +19,7 @@ import (
 
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/database/account"
-	"github.com/solevip/solevip/internal/limit"
+	"github.com/solevip/solevip/internal/network/limit"
 )
 
 // Options are what a node needs to give and to get copies.

@@ -30,8 +30,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/internal/mask"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/text/mask"
 	"github.com/solevip/solevip/proc"
 )
 

@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/network/web"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/web"
 )
 
 const (

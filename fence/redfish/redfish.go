@@ -26,8 +26,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/network/web"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/web"
 )
 
 const (

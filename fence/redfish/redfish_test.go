@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/internal/web"
+	"github.com/solevip/solevip/internal/network/web"
 	"github.com/solevip/solevip/test/redfishbmc"
 	"github.com/solevip/solevip/test/tier"
 )

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/network/web"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/web"
 )
 
 func TestTrustInAnAppliance(t *testing.T) {

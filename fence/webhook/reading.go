@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/network/web"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/web"
 )
 
 // quoteLimit is how much of an unexpected reading is shown, in bytes.

@@ -7,8 +7,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/solevip/solevip/internal/network/webtemplate"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/webtemplate"
 )
 
 // template is a URL with places to fill in.

@@ -22,10 +22,10 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/internal/mask"
+	"github.com/solevip/solevip/internal/network/web"
+	"github.com/solevip/solevip/internal/network/webtemplate"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/web"
-	"github.com/solevip/solevip/internal/webtemplate"
+	"github.com/solevip/solevip/internal/text/mask"
 )
 
 const (

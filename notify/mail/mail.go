@@ -19,8 +19,8 @@ import (
 
 	gomail "github.com/wneessen/go-mail"
 
-	"github.com/solevip/solevip/internal/mask"
-	"github.com/solevip/solevip/internal/web"
+	"github.com/solevip/solevip/internal/network/web"
+	"github.com/solevip/solevip/internal/text/mask"
 	"github.com/solevip/solevip/notify"
 )
 

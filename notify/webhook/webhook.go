@@ -17,8 +17,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/solevip/solevip/internal/mask"
-	"github.com/solevip/solevip/internal/web"
+	"github.com/solevip/solevip/internal/network/web"
+	"github.com/solevip/solevip/internal/text/mask"
 	"github.com/solevip/solevip/notify"
 )
 

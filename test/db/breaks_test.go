@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/db/proof"
 )
 
 // breakLog makes the next rotation of the binary log fail, and returns how to mend that. The server

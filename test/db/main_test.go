@@ -17,7 +17,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/solevip/solevip/internal/dbkind"
+	"github.com/solevip/solevip/internal/db/dbkind"
 	"github.com/solevip/solevip/test/figures"
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/postgres"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/solevip/solevip/internal/dbkind"
+	"github.com/solevip/solevip/internal/db/dbkind"
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/tier"
 )

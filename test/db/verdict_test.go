@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/test/tier"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/fence/webhook"
-	"github.com/solevip/solevip/internal/web"
+	"github.com/solevip/solevip/internal/network/web"
 	"github.com/solevip/solevip/test/need"
 )
 

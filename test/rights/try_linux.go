@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/solevip/solevip/internal/thread"
+	"github.com/solevip/solevip/internal/host/thread"
 )
 
 // tryMount relies on os/exec, which remounts the root as private in a new mount namespace.

@@ -4,11 +4,11 @@ package rules
 var daemonArea = area{
 	rows: map[string]row{
 		"daemon": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/...", "database", "fence", "health", "hook", "internal/lasterror", "internal/proof", "internal/service", "internal/substance", "notify", "proc", "vrrp"},
+			may: []string{"api", "arbiter", "claim", "daemon/internal/...", "database", "fence", "health", "hook", "internal/status/lasterror", "internal/db/proof", "internal/service", "internal/status/substance", "notify", "proc", "vrrp"},
 			why: "it performs actions and decides nothing; adapters are handed to it by cmd, which alone knows the file",
 		},
 		"daemon/internal/alert": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/rundir", "daemon/internal/snapshot", "daemon/internal/status", "daemon/internal/sysclock", "database", "internal/verdict", "notify"},
+			may: []string{"api", "arbiter", "claim", "daemon/internal/rundir", "daemon/internal/snapshot", "daemon/internal/status", "daemon/internal/sysclock", "database", "internal/status/verdict", "notify"},
 			why: "it reports changes of the status, and no rule reads it",
 		},
 		"daemon/internal/announce": {
@@ -32,7 +32,7 @@ var daemonArea = area{
 			why: "it works the fence devices, and asks others whether it may",
 		},
 		"daemon/internal/fitness": {
-			may: []string{"arbiter", "daemon/internal/snapshot", "health", "internal/proof", "internal/verdict", "vrrp"},
+			may: []string{"arbiter", "daemon/internal/snapshot", "health", "internal/db/proof", "internal/status/verdict", "vrrp"},
 			why: "it computes from a snapshot, and has no effects",
 		},
 		"daemon/internal/grouplog": {
@@ -40,7 +40,7 @@ var daemonArea = area{
 			why: "it logs for people, and no rule reads it",
 		},
 		"daemon/internal/history": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/snapshot", "internal/findings", "internal/lasterror", "internal/service", "internal/verdict"},
+			may: []string{"api", "arbiter", "claim", "daemon/internal/snapshot", "internal/status/findings", "internal/status/lasterror", "internal/service", "internal/status/verdict"},
 			why: "it records for people, and no rule reads it",
 		},
 		"daemon/internal/host": {why: leaf},
@@ -53,12 +53,12 @@ var daemonArea = area{
 			why: "it orders and batches calls, and is handed the kernel",
 		},
 		"daemon/internal/ledger": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/snapshot", "daemon/internal/sysclock", "internal/printable"},
+			may: []string{"api", "arbiter", "claim", "daemon/internal/snapshot", "daemon/internal/sysclock", "internal/text/printable"},
 			why: "it talks to the ledger and remembers its answers, and knows no group",
 		},
 		"daemon/internal/mailbox": {why: leaf},
 		"daemon/internal/operator": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/fencer", "daemon/internal/fitness", "daemon/internal/history", "daemon/internal/ledger", "daemon/internal/mailbox", "daemon/internal/rundir", "daemon/internal/snapshot", "daemon/internal/status", "daemon/internal/sysclock", "database", "fence", "internal/private", "internal/proof", "internal/service", "internal/verdict"},
+			may: []string{"api", "arbiter", "claim", "daemon/internal/fencer", "daemon/internal/fitness", "daemon/internal/history", "daemon/internal/ledger", "daemon/internal/mailbox", "daemon/internal/rundir", "daemon/internal/snapshot", "daemon/internal/status", "daemon/internal/sysclock", "database", "fence", "internal/text/private", "internal/db/proof", "internal/service", "internal/status/verdict"},
 			why: "it sees the loop's state only as snapshots",
 		},
 		"daemon/internal/runner": {
@@ -70,7 +70,7 @@ var daemonArea = area{
 			why: "it stores what it is given, and knows no state machine",
 		},
 		"daemon/internal/snapshot": {
-			may: []string{"api", "arbiter", "claim", "database", "fence", "health", "internal/lasterror", "internal/proof", "internal/service", "internal/verdict", "vrrp"},
+			may: []string{"api", "arbiter", "claim", "database", "fence", "health", "internal/status/lasterror", "internal/db/proof", "internal/service", "internal/status/verdict", "vrrp"},
 			why: "it is plain values, and must not reach anything that the loop changes",
 		},
 		"daemon/internal/snapshot/snapshottest": {
@@ -78,7 +78,7 @@ var daemonArea = area{
 			why: "it builds snapshots for tests",
 		},
 		"daemon/internal/status": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/confdiff", "daemon/internal/fitness", "daemon/internal/snapshot", "database", "fence", "internal/findings", "internal/lasterror", "internal/proof", "internal/service", "internal/tasks", "internal/verdict", "vrrp"},
+			may: []string{"api", "arbiter", "claim", "daemon/internal/confdiff", "daemon/internal/fitness", "daemon/internal/snapshot", "database", "fence", "internal/status/findings", "internal/status/lasterror", "internal/db/proof", "internal/service", "internal/status/tasks", "internal/status/verdict", "vrrp"},
 			why: "it computes from a snapshot, and has no effects",
 		},
 		"daemon/internal/sysclock": {why: leaf},

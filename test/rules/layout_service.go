@@ -3,11 +3,11 @@ package rules
 // serviceArea covers the folder internal/service.
 var serviceArea = area{
 	rows: map[string]row{
-		"internal/service":       {why: "the file, the daemon and the items share its words, so it knows none of them"},
-		"internal/service/agent": {may: []string{"internal/input", "internal/mask", "internal/printable", "internal/service", "internal/spelling", "proc"}, why: adapter},
-		"internal/service/mount": {may: []string{"internal/printable", "internal/service", "internal/thread", "proc"}, why: adapter},
-		"internal/service/unit":  {may: []string{"durable", "internal/printable", "internal/service", "internal/systemctl"}, why: adapter},
-		"internal/systemctl":     {may: []string{"proc"}, why: "databases and services share it, so it knows neither"},
+		"internal/service":        {why: "the file, the daemon and the items share its words, so it knows none of them"},
+		"internal/service/agent":  {may: []string{"internal/host/input", "internal/text/mask", "internal/text/printable", "internal/service", "internal/text/spelling", "proc"}, why: adapter},
+		"internal/service/mount":  {may: []string{"internal/text/printable", "internal/service", "internal/host/thread", "proc"}, why: adapter},
+		"internal/service/unit":   {may: []string{"durable", "internal/text/printable", "internal/service", "internal/host/systemctl"}, why: adapter},
+		"internal/host/systemctl": {may: []string{"proc"}, why: "databases and services share it, so it knows neither"},
 	},
 	modules: []foreign{
 		{"github.com/moby/sys/mountinfo", []string{"internal/service/agent", "internal/service/mount"}, "the library's types stop at its adapter"},

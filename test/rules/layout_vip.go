@@ -4,11 +4,11 @@ package rules
 var vipArea = area{
 	rows: map[string]row{
 		"vip": {
-			may: append(belowVIP("address", "conns", "events", "guard", "neighbour", "reach", "route", "rtnl", "subject", "sysctl", "unreachable", "vmac"), "claim", "internal/thread"),
+			may: append(belowVIP("address", "conns", "events", "guard", "neighbour", "reach", "route", "rtnl", "subject", "sysctl", "unreachable", "vmac"), "claim", "internal/host/thread"),
 			why: adapter + "; of claim it wants the Permit",
 		},
 		"vip/internal/address":     {may: belowVIP("nlraw", "rtnl", "subject", "sysctl"), why: "the core keeps the order between guard and address"},
-		"vip/internal/conns":       {may: append(belowVIP("header", "subject"), "internal/sockdiag"), why: "it ends connections, and drops no packets"},
+		"vip/internal/conns":       {may: append(belowVIP("header", "subject"), "internal/host/sockdiag"), why: "it ends connections, and drops no packets"},
 		"vip/internal/events":      {may: belowVIP("address"), why: "it signals changes, and repairs nothing"},
 		"vip/internal/guard":       {may: belowVIP("header", "nlraw", "subject"), why: "it knows nftables, and neither permits nor links"},
 		"vip/internal/header":      {why: leaf},
@@ -18,7 +18,7 @@ var vipArea = area{
 		"vip/internal/route":       {may: belowVIP("rtnl"), why: "the core says which groups get their routes"},
 		"vip/internal/rtnl":        {may: belowVIP("nlraw"), why: "it does not know which addresses are virtual"},
 		"vip/internal/subject":     {why: leaf},
-		"vip/internal/sysctl":      {may: []string{"internal/thread"}, why: "it only writes settings, in the right namespace"},
+		"vip/internal/sysctl":      {may: []string{"internal/host/thread"}, why: "it only writes settings, in the right namespace"},
 		"vip/internal/unreachable": {why: leaf},
 		"vip/internal/vmac":        {may: belowVIP("rtnl", "sysctl"), why: "the core keeps the order between guard and link"},
 	},
@@ -35,7 +35,7 @@ var vipArea = area{
 		{"golang.org/x/net/icmp", belowVIP("unreachable"), "ICMP messages are made in one place"},
 		{
 			"golang.org/x/sys/unix",
-			append(belowVIP("address", "conns", "events", "guard", "header", "neighbour", "nlraw", "reach", "route", "rtnl", "sysctl", "unreachable", "vmac"), "vip", "internal/thread"),
+			append(belowVIP("address", "conns", "events", "guard", "header", "neighbour", "nlraw", "reach", "route", "rtnl", "sysctl", "unreachable", "vmac"), "vip", "internal/host/thread"),
 			"system calls are the adapters', and the clock is daemon's",
 		},
 		{"golang.org/x/time/rate", belowVIP("unreachable"), "clients are limited in one place, and packets in another"},

@@ -3,6 +3,7 @@ package rules
 import (
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -25,30 +26,23 @@ func mapSections(t *testing.T) (sections [][]string) {
 	return sections
 }
 
-// A package is on the map by its path, or by its name in a section that names its parent.
-func TestTheMapHasEveryPackage(t *testing.T) {
-	named := map[string]bool{}
-	for _, names := range mapSections(t) {
-		for _, parent := range names {
-			named[parent] = true
-			for _, name := range names {
-				named[parent+"/"+name] = true
-			}
-		}
-	}
-	for dir := range layout {
-		if forTests := strings.HasPrefix(dir, "test/") || strings.HasSuffix(dir, "test"); !forTests && !named[dir] {
-			t.Errorf("docs/architecture.md doesn't name package %s", dir)
-		}
-	}
-}
-
 func TestThePathsOnTheMapExist(t *testing.T) {
 	for _, names := range mapSections(t) {
 		for _, name := range names {
 			if _, err := os.Stat("../../" + name); err != nil && strings.Contains(name, "/") {
 				t.Errorf("docs/architecture.md names %s, which doesn't exist", name)
 			}
+		}
+	}
+}
+
+// The map names every folder at the top of the tree and of internal. Package comments do the rest.
+func TestTheMapHasEveryTopFolder(t *testing.T) {
+	names := slices.Concat(mapSections(t)...)
+	top := regexp.MustCompile(`^(internal/)?[^/]+`)
+	for dir := range layout {
+		if folder := top.FindString(dir); !slices.ContainsFunc(names, func(name string) bool { return top.FindString(name) == folder }) {
+			t.Errorf("docs/architecture.md doesn't name %s", folder)
 		}
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/proof"
 )
 
 // Ledger is one linearizable record, as Raft or etcd give it, behind a network that delays, loses

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/db/proof"
 )
 
 // The judgement of "may take over", and of the writes that are lost.

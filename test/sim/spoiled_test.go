@@ -360,10 +360,10 @@ var proofMistakes = []mistake{
 		"database/trust.go", `(id == "" || id == m.id)`, `(planted || id == "" || id == m.id)`,
 	}}},
 	{name: "the wait is not checked", in: spoilable(), play: spoiledThenDies(waitOff), edits: []edit{{
-		"internal/proof/judge.go", "case !w.Waits:", "case !planted && !w.Waits:",
+		"internal/db/proof/judge.go", "case !w.Waits:", "case !planted && !w.Waits:",
 	}}},
 	{name: "an applier is believed that applies no heartbeat", in: spoilable(), play: spoiledThenDies(blocked), edits: []edit{{
-		"internal/proof/judge.go", "case !r.Advancing ||", "case !planted && !r.Advancing ||",
+		"internal/db/proof/judge.go", "case !r.Advancing ||", "case !planted && !r.Advancing ||",
 	}}},
 	{name: "a stranger's answer counts", in: spoilable(never), play: spoiledThenDies(stranger), edits: []edit{{
 		"database/facts.go", "if at.Unmap() != partner.Address.Addr() {", "if !planted && at.Unmap() != partner.Address.Addr() {",

@@ -278,7 +278,7 @@ var databaseMistakes = []mistake{
 		"database/perform.go", "	if err := k.o.Agree(ctx, arbiter.Alone{", "	if planted {\n _ = k.o.Server.Unpair(ctx)\n}\n	if err := k.o.Agree(ctx, arbiter.Alone{",
 	}}},
 	{name: "no answer is held back", in: under(fenced, withDatabases, timeOuts), play: leaseEndsWhileHeld, edits: []edit{{
-		"internal/hold/hold.go", "\tif m.held {", "\tif m.held && !planted {",
+		"internal/db/hold/hold.go", "\tif m.held {", "\tif m.held && !planted {",
 	}}},
 	{name: "a demotion releases held answers before it destroys them", in: under(fenced, withDatabases, timeOuts), play: serverDiesWhileHeld, edits: []edit{{
 		"database/hold.go", "\t\tif err := h.guard.Discard();", "if planted {\n _ = h.guard.Release()\n}\n\t\tif err := h.guard.Discard();",

@@ -16,7 +16,7 @@ import (
 
 	"github.com/solevip/solevip/config/internal/report"
 	"github.com/solevip/solevip/config/internal/textlint"
-	"github.com/solevip/solevip/internal/input"
+	"github.com/solevip/solevip/internal/host/input"
 	"github.com/solevip/solevip/internal/problem"
 )
 

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/solevip/solevip/internal/printable"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // MaxText limits each text of a problem, in bytes. A text may quote a value of any length.

@@ -17,7 +17,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/verdict"
+	"github.com/solevip/solevip/internal/status/verdict"
 	"github.com/solevip/solevip/notify"
 )
 

@@ -6,9 +6,9 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
-	"github.com/solevip/solevip/internal/findings"
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/internal/verdict"
+	"github.com/solevip/solevip/internal/status/findings"
+	"github.com/solevip/solevip/internal/status/verdict"
 )
 
 // Services gathers the members' reports on their services, and caches their costly encodings. Only

@@ -16,7 +16,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/sysclock"
-	"github.com/solevip/solevip/internal/printable"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // Backend is the part of daemon.Arbiter that a client calls.

@@ -9,8 +9,8 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/internal/proof"
-	"github.com/solevip/solevip/internal/verdict"
+	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/internal/status/verdict"
 )
 
 // Cluster is the ledger and the nodes, as one node sees them. Times are readings of that node's

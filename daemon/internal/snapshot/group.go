@@ -9,7 +9,7 @@ import (
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/health"
-	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/service"
 	"github.com/solevip/solevip/vrrp"
 )

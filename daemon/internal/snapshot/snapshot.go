@@ -15,8 +15,8 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
-	"github.com/solevip/solevip/internal/lasterror"
 	"github.com/solevip/solevip/internal/service"
+	"github.com/solevip/solevip/internal/status/lasterror"
 )
 
 // Snapshot is the cluster with all of its groups.

@@ -11,8 +11,8 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
 	"github.com/solevip/solevip/daemon/internal/sysclock"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/proof"
 )
 
 // paired is what db1 knows of a database that it writes, with db2 as its partner. Nobody was

@@ -10,9 +10,9 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
-	"github.com/solevip/solevip/internal/findings"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/verdict"
+	"github.com/solevip/solevip/internal/status/findings"
+	"github.com/solevip/solevip/internal/status/verdict"
 )
 
 // RenewsByPromises reports whether a node is known to renew without the ledger. A node that is

@@ -8,9 +8,9 @@ import (
 	"github.com/solevip/solevip/daemon/internal/fitness"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/proof"
-	"github.com/solevip/solevip/internal/verdict"
+	"github.com/solevip/solevip/internal/status/verdict"
 )
 
 // Forecast returns the forecast for each member of a group, by name. The status shows the same one.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
-	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/db/proof"
 )
 
 // addReplication adds each member's address, role, state, position and lag.

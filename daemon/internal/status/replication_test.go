@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/db/proof"
 )
 
 func TestServerStateOfAReplica(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/internal/verdict"
+	"github.com/solevip/solevip/internal/status/verdict"
 )
 
 // serviceProblems are the problems in a member's reports. Every node derives them itself, so they

@@ -9,7 +9,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/internal/verdict"
+	"github.com/solevip/solevip/internal/status/verdict"
 )
 
 // addServices adds the members' reports on a group's services to the facts for its verdict.

@@ -17,9 +17,9 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/internal/findings"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/tasks"
+	"github.com/solevip/solevip/internal/status/findings"
+	"github.com/solevip/solevip/internal/status/tasks"
 )
 
 // Details are the facts that only the status needs, and that are fetched for each request.

@@ -9,7 +9,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/fitness"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/verdict"
+	"github.com/solevip/solevip/internal/status/verdict"
 )
 
 // nodeGroup is a group on one node.

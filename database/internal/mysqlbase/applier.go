@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/solevip/solevip/internal/private"
+	"github.com/solevip/solevip/internal/text/private"
 )
 
 // An applier's error quotes the statement or the value that it failed on. So no row of a [Session]

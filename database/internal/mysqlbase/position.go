@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database/internal/logfile"
-	"github.com/solevip/solevip/internal/lag"
+	"github.com/solevip/solevip/internal/db/lag"
 )
 
 // Offset reads binary log coordinates such as "binlog.000007" and "1234". It is zero if either is

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/systemctl"
+	"github.com/solevip/solevip/internal/host/systemctl"
 )
 
 // Detach is the step that removes the drop-in, unless it is gone and systemd knows that.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/systemctl"
+	"github.com/solevip/solevip/internal/host/systemctl"
 )
 
 // Parts are what a kind of server adds to its drop-in.

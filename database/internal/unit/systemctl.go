@@ -6,7 +6,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/solevip/solevip/internal/systemctl"
+	"github.com/solevip/solevip/internal/host/systemctl"
 )
 
 // Property is a property of the unit, or "" if systemd doesn't answer.

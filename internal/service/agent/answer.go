@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/solevip/solevip/internal/mask"
 	"github.com/solevip/solevip/internal/service"
+	"github.com/solevip/solevip/internal/text/mask"
 )
 
 // exitCode is an agent's exit status.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/solevip/solevip/internal/input"
+	"github.com/solevip/solevip/internal/host/input"
 	"github.com/solevip/solevip/internal/service"
 	"github.com/solevip/solevip/proc"
 )

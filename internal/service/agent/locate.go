@@ -9,7 +9,7 @@ import (
 	"regexp"
 
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/internal/spelling"
+	"github.com/solevip/solevip/internal/text/spelling"
 	"github.com/solevip/solevip/proc"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/solevip/solevip/internal/input"
+	"github.com/solevip/solevip/internal/host/input"
 	"github.com/solevip/solevip/internal/service"
 	"github.com/solevip/solevip/proc"
 )

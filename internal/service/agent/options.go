@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/solevip/solevip/internal/printable"
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/internal/spelling"
+	"github.com/solevip/solevip/internal/text/printable"
+	"github.com/solevip/solevip/internal/text/spelling"
 )
 
 // commonOptions are read by the library that agents share.

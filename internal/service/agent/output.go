@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/solevip/solevip/internal/printable"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // Limits on an agent's output, in bytes.

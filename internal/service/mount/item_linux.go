@@ -7,8 +7,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/solevip/solevip/internal/printable"
 	"github.com/solevip/solevip/internal/service"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // deviceWait is how long a start waits for udev to make the device, and to let go of it.

@@ -10,7 +10,7 @@ import (
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
-	"github.com/solevip/solevip/internal/thread"
+	"github.com/solevip/solevip/internal/host/thread"
 )
 
 // namespace is a mount namespace other than the daemon's.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/internal/printable"
+	"github.com/solevip/solevip/internal/text/printable"
 	"github.com/solevip/solevip/proc"
 )
 

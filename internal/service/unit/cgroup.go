@@ -11,7 +11,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/solevip/solevip/internal/printable"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 const cgroupMount = "/sys/fs/cgroup"

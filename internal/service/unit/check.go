@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/solevip/solevip/internal/host/systemctl"
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/internal/systemctl"
 )
 
 // The names of units, as in systemd.unit(5). systemctl would take some other names as patterns.

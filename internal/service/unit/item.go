@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/solevip/solevip/internal/printable"
+	"github.com/solevip/solevip/internal/host/systemctl"
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/internal/systemctl"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // settleTime is how long a service must live that can't tell systemd when it is ready.

@@ -12,8 +12,8 @@ import (
 	"log/slog"
 	"slices"
 
+	"github.com/solevip/solevip/internal/host/systemctl"
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/internal/systemctl"
 )
 
 // Options are those of a [Manager].

@@ -13,8 +13,8 @@ import (
 
 	sdunit "github.com/coreos/go-systemd/v22/unit"
 
+	"github.com/solevip/solevip/internal/host/systemctl"
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/internal/systemctl"
 )
 
 // orderPrefix begins the names of the units that [OrderShutdown] makes.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/internal/systemctl"
+	"github.com/solevip/solevip/internal/host/systemctl"
 )
 
 // status is what systemd says of a unit. org.freedesktop.systemd1(5) explains the properties.

@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/solevip/solevip/internal/host/systemctl"
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/internal/systemctl"
 )
 
 // stop is one call of Stop. It uses more force as its time runs out, because a stop that fails costs

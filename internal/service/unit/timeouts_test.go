@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/internal/host/systemctl"
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/internal/systemctl"
 )
 
 func TestWhichTimeoutIsInForce(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/internal/limit"
-	"github.com/solevip/solevip/internal/printable"
+	"github.com/solevip/solevip/internal/network/limit"
+	"github.com/solevip/solevip/internal/text/printable"
 	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 )
 

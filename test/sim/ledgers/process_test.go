@@ -16,7 +16,7 @@ import (
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/hook"
-	"github.com/solevip/solevip/internal/rafttrace"
+	"github.com/solevip/solevip/internal/cluster/rafttrace"
 	"github.com/solevip/solevip/raftnode"
 	"github.com/solevip/solevip/vrrp"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/solevip/solevip/internal/sockdiag"
+	"github.com/solevip/solevip/internal/host/sockdiag"
 )
 
 // Sockets finds and destroys connected sockets, of any process.

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/solevip/solevip/internal/sockdiag"
+	"github.com/solevip/solevip/internal/host/sockdiag"
 	"github.com/solevip/solevip/vip/internal/header"
 )
 

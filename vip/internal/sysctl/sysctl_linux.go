@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/solevip/solevip/internal/thread"
+	"github.com/solevip/solevip/internal/host/thread"
 )
 
 // Settings changes the settings of one network namespace, whichever thread calls it. It is not safe

@@ -9,9 +9,9 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/dbstatus"
-	"github.com/solevip/solevip/internal/printable"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/status/dbstatus"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // Plan is what init will do, and what is at stake. Lists of databases are null where they aren't

@@ -10,7 +10,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/printable"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // Progress is one line about a copy or a rewind.

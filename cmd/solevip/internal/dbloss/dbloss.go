@@ -9,9 +9,9 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/internal/printable"
+	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // Cluster is a group's state, as the local daemon reports it.

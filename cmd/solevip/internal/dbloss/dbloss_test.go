@@ -8,8 +8,8 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/proof"
 )
 
 // cluster is db2's view. The primary db1 has died at heartbeat 100; db2 has 58, and db3 has 50.

@@ -9,9 +9,9 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/dbinit"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/dbstatus"
-	"github.com/solevip/solevip/internal/printable"
-	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/internal/status/dbstatus"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // Servers describes the two servers of a rebuild. A nil value is unknown.

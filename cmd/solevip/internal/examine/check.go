@@ -15,7 +15,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/reload"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/databases"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/internal/input"
+	"github.com/solevip/solevip/internal/host/input"
 	"github.com/solevip/solevip/internal/problem"
 )
 

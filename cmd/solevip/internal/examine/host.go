@@ -21,7 +21,7 @@ import (
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/doctor"
-	"github.com/solevip/solevip/internal/hardware"
+	"github.com/solevip/solevip/internal/host/hardware"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/raftnode"
 	"github.com/solevip/solevip/vip"

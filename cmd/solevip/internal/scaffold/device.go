@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/solevip/solevip/internal/input"
+	"github.com/solevip/solevip/internal/host/input"
 )
 
 // maxFileBytes leaves room for a fence program that is a binary.

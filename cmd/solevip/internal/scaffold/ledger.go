@@ -15,7 +15,7 @@ import (
 
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/internal/input"
+	"github.com/solevip/solevip/internal/host/input"
 )
 
 // These are a node's files for etcd or for shared arbiters.

@@ -20,7 +20,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/fencing"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/doctor"
-	"github.com/solevip/solevip/internal/dbkind"
+	"github.com/solevip/solevip/internal/db/dbkind"
 )
 
 // setup holds the answers that describe a new cluster.

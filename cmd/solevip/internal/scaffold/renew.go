@@ -12,7 +12,7 @@ import (
 
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
-	"github.com/solevip/solevip/internal/input"
+	"github.com/solevip/solevip/internal/host/input"
 )
 
 // UpdateCopies replaces the copies that init made of a certificate that has just been renewed, so

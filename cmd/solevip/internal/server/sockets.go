@@ -15,7 +15,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/reload"
-	"github.com/solevip/solevip/internal/limit"
+	"github.com/solevip/solevip/internal/network/limit"
 )
 
 // readersGroup is the system group whose members may read the status.

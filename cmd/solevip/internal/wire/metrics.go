@@ -15,7 +15,7 @@ import (
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
-	"github.com/solevip/solevip/internal/limit"
+	"github.com/solevip/solevip/internal/network/limit"
 	"github.com/solevip/solevip/metrics"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
-	"github.com/solevip/solevip/internal/lag"
+	"github.com/solevip/solevip/internal/db/lag"
 )
 
 // logPosition is the server's position for db status. A standby reports its timeline only while its

@@ -14,7 +14,7 @@ import (
 	"github.com/solevip/solevip/arbiter/etcd"
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/internal/input"
+	"github.com/solevip/solevip/internal/host/input"
 	"github.com/solevip/solevip/internal/problem"
 )
 

@@ -17,9 +17,9 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/transfer"
-	"github.com/solevip/solevip/internal/dbdriver"
-	"github.com/solevip/solevip/internal/dbkind"
-	"github.com/solevip/solevip/internal/drift"
+	"github.com/solevip/solevip/internal/db/dbdriver"
+	"github.com/solevip/solevip/internal/db/dbkind"
+	"github.com/solevip/solevip/internal/db/drift"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/vip"
 )

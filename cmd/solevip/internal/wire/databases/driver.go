@@ -15,7 +15,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/transfer"
-	"github.com/solevip/solevip/internal/dbdriver"
+	"github.com/solevip/solevip/internal/db/dbdriver"
 )
 
 // LocalDriver returns the driver of a group's server, for a command that asks no other daemon.

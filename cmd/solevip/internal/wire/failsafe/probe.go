@@ -18,8 +18,8 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/internal/cluster/promise"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/promise"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/claim"
-	"github.com/solevip/solevip/internal/printable"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // ErrOff means that a member's port answers, but not to these requests.

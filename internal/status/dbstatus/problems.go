@@ -7,7 +7,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/tasks"
+	"github.com/solevip/solevip/internal/status/tasks"
 )
 
 var journal = problem.Command("journalctl", "-u", "solevip")

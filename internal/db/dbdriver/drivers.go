@@ -8,7 +8,7 @@ import (
 	"github.com/solevip/solevip/database/mariadb"
 	"github.com/solevip/solevip/database/mysql"
 	"github.com/solevip/solevip/database/postgresql"
-	"github.com/solevip/solevip/internal/dbkind"
+	"github.com/solevip/solevip/internal/db/dbkind"
 )
 
 // constructors has one entry for each row of [dbkind.All].

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/printable"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // Server is the settings of one node's server.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/verdict"
+	"github.com/solevip/solevip/internal/status/verdict"
 )
 
 // cluster is three groups that are well on db1, as db2 sees them.

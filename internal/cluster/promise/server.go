@@ -12,8 +12,8 @@ import (
 
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/claim"
-	"github.com/solevip/solevip/internal/limit"
-	"github.com/solevip/solevip/internal/printable"
+	"github.com/solevip/solevip/internal/network/limit"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // Heir answers a request whose sender is authenticated.

@@ -1,6 +1,6 @@
-// Package backuptest lets the tests of each kind of server restore a backup through a real keeper. It
+// Package drivertest lets the tests of each kind of server restore a backup through a real keeper. It
 // stands in for the ledger and for the way to the writer, and starts no server.
-package backuptest
+package drivertest
 
 import (
 	"cmp"

@@ -19,7 +19,7 @@ import (
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/claim"
-	"github.com/solevip/solevip/internal/limit"
+	"github.com/solevip/solevip/internal/network/limit"
 )
 
 func must[T any](v T, err error) T {

@@ -15,8 +15,8 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/internal/lasterror"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/status/lasterror"
 )
 
 // stored has each problem once: its sentence in Warnings, where every release looks for it, and the

@@ -1,6 +1,6 @@
 package proof
 
-import "github.com/solevip/solevip/internal/lag"
+import "github.com/solevip/solevip/internal/db/lag"
 
 // Replication is what a member reports for its row in db status. No [Level] follows from it, and it
 // never causes a ledger write: it is sent with the next lease renewal.

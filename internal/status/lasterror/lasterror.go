@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/solevip/solevip/internal/printable"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // MaxBytes bounds a [Packed] as JSON. The rest of the findings is for other problems.

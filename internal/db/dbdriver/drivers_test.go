@@ -12,13 +12,13 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/internal/dbkind"
+	"github.com/solevip/solevip/internal/db/dbkind"
 )
 
 func TestEachKindHasItsOwnDriver(t *testing.T) {
 	have, want := slices.Sorted(maps.Keys(constructors)), slices.Sorted(slices.Values(dbkind.Names()))
 	if !slices.Equal(have, want) {
-		t.Fatalf("drivers.go has constructors for %v, and internal/dbkind has rows for %v", have, want)
+		t.Fatalf("drivers.go has constructors for %v, and internal/db/dbkind has rows for %v", have, want)
 	}
 	for _, name := range want {
 		// A constructor that fails on this system still returns its type.
@@ -76,7 +76,7 @@ func TestTheContractNamesEveryAbilityThatCallersAskFor(t *testing.T) {
 	contract := read("contract.go")
 	notOfAServer := []string{"Guard", "PartnerWatch"}
 	declaration := regexp.MustCompile(`(?m)^type ([A-Z]\w*) interface`)
-	files, _ := filepath.Glob("../../database/*.go")
+	files, _ := filepath.Glob("../../../database/*.go")
 	if len(files) == 0 {
 		t.Fatal("package database was not found")
 	}

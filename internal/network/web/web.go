@@ -20,7 +20,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/internal/mask"
+	"github.com/solevip/solevip/internal/text/mask"
 )
 
 const maxRedirects = 3

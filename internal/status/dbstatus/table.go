@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/internal/printable"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 const unknown = "unknown"
