@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
@@ -189,7 +190,7 @@ func (m *memory) repeats(now time.Duration, what step) bool { return m.last == w
 
 // chore is what is done when nothing else is.
 func (m *memory) chore(now time.Duration, g Standing, r Report, serves bool) (step, string) {
-	mendable := r.problem(func(p Problem) bool { return p.Mendable })
+	mendable := dbstate.FirstProblem(r.State, func(p Problem) bool { return p.Mendable })
 	switch {
 	case now < m.chores || !r.Up || r.Stop.Ordered || g.Data.Writer == "" || g.Data.IsDetached():
 		return nothing, ""

@@ -10,14 +10,7 @@ package database
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"net/netip"
-	"time"
-
-	"github.com/solevip/solevip/internal/db/lag"
-	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/text/private"
 )
 
 // Server is the database server on this machine. Every method may be repeated, and returns soon after ctx
@@ -79,131 +72,6 @@ const (
 	Writer
 	Replica
 )
-
-// Peer is another node's server.
-type Peer struct {
-	Node    string
-	Address netip.AddrPort
-}
-
-// State is how a server stands.
-type State struct {
-	// Up says that it answers on a connection that solevip keeps. Logins may be slow or refused.
-	Up       bool
-	Writable bool // by clients
-	// Life is a text that changes when the server may have forgotten what it acknowledged as a replica. It holds
-	// neither spaces nor control characters.
-	Life string
-	// Copy identifies this copy of the data: one word that stays through restarts and rewinds, and
-	// changes when the files are replaced or restored. It is "" where that isn't known.
-	Copy string
-	// Position is the end of its log, in the words of the server.
-	Position string
-	// Received changes whenever a replica receives something, also while it applies nothing.
-	Received string
-	// Source is whom it follows, or invalid; Connected says that it receives, Applying that it applies.
-	Source    netip.AddrPort
-	Connected bool
-	Applying  bool
-	Replay    Replay
-	// Acknowledges says that its source may wait for it: see [Server.Follow].
-	Acknowledges bool
-	// Lag is how far it is behind its source, or negative where that isn't known.
-	Lag time.Duration
-	// Waits says that commits wait for a replica exactly as solevip set it, Waiting how many do now.
-	Waits   bool
-	Waiting int
-	// Answering are the replicas whose acknowledgement ends a commit, by address. A member that was
-	// proved to connect from another address is listed with that of its [Peer].
-	Answering []netip.Addr
-	// Unsure says why commits may have ended that the partner lacks, until it has confirmed them; which
-	// lock the applier waits for; or which part of the state could not be read.
-	// The partner stays, and isn't shown as able to take over.
-	Unsure   string
-	Version  string
-	Problems []Problem
-	// FullDisk is a directory of the data or the log whose disk has no room left, or "". It is also
-	// set while the server is down.
-	FullDisk string
-	// Backup names a session on a replica whose lock lets the applier work, but would have to be
-	// ended for the server to open.
-	Backup string
-	// Process is set while it isn't up.
-	Process Process
-	// LockedOut says that it isn't up only because it rejects solevip's login. It may serve clients.
-	LockedOut bool
-	// Hangs says that the process runs and provably accepts no client, although old sessions may go on.
-	Hangs bool
-	// Exiting says that the process runs no more of its code, and that the kernel is taking it down.
-	// It has crashed as far as clients are concerned, and can't be started yet.
-	Exiting bool
-	// Stall is set on a writer while a heartbeat is under way.
-	Stall Stall
-	// Commits changes whenever a write was committed, and never without one. It is "" where that
-	// isn't known.
-	Commits string
-	// Log is the position that db status shows. It is nil unless this look has read it.
-	Log *lag.Position
-}
-
-// Problem is something about a server that people should know.
-type Problem struct {
-	Text   string // one line
-	Remedy string // what to change, or the words that lead up to Command; may be empty
-	// Breaks says that a take-over could lose an acknowledged write, or fail, while it lasts. On the
-	// writer or on its partner that ends the partnership.
-	Breaks bool
-	// Gap says that it breaks the promise by leaving writes out of the writer's log, or out of this
-	// replica. A replica that was affected needs a new copy before it is a partner again.
-	Gap bool
-	// Warns says that it needs a human, although it doesn't break the promise.
-	Warns bool
-	// Mendable says that [Prover.Mend] corrects it.
-	Mendable bool
-	// LostByMove says that a move to this server loses something other than writes. A switchover is refused.
-	LostByMove bool
-	// Kept says that it names what solevip removed from the server, and kept beside the data.
-	Kept bool
-	// Private is the server's own message, where that may quote rows or statements. Text never does.
-	Private private.Text
-	// Code names the kind of fault; docs/problems.md lists the codes.
-	Code problem.Code
-	// Command works when it is pasted into a shell on the server's node; it may be empty.
-	Command string
-	// Verb is the one of solevip db that is the next step, such as "init". A server doesn't know its
-	// group, so the keeper makes Command of it.
-	Verb string
-}
-
-// Advice is the remedy with its command.
-func (p Problem) Advice() string {
-	p = p.of("GROUP")
-
-	return problem.Problem{Remedy: p.Remedy, Command: p.Command}.Advice()
-}
-
-// of is the problem with its command for a group.
-func (p Problem) of(group string) Problem {
-	if p.Verb != "" && p.Command == "" {
-		p.Command = problem.Solevip("db", p.Verb, group)
-	}
-	return p
-}
-
-// Extra is what this server has committed and the writer lacks.
-type Extra struct {
-	Positions string // in the words of the server
-	Detail    string // how many, and in which tables; everybody may read it
-	// Rows are the first of their rows or statements.
-	Rows private.Text
-	// Unacknowledged says that the former writer sent them all, and that its partner never confirmed one.
-	// The keeper sets it for a [Renewer].
-	Unacknowledged bool
-}
-
-func (e *Extra) Error() string {
-	return fmt.Sprintf("the server has errant transactions (%s): %s", e.Positions, e.Detail)
-}
 
 // ErrNotSetUp says that a server has no account for replication. It gets one from db init: the
 // first server by a statement, the others with their copy.

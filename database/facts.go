@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -50,13 +51,13 @@ func (k *Keeper) facts(now time.Duration) proof.Facts {
 		f.Runs = s.Process == ProcessRuns
 		return f
 	}
-	f.Breaks = arbiter.Brief(cmp.Or(s.problem(func(p Problem) bool { return p.Breaks }), k.missed))
+	f.Breaks = arbiter.Brief(cmp.Or(dbstate.FirstProblem(s, func(p Problem) bool { return p.Breaks }), k.missed))
 	if i := slices.IndexFunc(s.Problems, func(found Problem) bool { return found.Breaks }); i >= 0 {
 		f.BreaksCode = s.Problems[i].Code
 	} else if k.missed != "" {
 		f.BreaksCode = problem.WritesLeftOut
 	}
-	f.Gap = f.Gap || s.problem(func(p Problem) bool { return p.Gap }) != ""
+	f.Gap = f.Gap || dbstate.FirstProblem(s, func(p Problem) bool { return p.Gap }) != ""
 	f.Unsure = arbiter.Brief(s.Unsure)
 	if now-k.report.At > lookOverdue {
 		f.Unsure = "the check of the database server is overdue"
@@ -79,7 +80,7 @@ func (k *Keeper) facts(now time.Duration) proof.Facts {
 	r := &k.reading
 	f.Data, f.Applied, f.Received = r.applied.Data, r.applied.Number, r.received
 	f.Receiving, f.Acknowledges, f.Applying = s.Connected, s.Acknowledges, s.Applying
-	f.Loses = arbiter.Brief(s.problem(func(p Problem) bool { return p.LostByMove }))
+	f.Loses = arbiter.Brief(dbstate.FirstProblem(s, func(p Problem) bool { return p.LostByMove }))
 	f.Advancing = r.since != 0 && !r.mayStand() && k.report.At-r.since < proof.Standstill-proof.Every/2 // looks come a second apart
 	f.Fed = s.Connected && k.vitals.advanced != 0 && now-k.vitals.advanced < proof.Standstill
 	if r.failed != nil {
@@ -90,14 +91,6 @@ func (k *Keeper) facts(now time.Duration) proof.Facts {
 		f.Source = g.Members[i].Node
 	}
 	return f
-}
-
-// problem is the text of the first problem of a kind, or "".
-func (s State) problem(is func(Problem) bool) string {
-	if i := slices.IndexFunc(s.Problems, is); i >= 0 {
-		return s.Problems[i].Text
-	}
-	return ""
 }
 
 // answered reports whether the ledger's partner acknowledges, and names another replica that does.

@@ -140,7 +140,7 @@ func (k *Keeper) nextHeartbeat(ctx context.Context, server Prover, g Standing) (
 		if s := k.look(ctx); !s.Up || !b.sameServer(s) {
 			return row, k.refuse(s, why)
 		}
-		row = Heartbeat{g.Heartbeat.Data, g.Heartbeat.Number}
+		row = Heartbeat{Data: g.Heartbeat.Data, Number: g.Heartbeat.Number}
 	}
 	return Heartbeat{Data: cmp.Or(row.Data, rand.Text()), Number: row.Number + 1}, nil
 }

@@ -136,8 +136,8 @@ func (s *server) Send(context.Context, io.Writer) error    { return errors.ErrUn
 func (s *server) Replace(context.Context, io.Reader) error { return errors.ErrUnsupported }
 
 var (
-	one = Member{Peer: Peer{"db1", netip.MustParseAddrPort("10.0.0.5:3306")}, Life: "life1", Alive: true}
-	two = Member{Peer: Peer{"db2", netip.MustParseAddrPort("10.0.0.6:3306")}, Life: "life2", Alive: true}
+	one = Member{Peer: Peer{Node: "db1", Address: netip.MustParseAddrPort("10.0.0.5:3306")}, Life: "life1", Alive: true}
+	two = Member{Peer: Peer{Node: "db2", Address: netip.MustParseAddrPort("10.0.0.6:3306")}, Life: "life2", Alive: true}
 )
 
 // bench is a keeper of db1, with a server and a ledger that say what happens.

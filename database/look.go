@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -19,7 +20,7 @@ func (k *Keeper) look(ctx context.Context) State {
 	g := k.standing
 	k.mu.Unlock()
 	s := k.o.Server.Look(ctx)
-	s.Problems = s.problemsIn(k.o.Group)
+	s.Problems = problemsIn(s, k.o.Group)
 	var read reading
 	if k.prover != nil && s.Up && !s.Writable && g.Data.Writer != "" && g.Data.Writer != g.Self && !g.Data.IsDetached() {
 		read = k.read(ctx, k.prover, g)
@@ -61,10 +62,10 @@ func (k *Keeper) look(ctx context.Context) State {
 
 // problemsIn are the problems with their commands for a group, and with a full disk in place of one
 // that is nearly full. The server may keep its own list, so that stays as it is.
-func (s State) problemsIn(group string) (out []Problem) {
+func problemsIn(s State, group string) (out []Problem) {
 	for _, p := range s.Problems {
 		if p.Code != problem.DiskLow || s.FullDisk == "" {
-			out = append(out, p.of(group))
+			out = append(out, dbstate.ForGroup(p, group))
 		}
 	}
 	if s.FullDisk != "" {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // perform does a step. What it is done for may have changed since: every command to the ledger quotes
@@ -43,7 +44,7 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 	case enrol:
 		err = k.enrol(ctx)
 	case mend:
-		if k.Report().problem(func(p Problem) bool { return p.Mendable && (p.Breaks || p.Warns || p.Remedy != "") }) != "" {
+		if dbstate.FirstProblem(k.Report().State, func(p Problem) bool { return p.Mendable && (p.Breaks || p.Warns || p.Remedy != "") }) != "" {
 			log.Warn("fixing a problem on the database server")
 		} else { // routine, as after a switchover
 			log.Info("solevip is handling a temporary condition on the database server; no action is needed")

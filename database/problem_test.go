@@ -15,7 +15,7 @@ import (
 
 func TestProblemsGetTheirGroupAndAFullDisk(t *testing.T) {
 	s := State{FullDisk: "/data", Problems: []Problem{{Code: problem.DiskLow}, {Remedy: "to write it", Verb: "init"}}}
-	got := s.problemsIn("my orders")
+	got := problemsIn(s, "my orders")
 	if len(got) != 2 || got[0].Advice() != "to write it: solevip db init 'my orders'" || got[1].Code != problem.DiskFull || !got[1].Warns {
 		t.Errorf("%+v", got)
 	}

@@ -33,26 +33,6 @@ type Prover interface {
 	Mend(ctx context.Context) error
 }
 
-// Heartbeat is the row that the writer commits about once a second.
-type Heartbeat struct {
-	// Data identifies the database that all copies are copies of: up to 32 letters and digits.
-	Data string
-	// Number grows with each heartbeat, whichever node writes.
-	Number uint64
-}
-
-// Expected is what the ledger says of a server's place in its group.
-type Expected struct {
-	// Partner is set on the writer: the only replica whose acknowledgement may end a commit. It is
-	// zero while the ledger names none; [Server.Pair] then names the next one.
-	Partner Peer
-	// Members are the servers of all other members.
-	Members []Peer
-	// Fork is set if the writer took over as a partner: the [State.Position] at which it did. The
-	// partner confirmed nothing that others have from the former writer beyond that.
-	Fork string
-}
-
 // Errors of [Prover.CommitHeartbeat].
 var (
 	ErrNotLogged   = errors.New("the server commits writes without recording them in its replication log")

@@ -77,7 +77,7 @@ func newProving(t *testing.T, alone time.Duration, s State, g Standing) *proving
 func newProvingAs(t *testing.T, alone time.Duration, s State, g Standing, more func(*prover) Server) *proving {
 	b := &proving{bench: &bench{tape: &tape{}}, newest: arbiter.Heartbeat{Data: "D", Epoch: 3, Number: 50}}
 	s.Copy, g.Data.Copies = "c1", "db1=c1 db2=c2"
-	b.prover = &prover{server: &server{tape: b.tape, state: s, fails: map[string]error{}}, row: Heartbeat{"D", 50}}
+	b.prover = &prover{server: &server{tape: b.tape, state: s, fails: map[string]error{}}, row: Heartbeat{Data: "D", Number: 50}}
 	if !s.Up { // it stays down until the test says what comes up
 		b.prover.fails["start"] = errors.New("not yet")
 	}
@@ -297,15 +297,15 @@ func TestAWriterIsItsData(t *testing.T) {
 		stopped, open bool
 		running       bool // somebody has started it open
 	}{
-		"the same data":                        {row: Heartbeat{"D", 50}, copy: "c1", open: true},
-		"a heartbeat that was not reported":    {row: Heartbeat{"D", 51}, copy: "c1", open: true},
-		"files that were moved after a stop":   {row: Heartbeat{"D", 50}, copy: "c9", stopped: true, open: true},
-		"an older snapshot":                    {row: Heartbeat{"D", 49}, copy: "c1"},
-		"an older backup after a stop":         {row: Heartbeat{"D", 49}, copy: "c9", stopped: true},
-		"a backup of the last second":          {row: Heartbeat{"D", 50}, copy: "c9"},
+		"the same data":                        {row: Heartbeat{Data: "D", Number: 50}, copy: "c1", open: true},
+		"a heartbeat that was not reported":    {row: Heartbeat{Data: "D", Number: 51}, copy: "c1", open: true},
+		"files that were moved after a stop":   {row: Heartbeat{Data: "D", Number: 50}, copy: "c9", stopped: true, open: true},
+		"an older snapshot":                    {row: Heartbeat{Data: "D", Number: 49}, copy: "c1"},
+		"an older backup after a stop":         {row: Heartbeat{Data: "D", Number: 49}, copy: "c9", stopped: true},
+		"a backup of the last second":          {row: Heartbeat{Data: "D", Number: 50}, copy: "c9"},
 		"an empty disk":                        {copy: "c9"},
-		"another database":                     {row: Heartbeat{"E", 90}, copy: "c1"},
-		"an older backup that somebody opened": {row: Heartbeat{"D", 49}, copy: "c9", running: true},
+		"another database":                     {row: Heartbeat{Data: "E", Number: 90}, copy: "c1"},
+		"an older backup that somebody opened": {row: Heartbeat{Data: "D", Number: 49}, copy: "c9", running: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -333,9 +333,9 @@ func TestADumpThatIsLoadedIntoTheWriterClosesNothing(t *testing.T) {
 		b := newProving(t, time.Minute, open, serving)
 		b.after(1100 * time.Millisecond)
 		last := b.told().Applied
-		b.prover.set(func() { b.prover.row = Heartbeat{"E", 3} })
+		b.prover.set(func() { b.prover.row = Heartbeat{Data: "E", Number: 3} })
 		want(t, b.after(time.Second))
-		if row, _ := b.prover.LastHeartbeat(t.Context()); row != (Heartbeat{"D", last + 1}) {
+		if row, _ := b.prover.LastHeartbeat(t.Context()); row != (Heartbeat{Data: "D", Number: last + 1}) {
 			t.Errorf("the row is %+v", row)
 		}
 	})

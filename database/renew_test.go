@@ -29,7 +29,7 @@ func (s ahead) Renew(ctx context.Context, from io.Reader, _ Extra, _ string) err
 	return s.do(ctx, "renew", func(*State) { delete(s.fails, "follow") })
 }
 
-var former = Member{Peer: Peer{"db3", netip.MustParseAddrPort("10.0.0.7:3306")}}
+var former = Member{Peer: Peer{Node: "db3", Address: netip.MustParseAddrPort("10.0.0.7:3306")}}
 
 // thirdMember runs the keeper of db1 after db2 took over from db3. A copy takes a minute.
 func thirdMember(t *testing.T, change func(*Standing, *ahead)) (*Keeper, *ahead, Standing) {

@@ -6,15 +6,6 @@ import (
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
-// Replay is what a promotion would find on a replica. The zero value promises nothing.
-type Replay struct {
-	// Blocked names an obstacle to replay that [Server.Complete] removes: a session, or a pause.
-	// [State.Unsure] may repeat it; any other text there counts as a second obstacle.
-	Blocked string
-	// SmallBacklog says that the received log would take at most about 30 s to replay.
-	SmallBacklog bool
-}
-
 // replayBlocked is [proof.Facts.ReplayBlocked]. It outlasts the obstacle while replay catches up,
 // or the verdict would get worse when a long query ends. It is called with the lock.
 func (k *Keeper) replayBlocked(now time.Duration, f proof.Facts) string {

@@ -30,8 +30,8 @@ func TestUnknownLagIsNotZero(t *testing.T) {
 			s.Connected, s.Lag, s.Log.At.Byte, r.applied.Number = false, -1, 100, 20
 		}, "[30000,800]"},
 	} {
-		m := Member{Peer: Peer{"a", address}, Fresh: true, Told: arbiter.Served{Facts: primary.String()}}
-		s, r := State{Up: true, Source: address, Connected: true, Log: &lag.Position{At: lag.Offset{Byte: 900}}}, reading{applied: Heartbeat{"d", 50}}
+		m := Member{Peer: Peer{Node: "a", Address: address}, Fresh: true, Told: arbiter.Served{Facts: primary.String()}}
+		s, r := State{Up: true, Source: address, Connected: true, Log: &lag.Position{At: lag.Offset{Byte: 900}}}, reading{applied: Heartbeat{Data: "d", Number: 50}}
 		row.change(&m, &s, &r)
 		is := Standing{Self: "b", Data: arbiter.Data{Writer: "a"}, Members: []Member{m}}.replication(s, r)
 		if got, _ := json.Marshal([]any{is.LagMS, is.LagBytes}); string(got) != row.want {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Restorer is a [Server] that takes new data from the operator's backup tool.
@@ -155,7 +156,7 @@ func (k *Keeper) catchUp(ctx context.Context, writer Peer) error {
 			} else if err == nil && arrived {
 				return nil
 			} else if err == nil && s.Source.IsValid() && !s.Applying {
-				err = errors.New(cmp.Or(s.problem(func(p Problem) bool { return p.Breaks }), "replay of the primary's log is stopped"))
+				err = errors.New(cmp.Or(dbstate.FirstProblem(s, func(p Problem) bool { return p.Breaks }), "replay of the primary's log is stopped"))
 			}
 			if moved = k.o.Clock(); err == nil {
 				failures = 0

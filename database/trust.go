@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
@@ -92,7 +93,7 @@ func (k *Keeper) noteGap(now time.Duration, s State) {
 		k.miss(k.recalled)
 		k.recalled = ""
 	}
-	why := s.problem(func(p Problem) bool { return p.Gap })
+	why := dbstate.FirstProblem(s, func(p Problem) bool { return p.Gap })
 	writer := g.Data.Writer == g.Self
 	lasts := writer && s.Writable && (why != "" || k.beating.unlogged != 0 && now-k.beating.unlogged <= proof.Fresh)
 	switch {
@@ -139,7 +140,7 @@ func (k *Keeper) Vouch(ctx context.Context) error {
 	g, extra := k.standing, k.report.Extra
 	k.mu.Unlock()
 	writer, _ := g.member(g.Data.Writer)
-	switch gap := s.problem(func(p Problem) bool { return p.Gap }); {
+	switch gap := dbstate.FirstProblem(s, func(p Problem) bool { return p.Gap }); {
 	case g.Data.Writer == "" || g.Data.Writer == g.Self:
 		return fmt.Errorf("%s is not a replica", g.Self)
 	case gap != "":

@@ -28,7 +28,7 @@ func TestOlderDataThatWaitAreClosedAndKeepThePartner(t *testing.T) {
 				b.prover.set(func() { b.prover.state, b.prover.fails["start"] = State{}, errors.New("not yet") })
 				b.after(3 * time.Second)
 				b.prover.set(func() {
-					b.prover.row, b.prover.state = Heartbeat{"D", 20}, State{Up: true, Writable: true, Waits: true, Life: row.life, Copy: row.copy}
+					b.prover.row, b.prover.state = Heartbeat{Data: "D", Number: 20}, State{Up: true, Writable: true, Waits: true, Life: row.life, Copy: row.copy}
 				})
 				did := b.after(time.Minute)
 				if b.Report().Writable || b.Fault() == "" || b.data().Partner != "db2" {
@@ -105,7 +105,7 @@ func TestAWriterWhoseDataWerePutBackMayClaimAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, time.Minute, State{}, serving)
 		b.after(time.Millisecond)
-		b.prover.set(func() { b.prover.row, b.prover.state = Heartbeat{"D", 49}, State{Up: true, Life: "new", Copy: "c9"} })
+		b.prover.set(func() { b.prover.row, b.prover.state = Heartbeat{Data: "D", Number: 49}, State{Up: true, Life: "new", Copy: "c9"} })
 		b.after(4 * time.Second)
 		if err := b.Demote(t.Context(), time.Second, false); err != nil {
 			t.Fatal(err)

@@ -100,7 +100,7 @@ func (k *Keeper) weigh(now time.Duration) {
 		a := k.vitals.ailment
 		*y = yield{why: a.String(), decided: true, inVain: y.inVain}
 		if a == onStorage || a == onServer || a == heartbeatsFail {
-			k.recovery = recovery{y.why, Heartbeat{g.Heartbeat.Data, max(g.Heartbeat.Number, k.beating.committed.Number) + 1}}
+			k.recovery = recovery{y.why, Heartbeat{Data: g.Heartbeat.Data, Number: max(g.Heartbeat.Number, k.beating.committed.Number) + 1}}
 		}
 	}
 }

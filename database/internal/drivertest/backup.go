@@ -1,5 +1,5 @@
-// Package drivertest lets the tests of each kind of server restore a backup through a real keeper. It
-// stands in for the ledger and for the way to the writer, and starts no server.
+// Package drivertest gives the tests of each driver the parts of the keeper that they need: the restore
+// of a backup, and the upkeep. It stands in for the ledger, and starts no server.
 package drivertest
 
 import (

@@ -42,3 +42,13 @@ func Briefly(ctx context.Context, limit time.Duration, is func() (bool, error)) 
 	defer cancel()
 	return Until(ctx, is) == nil
 }
+
+// Sleep reports false if ctx ends first.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

@@ -1,0 +1,39 @@
+package syncset
+
+import "github.com/solevip/solevip/internal/db/dbstate"
+
+// Who may release a waiting commit?
+//
+// To release a commit is to tell its client that it succeeded. That is safe only if the standby has
+// the commit, or if the ledger no longer lets the standby take over. So these may, and no timeout:
+//
+//  1. The synchronous standby, by its acknowledgement.
+//  2. The primary's keeper, after the ledger has dropped the standby or detached the database. It
+//     switches synchronous replication off, which releases all commits. With alone_after: never,
+//     only a detach does that.
+//  3. The primary's keeper, by the tasks that [releases] returns.
+//
+// A driver applies the same two conditions inside a step. Pair may release what the new standby has
+// received. A demotion or a base backup may release solevip's heartbeat while no client waits.
+// Otherwise a demotion kills the server or its sessions, and the clients get an error.
+//
+// A foreign replica or a client's cancel can release a commit without that right. The [Tracker] then
+// counts it as unconfirmed, and evicts the replica. Package hold keeps the reply to a cancelled
+// commit from its client.
+
+// releases returns the tasks that end waits which protect nothing.
+func releases(seen dbstate.Acks, synchronous bool) []dbstate.Task {
+	switch {
+	case !synchronous && seen.StillWaiting:
+		// PostgreSQL's checkpointer applies the switch of case 2, and may be busy for minutes.
+		return []dbstate.Task{dbstate.CancelWaits}
+	case !seen.Stuck:
+		return nil
+	case seen.HeartbeatBlocksLock:
+		// No client waits for the heartbeat, and it must not keep a backup from its lock.
+		return []dbstate.Task{dbstate.ReleaseHeartbeat}
+	}
+	// A MariaDB or MySQL standby doesn't repeat an acknowledgement that was lost with its connection.
+	// The driver asks the standby, and releases only what that has received.
+	return []dbstate.Task{dbstate.ReleaseCommits}
+}

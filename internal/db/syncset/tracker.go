@@ -1,0 +1,148 @@
+// Package syncset answers for every kind of database: did the right standby acknowledge?
+//
+// A server accepts the acknowledgement of any replica that asks for it, and can end a commit without
+// one. Such commits are unconfirmed until the standby is proved to have them. tracker.go keeps that
+// account, and decides when a replica is evicted. release.go decides when a waiting commit may end.
+//
+// The package is pure. Drivers know how to identify, evict and ask a replica.
+package syncset
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// ConfirmLimit is how long commits may stay unconfirmed where more of them can follow unnoticed. A
+// standby that was displaced needs half of it to reconnect.
+const ConfirmLimit = 4 * time.Second
+
+// Verdict is what follows from the observations so far.
+type Verdict struct {
+	// Unsure says why the standby may lack a commit that has ended. The standby stays, but isn't
+	// shown as able to take over.
+	Unsure string
+	// Broken is set when the standby must be dropped for that reason.
+	Broken problem.Code
+	// Silent says that the standby must count as not acknowledging, although it seems connected.
+	Silent bool
+	Tasks  []dbstate.Task
+}
+
+// Tracker follows the acknowledgements of one server. The zero value is ready.
+type Tracker struct {
+	last        dbstate.Acks
+	synchronous bool   // commits waited at the last observation
+	raised      uint64 // counts the causes of unconfirmed commits
+	unconfirmed unconfirmed
+}
+
+// unconfirmed describes the commits that have ended, and that the standby may lack.
+type unconfirmed struct {
+	cause       string        // "" if there are none
+	deadline    time.Duration // 0 if they may stay unconfirmed until the standby is dropped as silent
+	interrupted bool          // the wait of one of them was cut short
+}
+
+// Observe takes a check of the server. Checks must come in the order in which they began.
+func (t *Tracker) Observe(now time.Duration, s dbstate.State) Verdict {
+	if s.Acks == nil {
+		return Verdict{}
+	}
+	seen, synchronous := *s.Acks, s.Writable && s.Waits
+	if seen.Process != t.last.Process {
+		*t = Tracker{raised: t.raised + 1}
+	}
+	t.noteCauses(now, seen)
+	// Interrupted commits never wait for long, so only a new acknowledgement shows a live standby.
+	silent := t.unconfirmed.interrupted && seen.Received == t.last.Received
+	t.last, t.synchronous = seen, synchronous
+	v := Verdict{Tasks: releases(seen, synchronous)}
+	if !synchronous { // the ledger promises nothing, or the standby is dropped for this alone
+		t.unconfirmed.deadline = 0
+		return v
+	}
+	v.Silent = silent
+	v.Unsure, v.Broken = t.judge(now)
+	if !t.onlyStandbyAcknowledges() {
+		v.Tasks = append(v.Tasks, dbstate.Evict)
+	}
+	if t.unconfirmed.cause != "" {
+		v.Tasks = append(v.Tasks, dbstate.Confirm)
+	}
+	return v
+}
+
+// noteCauses records why commits may have ended without the standby since the last observation.
+func (t *Tracker) noteCauses(now time.Duration, seen dbstate.Acks) {
+	changed := func(is, was uint64) bool { return is != 0 && is != was }
+	if changed(seen.Interrupted, t.last.Interrupted) {
+		t.raise(now, "the wait of some commits was interrupted (by KILL QUERY or a client timeout)", false)
+		t.unconfirmed.interrupted = true
+	}
+	// A mark that an earlier process or an asynchronous phase has left sets no deadline.
+	if changed(seen.Asynchronous, t.last.Asynchronous) {
+		t.raise(now, "transactions committed while synchronous replication was off", t.synchronous)
+	}
+	// A replica that has left since the last observation could acknowledge until it left.
+	if foreign := cmp.Or(seen.Foreign, t.last.Foreign); foreign != "" || changed(seen.Evicted, t.last.Evicted) {
+		t.raise(now, cmp.Or(foreign, "another replica")+" acknowledged commits", seen.Displaces && (t.synchronous || seen.Foreign != ""))
+	}
+}
+
+func (t *Tracker) raise(now time.Duration, cause string, limited bool) {
+	t.raised++
+	t.unconfirmed.cause = cause
+	if limited && t.unconfirmed.deadline == 0 {
+		t.unconfirmed.deadline = now + ConfirmLimit
+	}
+}
+
+// judge has the gravest case first.
+func (t *Tracker) judge(now time.Duration) (unsure string, broken problem.Code) {
+	const pending = ", and the synchronous standby has not confirmed them"
+	switch u := t.unconfirmed; {
+	case t.last.Impersonates:
+		return t.last.Foreign + " acknowledges commits under the synchronous standby's name", problem.Stranger
+	case u.deadline != 0 && now >= u.deadline:
+		return u.cause + pending, problem.Unconfirmed
+	case u.cause != "":
+		return u.cause + pending, ""
+	case t.last.Unidentified:
+		return "solevip has not yet identified which replica acknowledges commits", ""
+	}
+	return "", ""
+}
+
+func (t *Tracker) onlyStandbyAcknowledges() bool { return t.last.Foreign == "" && !t.last.Unidentified }
+
+// Proof is an attempt to show that the standby has everything. It covers only the causes that were
+// known when it began. The zero value covers none.
+type Proof struct {
+	began  time.Duration
+	covers uint64
+}
+
+// BeginQuery is called before the standby itself is asked what it has received.
+func (t *Tracker) BeginQuery(now time.Duration) Proof { return Proof{now, t.raised} }
+
+// BeginHeartbeat is called before a heartbeat. Its acknowledgement covers all earlier commits,
+// unless another replica may send it.
+func (t *Tracker) BeginHeartbeat(now time.Duration) Proof {
+	if !t.synchronous || !t.onlyStandbyAcknowledges() {
+		return Proof{}
+	}
+	return t.BeginQuery(now)
+}
+
+// Proved takes an attempt that has succeeded. The next observation shows the result.
+func (t *Tracker) Proved(p Proof) {
+	switch u := &t.unconfirmed; {
+	case p.covers == t.raised:
+		*u = unconfirmed{}
+	case u.deadline != 0: // what is left is no older than the attempt
+		u.deadline = max(u.deadline, p.began+ConfirmLimit)
+	}
+}
