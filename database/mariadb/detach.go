@@ -15,24 +15,26 @@ import (
 	"github.com/solevip/solevip/database/internal/setup"
 )
 
-// Detach implements [database.Detacher]. The drop-in goes last: while it is there, the package
-// can't be removed.
-func (s *Server) Detach(ctx context.Context, writer bool) ([]database.Step, error) {
-	f, err := s.ask(ctx)
+// detach removes the drop-in last: while it exists, the package can't be removed.
+func (in *installer) detach(ctx context.Context, server database.Server, primary bool) ([]database.Step, error) {
+	f, err := in.db.readFacts(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var steps []database.Step
 	if f.set["rpl_semi_sync_master_enabled"] == "ON" || f.set["rpl_semi_sync_slave_enabled"] == "ON" || f.set["rpl_semi_sync_master_timeout"] == mysqlbase.WaitForever {
-		steps = append(steps, database.Step{Text: "turn semi-synchronous replication off: commits no longer wait for a replica", Do: s.with((*session).endSemiSync)})
+		off := func(ctx context.Context) error {
+			return in.db.withFacts(ctx, func(c *session, f facts) error { return in.endSemiSync(ctx, c, f) })
+		}
+		steps = append(steps, database.Step{Text: "turn semi-synchronous replication off: commits no longer wait for a replica", Do: off})
 	}
-	if writer && f.set["read_only"] != "OFF" {
-		steps = append(steps, database.OpenStep(s))
+	if primary && f.set["read_only"] != "OFF" {
+		steps = append(steps, database.OpenStep(server))
 	}
-	files, err := s.ordinaryFiles(writer)
+	files, err := in.detachFiles(primary)
 	steps = append(steps, files...)
-	if s.o.Control == "" {
-		steps = append(steps, s.host.Unit().Detach(ctx)...)
+	if in.o.Control == "" {
+		steps = append(steps, in.host.Unit().Detach(ctx)...)
 	}
 	return steps, err
 }
@@ -40,22 +42,18 @@ func (s *Server) Detach(ctx context.Context, writer bool) ([]database.Step, erro
 // receiverTime is how long the restart of a replica's receiver may take.
 const receiverTime = 30 * time.Second
 
-// endSemiSync has the server neither wait nor acknowledge. A replica goes on replicating.
-func (c *session) endSemiSync(ctx context.Context) error {
-	f, err := c.facts(ctx)
-	if err != nil {
+// endSemiSync makes the server neither wait nor acknowledge. A replica keeps replicating.
+func (in *installer) endSemiSync(ctx context.Context, c *session, f facts) error {
+	if err := in.db.setSemiSync(ctx, false); err != nil {
 		return err
 	}
-	if err := c.s.wait(ctx, false); err != nil {
-		return err
-	}
-	if err := c.s.liftBars(ctx, true); err != nil {
+	if err := in.replication.unlockAccounts(ctx, true); err != nil {
 		return err
 	}
 	off := []string{"SET GLOBAL rpl_semi_sync_slave_enabled = OFF"}
 	if f.replica != nil && f.replica["slave_sql_running"] == "Yes" {
 		// A receiver says whether it acknowledges when it connects.
-		if err := c.s.host.AwaitUnpaired(ctx, c.Session, f.replica.source(), "rpl_semi_sync_master_enabled"); err != nil {
+		if err := in.host.AwaitUnpaired(ctx, c.Session, f.replica.source(), "rpl_semi_sync_master_enabled"); err != nil {
 			return err
 		}
 		off = []string{"SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1", "STOP SLAVE IO_THREAD", off[0], "START SLAVE IO_THREAD"}
@@ -65,9 +63,10 @@ func (c *session) endSemiSync(ctx context.Context) error {
 	return c.Do(ctx, append(off, "SET GLOBAL rpl_semi_sync_master_timeout = DEFAULT")...)
 }
 
-// ordinaryFiles are the steps that rewrite solevip's settings, under each name that a release gave the file.
-func (s *Server) ordinaryFiles(writer bool) (steps []database.Step, err error) {
-	own := s.settingsFile()
+// detachFiles returns the steps that rewrite solevip's option file, under each name that a release
+// gave it.
+func (in *installer) detachFiles(primary bool) (steps []database.Step, err error) {
+	own := in.optionFile.path()
 	if own == "" {
 		return nil, nil
 	}
@@ -82,20 +81,20 @@ func (s *Server) ordinaryFiles(writer bool) (steps []database.Step, err error) {
 			return nil, err
 		}
 		found = true
-		steps = append(steps, rewrite(path, string(text), writer)...)
+		steps = append(steps, rewrite(path, string(text), primary)...)
 	}
-	if !found && !writer { // it was never set up, and would start writable
+	if !found && !primary { // it was never set up, and would start writable
 		return rewrite(own, "[mariadbd]\n", false), nil
 	}
 	return steps, nil
 }
 
-func rewrite(path, was string, writer bool) []database.Step {
-	text, starts := ordinary(was, writer), "read-only"
+func rewrite(path, was string, primary bool) []database.Step {
+	text, starts := detachedSettings(was, primary), "read-only"
 	if text == was {
 		return nil
 	}
-	if writer {
+	if primary {
 		starts = "writable"
 	}
 	return []database.Step{{
@@ -104,14 +103,14 @@ func rewrite(path, was string, writer bool) []database.Step {
 	}}
 }
 
-// noEvents is for a replica: scheduled events write past read_only. Its comment tells it from a line
-// of the administrator's.
+// noEvents is for a replica, because scheduled events write despite read_only. Its comment
+// distinguishes it from an administrator's line.
 const noEvents = "event_scheduler = OFF # by solevip db detach"
 
-// ordinary is the settings file of a detached server. Lines that somebody else added stay.
-func ordinary(was string, writer bool) string {
+// detachedSettings is the settings file of a detached server. Lines that somebody else added stay.
+func detachedSettings(was string, primary bool) string {
 	text := "# Left by solevip db detach. The server needs these settings; solevip doesn't manage it any more.\n[mariadbd]\n"
-	if !writer {
+	if !primary {
 		text += "read_only = ON\n" + noEvents + "\n"
 	}
 	if _, below, found := strings.Cut(was, "[mariadbd]\n"); found {

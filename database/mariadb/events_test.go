@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/tier"
 )
 
@@ -52,4 +53,19 @@ func TestScheduledEvents(t *testing.T) {
 	if b.get("SELECT @@event_scheduler") != "ON" {
 		t.Error("no events run after a restart")
 	}
+}
+
+// A drain stops the scheduler while the server is still writable. The next primary must start it.
+func TestADrainIsNotRecordedAsEventsOff(t *testing.T) {
+	tier.Lab(t)
+	a, _ := newPair(t)
+	a.do("SET GLOBAL event_scheduler = ON")
+	must(t, a.Upkeep(a.ctx(), dbstate.RecordEvents))
+	must(t, a.Drain(a.ctx()))
+	a.do("SET GLOBAL read_only = OFF") // as in the middle of the drain
+	if err := a.Upkeep(a.ctx(), dbstate.RecordEvents); err == nil || a.get("SELECT COUNT(*) FROM solevip.event") != "1" {
+		t.Errorf("events were recorded during a drain: %v", err)
+	}
+	must(t, a.Reopen(a.ctx()))
+	must(t, a.Upkeep(a.ctx(), dbstate.RecordEvents))
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/solevip/solevip/database/internal/logfile"
 )
 
 // gtid names a transaction: the server that wrote it first gave it the next number of its domain.
@@ -104,3 +106,5 @@ func (p position) newest() position {
 		return slices.ContainsFunc(p, func(o gtid) bool { return o.domain == g.domain && o.server == g.server && o.number > g.number })
 	})
 }
+
+func gtidOf(t logfile.Transaction) gtid { return gtid{t.Domain, t.Server, t.Number} }

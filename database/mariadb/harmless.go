@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/solevip/solevip/database/internal/logfile"
@@ -16,10 +17,18 @@ import (
 	"github.com/solevip/solevip/durable"
 )
 
-// A transaction that the writer lacks is harmless if it changed no data: a heartbeat that nobody
-// confirmed, or ANALYZE TABLE on a replica. It has still taken the GTID number of the writer's next
-// transaction, and strict mode stops the applier there. The applier is let past that one place, and
-// the log stays as it is.
+// sqlThread starts a replica's applier, if necessary past harmless errant transactions.
+type sqlThread struct {
+	o *Options
+
+	mu      sync.Mutex
+	harmful string // the log's state when its last transactions were found to be harmful
+}
+
+// An errant transaction is harmless if it changed no data: an unconfirmed heartbeat, or ANALYZE
+// TABLE on a replica. It has still taken the GTID number of the primary's next transaction, so
+// strict mode stops the applier there. The applier is allowed past that one place, and the log
+// stays as it is.
 
 const (
 	errOutOfOrder = "1950"
@@ -36,8 +45,8 @@ var errHarmful = errors.New("the binary log has errant transactions that may hav
 // that the server executes.
 var maintenance = regexp.MustCompile("(?is)^(use `[^`]*`; )?(\\s|/\\*[^!M*][^*]*\\*/)*((ANALYZE|OPTIMIZE)\\s+TABLES?|FLUSH)\\b")
 
-// isHarmless judges one event, as SHOW BINLOG EVENTS shows it. The writer's next heartbeat can
-// overwrite a row that was updated, but not one that was inserted.
+// isHarmless classifies one event of SHOW BINLOG EVENTS. The primary's next heartbeat can overwrite
+// a row that was updated, but not one that was inserted.
 func isHarmless(kind, info string) bool {
 	switch kind {
 	case "Query":
@@ -50,9 +59,9 @@ func isHarmless(kind, info string) bool {
 	return false
 }
 
-// harmlessTail fails with errHarmful unless the log has all of some transactions, and each extra
+// harmlessTail fails with errHarmful unless the log has all the given transactions, and each errant
 // one since the first is harmless. It returns where the log ends without them.
-func (c *session) harmlessTail(ctx context.Context, which position, isExtra func(gtid) bool) (end position, err error) {
+func (c *session) harmlessTail(ctx context.Context, which position, isErrant func(gtid) bool) (end position, err error) {
 	files, err1 := c.Rows(ctx, "SHOW BINARY LOGS")
 	base, err2 := c.Row(ctx, "SELECT @@log_bin_basename AS path")
 	if err := errors.Join(err1, err2); err != nil {
@@ -60,7 +69,7 @@ func (c *session) harmlessTail(ctx context.Context, which position, isExtra func
 	}
 	for _, file := range slices.Backward(files) {
 		name := file["log_name"]
-		seen, err := c.harmlessIn(ctx, filepath.Join(filepath.Dir(base["path"]), name), isExtra)
+		seen, err := c.harmlessIn(ctx, filepath.Join(filepath.Dir(base["path"]), name), isErrant)
 		if err != nil {
 			return nil, err
 		}
@@ -70,35 +79,35 @@ func (c *session) harmlessTail(ctx context.Context, which position, isExtra func
 		}
 		begins, _ := parsePosition(row["at"])
 		which = slices.DeleteFunc(slices.Clone(which), func(g gtid) bool { return slices.Contains(seen, g) })
-		end = slices.DeleteFunc(slices.Concat(end, seen, begins), isExtra).last()
-		if len(which) == 0 && !slices.ContainsFunc(begins, isExtra) {
+		end = slices.DeleteFunc(slices.Concat(end, seen, begins), isErrant).last()
+		if len(which) == 0 && !slices.ContainsFunc(begins, isErrant) {
 			return end, nil
 		}
 	}
 	return nil, errHarmful
 }
 
-// harmlessIn judges the extra transactions of one file. It returns the last of each domain and
-// server, of the extra ones and of the others.
-func (c *session) harmlessIn(ctx context.Context, path string, isExtra func(gtid) bool) (position, error) {
-	var extra, others position
+// harmlessIn checks the errant transactions of one file. It returns the last transaction of each
+// domain and server, both of the errant ones and of the others.
+func (c *session) harmlessIn(ctx context.Context, path string, isErrant func(gtid) bool) (position, error) {
+	var errant, others position
 	note := func(g gtid) {
 		to := &others
-		if isExtra(g) {
-			to = &extra
+		if isErrant(g) {
+			to = &errant
 		}
 		*to = append(slices.DeleteFunc(*to, func(o gtid) bool { return o.domain == g.domain && o.server == g.server }), g)
 	}
 	from := ""
-	log, err := logfile.Read(c.s.o.Data, path, func(_ logfile.Log, t logfile.Transaction) {
-		if note(gtidOf(t)); from == "" && len(extra) > 0 {
+	log, err := logfile.Read(c.db.o.Data, path, func(_ logfile.Log, t logfile.Transaction) {
+		if note(gtidOf(t)); from == "" && len(errant) > 0 {
 			from = fmt.Sprint(t.Offset)
 		}
 	})
 	if err != nil || log.Encrypted { // only the server can read it
 		from = "4"
 	}
-	for inExtra := false; from != ""; {
+	for inErrant := false; from != ""; {
 		events, err := c.Rows(ctx, fmt.Sprintf("SHOW BINLOG EVENTS IN %s FROM %s LIMIT %d", mysqlbase.Quote(filepath.Base(path)), from, eventsAtOnce))
 		if err != nil {
 			return nil, err
@@ -106,9 +115,9 @@ func (c *session) harmlessIn(ctx context.Context, path string, isExtra func(gtid
 		for _, e := range events {
 			if g, is := gtidIn(e); is {
 				note(g)
-				inExtra = isExtra(g)
+				inErrant = isErrant(g)
 			}
-			if inExtra && !isHarmless(e["event_type"], e["info"]) {
+			if inErrant && !isHarmless(e["event_type"], e["info"]) {
 				return nil, errHarmful
 			}
 		}
@@ -116,7 +125,7 @@ func (c *session) harmlessIn(ctx context.Context, path string, isExtra func(gtid
 			from = events[len(events)-1]["end_log_pos"]
 		}
 	}
-	return append(extra, others...), nil
+	return append(errant, others...), nil
 }
 
 // gtidIn reads a Gtid event, which is shown like "BEGIN GTID 0-1-9 cid=4".
@@ -129,50 +138,50 @@ func gtidIn(event map[string]string) (gtid, bool) {
 	return gtid{}, false
 }
 
-// passed are the harmless transactions that the applier went past, except those with which the log ends.
-func (s *Server) passed(end position) position {
-	text, _ := local.ReadNote(filepath.Join(s.o.Data, passedNote))
+// passed returns the harmless transactions that the applier went past, except at the log's end.
+func (st *sqlThread) passed(end position) position {
+	text, _ := local.ReadNote(filepath.Join(st.o.Data, passedNote))
 	all, _ := parsePosition(string(text))
 	return slices.DeleteFunc(all, func(g gtid) bool { return slices.Contains(end, g) })
 }
 
-func (s *Server) notePassed(which position) error {
-	return durable.WriteFile(filepath.Join(s.o.Data, passedNote), []byte(append(s.passed(nil), which...).newest().String()))
+func (st *sqlThread) notePassed(which position) error {
+	return durable.WriteFile(filepath.Join(st.o.Data, passedNote), []byte(append(st.passed(nil), which...).newest().String()))
 }
 
 // mayStepOver reports whether strict mode has stopped the applier, for a reason that may be harmless.
-func (s *Server) mayStepOver(f facts) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return f.replica.receives() && !f.replica.applies() && f.replica["last_sql_errno"] == errOutOfOrder && s.harmful != f.set["gtid_binlog_state"]
+func (st *sqlThread) mayStepOver(f facts) bool {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	return f.replica.receives() && !f.replica.applies() && f.replica["last_sql_errno"] == errOutOfOrder && st.harmful != f.set["gtid_binlog_state"]
 }
 
 // stepOver lets an applier that strict mode has stopped go past harmless transactions.
-func (c *session) stepOver(ctx context.Context, f facts) error {
+func (st *sqlThread) stepOver(ctx context.Context, c *session, f facts) error {
 	logged, err1 := parsePosition(f.set["gtid_binlog_pos"])
 	applied, err2 := parsePosition(f.set["gtid_slave_pos"])
 	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
-	isExtra := func(g gtid) bool { return !applied.reaches(position{g}) }
-	which := slices.DeleteFunc(logged, func(g gtid) bool { return !isExtra(g) })
+	isErrant := func(g gtid) bool { return !applied.reaches(position{g}) }
+	which := slices.DeleteFunc(logged, func(g gtid) bool { return !isErrant(g) })
 	err := errHarmful
 	if len(which) > 0 {
-		_, err = c.harmlessTail(ctx, which, isExtra)
+		_, err = c.harmlessTail(ctx, which, isErrant)
 	}
 	if errors.Is(err, errHarmful) {
-		c.s.mu.Lock()
-		c.s.harmful = f.set["gtid_binlog_state"]
-		c.s.mu.Unlock()
+		st.mu.Lock()
+		st.harmful = f.set["gtid_binlog_state"]
+		st.mu.Unlock()
 	}
 	if err != nil {
 		return err
 	}
-	if err := c.s.notePassed(which); err != nil {
+	if err := st.notePassed(which); err != nil {
 		return err
 	}
-	c.s.o.Log.Info("resuming replication past errant transactions that changed no data", "last", which.String())
-	return c.leniently(ctx, func() error {
+	st.o.Log.Info("resuming replication past errant transactions that changed no data", "last", which.String())
+	return c.withoutStrictMode(ctx, func() error {
 		if err := c.Exec(ctx, "START SLAVE SQL_THREAD"); err != nil {
 			return err
 		}
@@ -191,10 +200,21 @@ func (c *session) nextApplied(ctx context.Context, from string) (f facts, err er
 	return f, err
 }
 
-// leniently does something without strict mode. If that stays off, a look finds it, and Mend sets it.
-func (c *session) leniently(ctx context.Context, do func() error) error {
+// withoutStrictMode suspends strict mode for a function. If it stays off, a check reports that, and
+// fix restores it.
+func (c *session) withoutStrictMode(ctx context.Context, do func() error) error {
 	if err := c.Exec(ctx, "SET GLOBAL gtid_strict_mode = OFF"); err != nil {
 		return err
 	}
 	return errors.Join(do(), c.Exec(ctx, "SET GLOBAL gtid_strict_mode = ON"))
+}
+
+// start leaves it to the applier to report errant transactions that aren't harmless.
+func (st *sqlThread) start(ctx context.Context, c *session, f facts) error {
+	if st.mayStepOver(f) {
+		if err := st.stepOver(ctx, c, f); !errors.Is(err, errHarmful) {
+			return err
+		}
+	}
+	return c.Exec(ctx, "START SLAVE SQL_THREAD")
 }

@@ -73,9 +73,9 @@ func TestLifeEndsAlthoughTheProcessLooksTheSame(t *testing.T) {
 			must(t, a.Kill(a.ctx()))
 			must(t, b.Kill(b.ctx()))
 			must(t, b.Start(b.ctx(), database.Replica))
-			f, err := b.ask(b.ctx())
+			f, err := b.probe.db.readFacts(b.ctx())
 			must(t, err)
-			if f.process = former; b.life(f) == life {
+			if f.process = former; b.probe.incarnation(f) == life {
 				t.Error("the life outlasts the reboot")
 			}
 		})

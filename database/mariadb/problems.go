@@ -1,24 +1,29 @@
 package mariadb
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/relaysync"
+	"github.com/solevip/solevip/database/internal/runner"
+	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// weight is what a wrong setting means for the partnership.
+// weight says whether a wrong setting disqualifies the synchronous standby.
 type weight int
 
 const (
 	warns weight = iota
 	breaks
-	breaksReplica // on the writer it warns
+	breaksReplica // on the primary it warns
 )
 
 // rule is what a setting must be.
@@ -27,20 +32,20 @@ type rule struct {
 	why        string // after "SETTING is VALUE: "
 	weight     weight
 	file       bool // it can't be changed while the server runs
-	mends      bool // solevip sets it back
+	fixable    bool // solevip sets it back
 }
 
 var rules = []rule{
 	{name: "log_slave_updates", want: "ON", why: "after a promotion, the binary log would be missing the replicated transactions", weight: breaksReplica, file: true},
-	{name: "gtid_strict_mode", want: "ON", why: "a replica would accept out-of-order transactions, and could diverge unnoticed", weight: breaks, mends: true},
-	{name: "sync_binlog", want: "1", why: "a power cut loses acknowledged writes", weight: breaks, mends: true},
-	{name: "innodb_flush_log_at_trx_commit", want: "1", why: "a power cut loses acknowledged writes", weight: breaks, mends: true},
+	{name: "gtid_strict_mode", want: "ON", why: "a replica would accept out-of-order transactions, and could diverge unnoticed", weight: breaks, fixable: true},
+	{name: "sync_binlog", want: "1", why: "a power cut loses acknowledged writes", weight: breaks, fixable: true},
+	{name: "innodb_flush_log_at_trx_commit", want: "1", why: "a power cut loses acknowledged writes", weight: breaks, fixable: true},
 	{name: "innodb_doublewrite", want: "ON", why: "a power cut can corrupt the data", weight: warns, file: true},
 	{name: "slave_skip_errors", want: "OFF", why: "a replica skips transactions that fail to apply", weight: breaksReplica, file: true},
-	{name: "slave_exec_mode", want: "STRICT", why: "a replica skips transactions that fail to apply", weight: breaks, mends: true},
+	{name: "slave_exec_mode", want: "STRICT", why: "a replica skips transactions that fail to apply", weight: breaks, fixable: true},
 }
 
-// waiting are the rules for a server whose commits wait. To switch the wait on sets them.
+// waiting are the rules for a semi-synchronous primary. setSemiSync applies them.
 var waiting = []rule{
 	{name: "rpl_semi_sync_master_timeout", want: mysqlbase.WaitForever, why: "after that timeout, commits succeed without a replica's acknowledgement", weight: breaks},
 	{name: "rpl_semi_sync_master_wait_point", want: "AFTER_SYNC", why: "other sessions can see writes that a failover may lose", weight: breaks},
@@ -62,7 +67,7 @@ func (r rule) problem(f facts) database.Problem {
 	if r.file {
 		remedy = fmt.Sprintf("set %s = %s in the server's option file, and restart the server", r.name, r.want)
 	}
-	p := database.Problem{Code: problem.UnsafeSetting, Text: fmt.Sprintf("%s is %s: %s", r.name, got, r.why), Remedy: remedy, Mendable: r.mends}
+	p := database.Problem{Code: problem.UnsafeSetting, Text: fmt.Sprintf("%s is %s: %s", r.name, got, r.why), Remedy: remedy, Mendable: r.fixable}
 	p.Breaks = r.weight == breaks || r.weight == breaksReplica && f.replica != nil
 	p.Warns = !p.Breaks
 	return p
@@ -76,17 +81,17 @@ func (f facts) brokenRules() []rule {
 	return slices.DeleteFunc(check, func(r rule) bool { return !r.brokenBy(f) })
 }
 
-// waits reports whether commits wait for a replica exactly as [session.wait] set it.
+// waits reports whether commits wait for a replica exactly as setSemiSync set it.
 func (f facts) waits() bool {
 	return f.set["rpl_semi_sync_master_enabled"] == "ON" && !f.timedOut() && !slices.ContainsFunc(waiting, func(r rule) bool { return r.brokenBy(f) })
 }
 
-// timedOut reports whether the server has given the wait up by itself.
+// timedOut reports whether the server has fallen back to asynchronous replication.
 func (f facts) timedOut() bool {
 	return f.set["rpl_semi_sync_master_enabled"] == "ON" && f.counts["rpl_semi_sync_master_status"] == "OFF"
 }
 
-func (s *Server) problems(f facts) []database.Problem {
+func (pr *probe) problems(ctx context.Context, f facts) []database.Problem {
 	var out []database.Problem
 	add := func(code problem.Code, remedy, text string) {
 		out = append(out, database.Problem{Code: code, Text: text, Remedy: remedy, Breaks: true})
@@ -103,30 +108,27 @@ func (s *Server) problems(f facts) []database.Problem {
 	if f.inEngineLog() {
 		add(problem.UnsafeSetting, "remove binlog_storage_engine from the server's option file", "the binary log is kept inside InnoDB, which doesn't support lossless semi-synchronous replication")
 	}
-	out = append(out, s.host.Storage(f.set)...)
-	out = append(out, s.installationProblems(f)...)
-	out = append(out, s.replicaProblems(f)...)
-	out = append(out, s.relaySync.Problems(f.set[relaysync.Variable], s.storesRelaySync)...)
-	return append(out, s.tables.Found(s.o.Log, mysqlbase.SurveyEvery, s.surveyNow)...)
+	out = append(out, pr.host.Storage(f.set)...)
+	out = append(out, pr.installationProblems(f)...)
+	out = append(out, pr.replicaProblems(f)...)
+	out = append(out, pr.optionFile.relaySync.Problems(f.set[relaysync.Variable], pr.optionFile.storesRelaySync)...)
+	return append(out, pr.schema.Get(ctx, &pr.reads, schemaQuery, pr.schemaProblems)...)
 }
 
-// inEngineLog reports the binary log of 12.3 that InnoDB keeps.
-func (f facts) inEngineLog() bool {
-	return f.set["binlog_storage_engine"] != "" && !strings.EqualFold(f.set["binlog_storage_engine"], "none")
-}
+var schemaQuery = runner.Query{Name: "schema", Every: 10 * time.Minute, Limit: 30 * time.Second}
 
-func (s *Server) surveyNow(ctx context.Context) ([]database.Problem, error) {
-	c, err := s.wrap(s.host.Watch(ctx))
+func (pr *probe) schemaProblems(ctx context.Context) (_ []database.Problem, err error) {
+	defer func() { pr.logFailure(err) }()
+	c, err := pr.db.wrap(pr.host.Watch(ctx))
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	s.noteIndex(ctx, c)
 	tables, err := c.OtherEngines(ctx)
 	if err != nil {
 		return nil, err
 	}
-	users, err := c.powerful(ctx)
+	users, err := c.privilegedAccounts(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -134,8 +136,8 @@ func (s *Server) surveyNow(ctx context.Context) ([]database.Problem, error) {
 	return slices.Concat(tables, users, asleep), err
 }
 
-// powerful finds accounts over the network that write to a server though it is closed.
-func (c *session) powerful(ctx context.Context) ([]database.Problem, error) {
+// privilegedAccounts finds network accounts that can write despite read_only.
+func (c *session) privilegedAccounts(ctx context.Context) ([]database.Problem, error) {
 	rows, err := c.Rows(ctx, `SELECT DISTINCT grantee FROM information_schema.user_privileges WHERE privilege_type IN ('SUPER', 'READ_ONLY ADMIN', 'READ ONLY ADMIN')
 		AND grantee NOT LIKE '%@''localhost''' AND grantee NOT LIKE '''PUBLIC''%' ORDER BY 1 LIMIT 6`)
 	if err != nil || len(rows) == 0 {
@@ -150,4 +152,123 @@ func (c *session) powerful(ctx context.Context) ([]database.Problem, error) {
 		Text:   "these accounts can write to a read-only replica, which would break replication: " + mysqlbase.Few(names),
 		Remedy: "on the primary, for each of these accounts: REVOKE SUPER, READ_ONLY ADMIN ON *.* FROM " + names[0],
 	}}, nil
+}
+
+// replicaProblems finds what would make a failover fail, or lose writes.
+func (pr *probe) replicaProblems(f facts) []database.Problem {
+	r := f.replica
+	if r == nil {
+		return f.primaryProblems()
+	}
+	out := mysqlbase.ReplicaProblems(r, "SLAVE")
+	if r["last_sql_error"] != "" { // that problem comes first
+		out[0].Mendable = pr.sqlThread.mayStepOver(f)
+	}
+	add := func(is bool, p database.Problem) {
+		if is {
+			out = append(out, p)
+		}
+	}
+	const rebuild = ", then solevip db rebuild"
+	marked := f.set["replicate_events_marked_for_skip"]
+	add(marked != "" && marked != "REPLICATE", database.Problem{
+		Code:   problem.WritesLeftOut,
+		Text:   "the replica filters out writes: replicate_events_marked_for_skip is " + marked,
+		Remedy: "remove replicate_events_marked_for_skip from the server's option file" + rebuild, Breaks: true, Gap: true})
+	add(r["skip_counter"] != "0", database.Problem{
+		Code: problem.WritesLeftOut,
+		Text: "the replica skips writes: sql_slave_skip_counter is " + r["skip_counter"], Remedy: "rebuild the replica: on that server, run solevip db rebuild", Breaks: true, Gap: true})
+	add(f.count("slave_skipped_errors") > 0 && f.set["slave_skip_errors"] != "OFF", database.Problem{
+		Code: problem.WritesLeftOut,
+		Text: "the replica has skipped transactions that failed to apply", Remedy: "remove slave_skip_errors from the server's option file" + rebuild, Breaks: true, Gap: true})
+	add(r["using_gtid"] == "No", database.Problem{
+		Code: problem.ReplicationByHand,
+		Text: "the replica doesn't use GTIDs, so its position can't be compared with the primary's", Remedy: "rebuild the replica: on that server, run solevip db rebuild", Breaks: true})
+	add(r["sql_delay"] != "0", database.Problem{
+		Code:   problem.Behind,
+		Text:   "the replica is delayed by " + r["sql_delay"] + " s (MASTER_DELAY), and a failover would take at least that long",
+		Remedy: "on the delayed replica: STOP SLAVE; CHANGE MASTER TO MASTER_DELAY = 0; START SLAVE", Breaks: true})
+	add(r.limited(), database.Problem{
+		Code: problem.NotApplying,
+		Text: "the replica was started with UNTIL, so its SQL thread will stop at that position", Remedy: "STOP SLAVE; START SLAVE", Breaks: true, Mendable: r.receives()})
+	add(r.paused(), database.Problem{ // a promotion starts it
+		Code: problem.NotApplying,
+		Text: "the replication SQL thread was stopped", Remedy: "START SLAVE SQL_THREAD", Mendable: true})
+	add(!r.receives() && !r.applies() && r.left(f.set["gtid_slave_pos"]), database.Problem{
+		Code: problem.NotApplying,
+		Text: "replication was stopped before the relay log was applied; MariaDB discards the rest when replication restarts", Remedy: "START SLAVE", Breaks: true})
+	add(f.waitsAsReplica(), database.Problem{
+		Code: problem.NotApplying,
+		Text: "the replica's SQL thread is blocked: it waits for a semi-sync acknowledgement, as only a primary should", Remedy: "SET GLOBAL rpl_semi_sync_master_enabled = OFF", Breaks: true, Mendable: true})
+	for _, other := range f.others {
+		add(other.receives() || other.applies(), database.Problem{
+			Code:   problem.OtherSource,
+			Text:   "the replica also replicates from " + other["master_host"] + ", which creates errant transactions",
+			Remedy: fmt.Sprintf("STOP SLAVE %[1]s; RESET SLAVE %[1]s ALL", mysqlbase.Quote(other["connection_name"])), Breaks: true})
+	}
+	return out
+}
+
+// waitsAsReplica leaves out a replica that is being promoted: its receiver is stopped.
+func (f facts) waitsAsReplica() bool {
+	return f.replica.receives() && !f.writable() && f.set["rpl_semi_sync_master_enabled"] == "ON"
+}
+
+// primaryProblems do no harm until a failover or switchover.
+func (f facts) primaryProblems() []database.Problem {
+	var out []database.Problem
+	if filters := f.filters(); len(filters) > 0 {
+		out = append(out, database.Problem{
+			Code:   problem.UnsafeSetting,
+			Text:   "the primary can't become a replica later, because it has replication filters: " + strings.Join(filters, ", "),
+			Remedy: "remove the filter from the server's option file, and restart the server", Warns: true,
+		})
+	}
+	for _, other := range f.others {
+		out = append(out, database.Problem{Code: problem.OtherSource, Text: "the primary replicates from " + other["master_host"] + "; the new primary won't do so after a failover or switchover"})
+	}
+	return out
+}
+
+func (pr *probe) unitProblems() []database.Problem {
+	if pr.o.Control != "" {
+		return nil
+	}
+	u := pr.host.Unit()
+	return append(u.Missing(u.DropIn()), pr.host.UnitProblems()...)
+}
+
+// installationProblems finds missing programs, and a server that was started without its options.
+func (pr *probe) installationProblems(f facts) []database.Problem {
+	out := setup.Missing(programs())
+	if pr.o.Control == "" && lostOptions(f.process.ID) {
+		out = append(out, dropsOptions(pr.o.Unit))
+	}
+	return out
+}
+
+func dropsOptions(unitName string) database.Problem {
+	return database.Problem{
+		Code:    problem.DatabaseUnit,
+		Text:    unitName + " doesn't pass $MYSQLD_OPTS on: a crashed primary will need a rebuild, and scheduled events may run on a read-only server",
+		Remedy:  "give the unit an ExecStart that runs mariadbd with $MYSQLD_OPTS",
+		Command: problem.Command("systemctl", "edit", unitName),
+	}
+}
+
+// lostOptions reports whether a process has solevip's options in its environment, and not on its
+// command line. They are in the environment only if the drop-in was in force at its start.
+func lostOptions(pid int) bool {
+	role := []byte("--init-rpl-role=")
+	command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+	if len(command) == 0 || bytes.Contains(command, role) {
+		return false
+	}
+	environment, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
+	for variable := range bytes.SplitSeq(environment, []byte{0}) {
+		if bytes.HasPrefix(variable, []byte("MYSQLD_OPTS=")) {
+			return bytes.Contains(variable, role)
+		}
+	}
+	return false
 }

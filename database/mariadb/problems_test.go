@@ -63,10 +63,10 @@ func TestProblems(t *testing.T) {
 
 // surveyed is the state after tables and accounts were looked through anew.
 func (n *node) surveyed() database.State {
-	n.tables.Wait()
-	n.tables.Expire()
+	n.probe.reads.Wait(n.ctx())
+	n.probe.schema.Expire()
 	n.look()
-	n.tables.Wait()
+	n.probe.reads.Wait(n.ctx())
 	return n.look()
 }
 

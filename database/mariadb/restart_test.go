@@ -60,17 +60,17 @@ func TestSetupThatEndsHalfWay(t *testing.T) {
 
 func TestFormerSettingsFileIsMoved(t *testing.T) {
 	dir := t.TempDir()
-	s := &Server{o: &Options{Settings: dir + "/" + settingsName}}
+	s := &optionFile{o: &Options{Settings: dir + "/" + settingsName}}
 	kept := []string{"server_id = 7", "read_only = ON", "log_bin = binlog", "binlog_expire_logs_seconds = 86400", "bind_address = *", "max_connections = 500"}
 	former := settingsHead + strings.Join(kept, "\n") + "\n"
 	must(t, os.WriteFile(dir+"/"+formerName, []byte(former), 0o644))
-	if s.settingsFile() != dir+"/"+formerName {
-		t.Errorf("the file in force is %s", s.settingsFile())
+	if s.path() != dir+"/"+formerName {
+		t.Errorf("the file in force is %s", s.path())
 	}
 	plan := func() []database.Step {
 		f := facts{set: map[string]string{"server_id": "7", "log_bin": "ON", "log_bin_basename": "/data/binlog", "bind_address": "*"}}
-		file := s.readSettings()
-		return file.write(append(wanted(Plan{}, f, file), startsClosed))
+		file := s.read()
+		return file.write(append(wanted(Plan{}, f, file), startsReadOnly))
 	}
 	move := plan()[0]
 	must(t, move.Do(t.Context()))
@@ -84,7 +84,7 @@ func TestFormerSettingsFileIsMoved(t *testing.T) {
 		t.Error("the former file stays, or something is left to do")
 	}
 	must(t, move.Undo(t.Context()))
-	if now, _ := os.ReadFile(s.settingsFile()); string(now) != former {
+	if now, _ := os.ReadFile(s.path()); string(now) != former {
 		t.Errorf("taken back:\n%s", now)
 	}
 }

@@ -13,30 +13,25 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
-// MarkGap implements [database.GapMarker].
-func (s *Server) MarkGap(ctx context.Context, name string) error { return s.host.MarkGap(ctx, name) }
-
-// Describe implements [database.Restorer].
-func (s *Server) Describe(ctx context.Context) (any, error) {
-	s.admitMembers(ctx)
-	row, err := mysqlbase.Once(ctx, s.host.Session, "SELECT @@global.gtid_binlog_state AS state, @@log_bin_index AS logs")
+func (se *seeder) describe(ctx context.Context) (any, error) {
+	se.db.admitMembers(ctx, se.replicas.configured())
+	row, err := mysqlbase.Once(ctx, se.host.Session, "SELECT @@global.gtid_binlog_state AS state, @@log_bin_index AS logs")
 	if err != nil {
 		return nil, err
 	}
-	logs, err := logfile.Index(row["logs"], s.o.Data)
+	logs, err := logfile.Index(row["logs"], se.o.Data)
 	if len(logs) == 0 {
 		return nil, cmp.Or(err, errors.New("the server has no binary log"))
 	}
-	oldest, err := mysqlbase.Once(ctx, s.host.Session, "SELECT BINLOG_GTID_POS("+mysqlbase.Quote(filepath.Base(logs[0]))+", 4) AS at")
+	oldest, err := mysqlbase.Once(ctx, se.host.Session, "SELECT BINLOG_GTID_POS("+mysqlbase.Quote(filepath.Base(logs[0]))+", 4) AS at")
 	if err != nil {
 		return nil, err
 	}
-	return s.host.Describe(ctx, row["state"], oldest["at"])
+	return se.host.Describe(ctx, row["state"], oldest["at"])
 }
 
-// Restore implements [database.Restorer].
-func (s *Server) Restore(ctx context.Context, b database.Backup) error {
-	swap := s.beginExchange(ctx)
+func (se *seeder) restore(ctx context.Context, server database.Server, b database.Backup) error {
+	swap := se.beginExchange(ctx)
 	ready := func(ctx context.Context, o mysqlbase.Origin) error {
 		return swap.InFresh(func(dir *os.Root) error {
 			if err := cmp.Or(backup.Need(dir, "mysql", "MariaDB"), mysqlbase.NeedWhole(dir)); err != nil {
@@ -51,21 +46,16 @@ func (s *Server) Restore(ctx context.Context, b database.Backup) error {
 		})
 	}
 	stop := func(ctx context.Context) error {
-		_, err := mysqlbase.Once(ctx, s.host.Session, "STOP SLAVE")
+		_, err := mysqlbase.Once(ctx, se.host.Session, "STOP SLAVE")
 		return err
 	}
-	return s.host.Restore(ctx, s, swap, b, mysqlbase.Restoring{Ready: ready, Compare: s.compareBackup, Stop: stop})
+	return se.host.Restore(ctx, server, swap, b, mysqlbase.Restoring{Ready: ready, Compare: se.compareBackup, Stop: stop})
 }
 
-// compareBackup can't see a transaction that the writer lacks while it has later ones of the same
-// server. The writer's log has a hole there, so it refuses to send from that place.
-func (s *Server) compareBackup(ctx context.Context, o mysqlbase.Origin) error {
-	c, err := s.session(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	f, err := c.facts(ctx)
+// compareBackup can't detect a transaction that the primary lacks while it has later ones of the
+// same server. The primary's log has a hole there, so it refuses to send from that position.
+func (se *seeder) compareBackup(ctx context.Context, o mysqlbase.Origin) error {
+	f, err := se.db.facts(ctx)
 	at, err1 := parsePosition(f.set["gtid_slave_pos"])
 	has, err2 := parsePosition(o.Has)
 	purged, err3 := parsePosition(o.Purged)

@@ -3,6 +3,8 @@ package mariadb
 import (
 	"cmp"
 	"context"
+	"errors"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -11,32 +13,170 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/relaysync"
+	"github.com/solevip/solevip/database/internal/setup"
+	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/durable"
 )
 
-// Settings implements [database.Configurable].
-func (s *Server) Settings(ctx context.Context) ([]database.Setting, error) {
-	return s.host.Settings(ctx, "SELECT 1 FROM DUAL WHERE @@have_ssl = 'YES'")
+// optionFile is the option file in which solevip keeps its settings.
+type optionFile struct {
+	o         *Options
+	relaySync relaysync.Leftover
 }
 
-// PlanAdoption implements [database.Configurable]. The running server gets the values first: one
-// that it refuses must not reach its file, or it wouldn't start again.
-func (s *Server) PlanAdoption(ctx context.Context, wanted []database.Setting) (database.Adoption, error) {
-	can, manual, err := s.host.Adoptable(ctx, wanted)
+// The server reads a directory's files in the order of their names, and the last value counts.
+// Earlier releases wrote formerName, which comes before Red Hat's mariadb-server.cnf.
+const (
+	settingsName = "zz-solevip.cnf"
+	formerName   = "90-solevip.cnf"
+)
+
+const settingsHead = "# Written by solevip db init. A server that starts is closed: solevip opens the one that may take writes.\n[mariadbd]\n"
+
+// path is the file that has solevip's settings, or will have them; "" where there is no place for
+// one.
+func (of *optionFile) path() string {
+	path, former := of.places()
+	if _, err := os.Stat(path); err != nil && former != "" {
+		return former
+	}
+	return path
+}
+
+// places returns where the settings belong, and the file of an earlier release if it exists.
+func (of *optionFile) places() (path, former string) {
+	path = of.o.Settings
+	for _, dir := range []string{"/etc/mysql/mariadb.conf.d", "/etc/my.cnf.d"} {
+		if info, err := os.Stat(dir); path == "" && of.o.Control == "" && err == nil && info.IsDir() {
+			path = filepath.Join(dir, settingsName)
+		}
+	}
+	former = filepath.Join(filepath.Dir(path), formerName)
+	if _, err := os.Stat(former); err != nil || filepath.Base(path) != settingsName {
+		return path, ""
+	}
+	return path, former
+}
+
+// settingsText is the settings file as it is now.
+type settingsText struct {
+	path, former string
+	lines        []string          // below the head
+	values       map[string]string // of the lines before another section begins
+}
+
+func (of *optionFile) read() settingsText {
+	t := settingsText{values: map[string]string{}}
+	t.path, t.former = of.places()
+	text, _ := os.ReadFile(of.path())
+	body := string(text)
+	if _, below, found := strings.Cut(body, "[mariadbd]\n"); found {
+		body = below
+	}
+	ours := true
+	for line := range strings.Lines(body) {
+		line = strings.TrimSuffix(line, "\n")
+		t.lines = append(t.lines, line)
+		ours = ours && !strings.HasPrefix(strings.TrimSpace(line), "[")
+		if name, value, is := strings.Cut(line, " = "); is && ours {
+			t.values[name] = value
+		}
+	}
+	return t
+}
+
+// with is the text that has some settings, and below them the lines that somebody else added.
+func (t settingsText) with(want []setting) string {
+	text := settingsHead
+	for _, set := range want {
+		text += set.name + " = " + set.value + "\n"
+	}
+	for _, line := range t.lines {
+		if !slices.ContainsFunc(want, func(set setting) bool { return line == set.name+" = "+t.values[set.name] }) {
+			text += line + "\n"
+		}
+	}
+	return text
+}
+
+// write is the step that gives the file some settings, unless it has them.
+func (t settingsText) write(want []setting) []database.Step {
+	switch {
+	case t.path == "":
+		return nil
+	case t.former == "":
+		return setup.Write(t.path, t.with(want))
+	}
+	return []database.Step{setup.Change("move "+t.former+" to "+t.path+", which the server reads last", func() error {
+		if err := setup.Put(t.path, t.with(want)); err != nil {
+			return err
+		}
+		if err := os.Remove(t.former); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil
+	}, t.path, t.former)}
+}
+
+// addReadOnly is the step that adds read_only to the file.
+func (t settingsText) addReadOnly(want []setting) []database.Step {
+	if t.path == "" {
+		return nil
+	}
+	text := "add read_only = ON to " + t.path + ": from its next start on, the server is read-only until solevip promotes it"
+	return []database.Step{setup.Change(text, func() error { return setup.Put(t.path, t.with(want)) }, t.path)}
+}
+
+// An earlier release wrote sync_relay_log between these two lines. In any other place it is the
+// operator's.
+const (
+	withRelaySync    = "\nsync_binlog = 1\nsync_relay_log = 1\ninnodb_flush_log_at_trx_commit = 1\n"
+	withoutRelaySync = "\nsync_binlog = 1\ninnodb_flush_log_at_trx_commit = 1\n"
+)
+
+func (t settingsText) hasRelaySync() bool {
+	return strings.Contains(strings.Join(t.lines, "\n")+"\n", withRelaySync)
+}
+
+func (of *optionFile) storesRelaySync() bool { return of.read().hasRelaySync() }
+
+// removeRelaySync changes nothing else. The file keeps its name, and so its rank among the others.
+func (of *optionFile) removeRelaySync() error {
+	path := of.path()
+	text, err1 := os.ReadFile(path)
+	info, err2 := os.Stat(path)
+	user, group, err3 := local.Owner(path)
+	if err := cmp.Or(err1, err2, err3); err != nil {
+		return err
+	}
+	text = []byte(strings.Replace(string(text), withRelaySync, withoutRelaySync, 1))
+	return durable.WriteFileWith(path, text, func(f *os.File) error { return errors.Join(f.Chown(user, group), f.Chmod(info.Mode())) })
+}
+
+func (in *installer) settings(ctx context.Context) ([]database.Setting, error) {
+	return in.host.Settings(ctx, "SELECT 1 FROM DUAL WHERE @@have_ssl = 'YES'")
+}
+
+// planAdoption sets the values on the running server first. A value that it refuses must not reach
+// its option file, or it wouldn't start again.
+func (in *installer) planAdoption(ctx context.Context, wanted []database.Setting) (database.Adoption, error) {
+	can, manual, err := in.host.Adoptable(ctx, wanted)
 	if err != nil || len(can) == 0 {
 		return database.Adoption{Manual: manual}, err
 	}
-	if s.settingsFile() == "" {
+	if in.optionFile.path() == "" {
 		for _, set := range can {
-			manual[set.Name] = s.o.Control + " must start the server with the primary's value"
+			manual[set.Name] = in.o.Control + " must start the server with the primary's value"
 		}
 		return database.Adoption{Manual: manual}, nil
 	}
-	path := filepath.Join(filepath.Dir(s.settingsFile()), "zz-solevip_adopted.cnf") // the last file counts
+	path := filepath.Join(filepath.Dir(in.optionFile.path()), "zz-solevip_adopted.cnf") // the last file counts
 	written, _ := os.ReadFile(path)
 	change, write := mysqlbase.Assignments("GLOBAL", can), mysqlbase.Write(path, adoptedFile(string(written), can))
 	step := database.Step{
 		Text: strings.Join(change, "; ") + "; write these values to " + path,
-		Do: s.with(func(c *session, ctx context.Context) error {
+		Do: in.db.with(func(c *session, ctx context.Context) error {
 			if err := c.Do(ctx, change...); err != nil || len(write) == 0 {
 				return err
 			}

@@ -94,11 +94,11 @@ func TestRelaySyncOfAnEarlierInitIsRemoved(t *testing.T) {
 		must(t, os.WriteFile(n.o.Settings, []byte(row.file), 0o600))
 		must(t, os.WriteFile(n.dir+"/conf.d/50-server.cnf", []byte("[mysqld]\n"+row.other), 0o600))
 		n.do("SET GLOBAL sync_relay_log = " + row.running)
-		was := n.readSettings()
+		was := n.probe.optionFile.read()
 		if again := was.with(wanted(Plan{}, facts{}, was)); strings.Contains(again, withRelaySync) != (row.file == old) {
 			t.Errorf("%s: another db init writes\n%s", row.name, again)
 		}
-		n.relaySync = relaysync.Leftover{} // a new daemon
+		n.probe.optionFile.relaySync = relaysync.Leftover{} // a new daemon
 		n.look()
 		must(t, n.Mend(n.ctx()))
 		file, err := os.ReadFile(n.o.Settings)

@@ -1,0 +1,276 @@
+//go:build linux
+
+package mariadb
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/test/tier"
+)
+
+// TestClose: whatever clients do, soon nobody writes any more; and it can be taken back.
+func TestClose(t *testing.T) {
+	tier.Lab(t)
+	a, b := newPair(t)
+	a.do("INSERT INTO shop.orders SELECT seq + 5000000, 'a' FROM (WITH RECURSIVE r AS (SELECT 1 AS seq UNION ALL SELECT seq + 1 FROM r WHERE seq < 200) SELECT seq FROM r) AS s")
+	for _, row := range []struct {
+		name, user string
+		statements []string
+		last       string // is still running when the server is closed
+	}{
+		{"a long update", "app", nil, "UPDATE shop.orders SET who = SLEEP(1) WHERE id > 5000000"},
+		{"locked tables", "app", []string{"LOCK TABLES shop.orders WRITE"}, "SELECT SLEEP(1000)"},
+		{"an administrator", "root", nil, "SELECT SLEEP(1000)"},
+		{"an idle transaction", "app", []string{"START TRANSACTION", "INSERT INTO shop.orders VALUES (6000000, 'idle')"}, "SELECT SLEEP(1000)"},
+		{"a global read lock", "root", []string{"FLUSH TABLES WITH READ LOCK"}, "SELECT SLEEP(1000)"},
+	} {
+		life, orders := a.host.Find(), a.shop(3)
+		if row.name != "a global read lock" {
+			orders.more(10)
+		}
+		client := a.client(row.user)
+		for _, text := range row.statements {
+			_, err := client.Exec(text)
+			must(t, err)
+		}
+		ended := make(chan error, 1)
+		go func() { _, err := client.Exec(row.last); ended <- err }()
+		a.await("the client is busy", func() bool {
+			return a.get("SELECT COUNT(*) FROM information_schema.processlist WHERE state = 'User sleep'") == "1"
+		})
+		must(t, a.Close(a.ctx(), false))
+		if a.host.Find() != life {
+			t.Fatalf("%s: the server was killed", row.name)
+		}
+		if err := <-ended; err == nil {
+			t.Errorf("%s goes on", row.name)
+		}
+		before := orders.count()
+		if _, err := a.client("app").Exec("INSERT INTO shop.orders VALUES (7000000, 'late')"); err == nil || !strings.Contains(err.Error(), "read-only") {
+			t.Errorf("%s: a write after the server was closed: %v", row.name, err)
+		}
+		must(t, a.Close(a.ctx(), false)) // again
+		if orders.count() > before+3 {
+			t.Errorf("%s: orders are accepted", row.name)
+		}
+		must(t, a.Reopen(a.ctx()))
+		orders.more(10)
+		orders.stop()
+	}
+
+	xa := a.client("app")
+	for _, text := range []string{"XA START 'x'", "INSERT INTO shop.orders VALUES (8000000, 'xa')", "XA END 'x'", "XA PREPARE 'x'"} {
+		_, err := xa.Exec(text)
+		must(t, err)
+	}
+	must(t, a.Close(a.ctx(), false))
+	_, err := b.Complete(b.ctx())
+	must(t, err)
+	must(t, b.Open(b.ctx(), false))
+	b.do("XA COMMIT 'x'")
+	if b.get("SELECT who FROM shop.orders WHERE id = 8000000") != "xa" {
+		t.Error("the prepared transaction is lost")
+	}
+	if err := a.Reopen(a.ctx()); err != nil {
+		t.Error(err) // nothing says here that somebody else is the writer
+	}
+}
+
+// TestPatientClose: a planned move waits for a long write, or ends with everything as it was.
+func TestPatientClose(t *testing.T) {
+	tier.Lab(t)
+	a, b := newPair(t, "--event-scheduler=ON")
+	a.do("SET GLOBAL event_scheduler = ON", "INSERT INTO shop.orders VALUES (1000000, 'a')")
+	client, ended := a.client("app"), make(chan error, 1)
+	write := func(seconds int) {
+		go func() {
+			_, err := client.Exec("UPDATE shop.orders SET who = SLEEP(?) WHERE id = 1000000", seconds)
+			ended <- err
+		}()
+		a.await("a write has begun", func() bool {
+			return a.get("SELECT COUNT(*) FROM information_schema.processlist WHERE state = 'User sleep'") == "1"
+		})
+	}
+	write(1000)
+	ctx, cancel := context.WithTimeout(a.ctx(), 3*time.Second)
+	defer cancel()
+	if err := a.Close(ctx, true); err == nil {
+		t.Error("closed, though a write goes on")
+	} else {
+		t.Log(err)
+	}
+	must(t, a.Reopen(a.ctx()))
+	if got := a.get("SELECT CONCAT(@@read_only, @@event_scheduler)"); got != "OFFON" {
+		t.Errorf("after it was taken back there is %s", got)
+	}
+	orders := a.shop(2)
+	orders.more(10)
+	a.do("KILL QUERY " + a.get("SELECT id FROM information_schema.processlist WHERE state = 'User sleep'"))
+	<-ended
+
+	write(2)
+	must(t, a.Close(a.ctx(), true))
+	if err := <-ended; err != nil {
+		t.Errorf("a write that had begun ends with %v", err)
+	}
+	if got := a.get("SELECT CONCAT(@@read_only, @@event_scheduler)"); got != "ONOFF" {
+		t.Errorf("after it was closed there is %s", got)
+	}
+	_, err := b.Complete(b.ctx())
+	must(t, err)
+	b.has(orders)
+}
+
+// lonely is a writer whose partner is gone, with commits that wait for it.
+func lonely(t *testing.T) (a, b *node, waiting *customers) {
+	a, b = newPair(t)
+	b.do("STOP SLAVE IO_THREAD")
+	a.await("the partner is gone", func() bool { return len(a.look().Answering) == 0 })
+	waiting = a.shop(4)
+	a.await("commits wait", func() bool { return a.look().Waiting == 4 })
+	return a, b, waiting
+}
+
+// TestCommitsThatWait: they are never acknowledged when the server is closed, and the server comes
+// back without them.
+func TestCommitsThatWait(t *testing.T) {
+	tier.Lab(t)
+	a, b, waiting := lonely(t)
+	ctx, cancel := context.WithTimeout(a.ctx(), 30*time.Second)
+	defer cancel()
+	must(t, a.Close(ctx, false))
+	if a.host.Find() != (local.Process{}) {
+		t.Fatal("the server runs")
+	}
+	waiting.stop()
+	if waiting.count() > 0 {
+		t.Errorf("%d orders are acknowledged", waiting.count())
+	}
+	_, err := b.Complete(b.ctx())
+	must(t, err)
+	must(t, b.Open(b.ctx(), false))
+	b.do("INSERT INTO shop.orders VALUES (5000000, 'b')")
+	must(t, a.Start(a.ctx(), database.Replica))
+	must(t, a.Follow(a.ctx(), b.peer, true))
+	must(t, b.Pair(b.ctx(), a.peer))
+	if n := a.get("SELECT COUNT(*) FROM shop.orders"); n != "1" {
+		t.Errorf("%s orders are on the former writer", n)
+	}
+}
+
+// TestCommitsThatWaitedStay: a server that crashes and remains the writer keeps them, and its
+// partner gets them.
+func TestCommitsThatWaitedStay(t *testing.T) {
+	tier.Lab(t)
+	a, b, waiting := lonely(t)
+	must(t, a.Kill(a.ctx()))
+	waiting.stop()
+	must(t, a.Start(a.ctx(), database.Writer))
+	_, err := a.Complete(a.ctx())
+	must(t, err)
+	must(t, a.Open(a.ctx(), false))
+	if n := a.get("SELECT COUNT(*) FROM shop.orders"); n == "0" {
+		t.Error("they are gone")
+	}
+	must(t, b.Follow(b.ctx(), a.peer, true))
+	must(t, a.Pair(a.ctx(), b.peer))
+	orders := a.shop(2)
+	orders.more(10)
+	must(t, a.Close(a.ctx(), false))
+	_, err = b.Complete(b.ctx())
+	must(t, err)
+	b.has(orders)
+	if all := a.get("SELECT GROUP_CONCAT(id ORDER BY id) FROM shop.orders"); all != b.get("SELECT GROUP_CONCAT(id ORDER BY id) FROM shop.orders") {
+		t.Errorf("the servers differ; the old writer has %s", all)
+	}
+}
+
+// TestGoOnAlone: the commits that wait are acknowledged, and they stay after a crash of a server
+// that remains the writer.
+func TestGoOnAlone(t *testing.T) {
+	tier.Lab(t)
+	a, b, waiting := lonely(t)
+	must(t, a.Unpair(a.ctx()))
+	waiting.more(10)
+	must(t, a.Kill(a.ctx()))
+	must(t, a.Start(a.ctx(), database.Writer))
+	if a.look().Writable {
+		t.Error("a server that starts is open")
+	}
+	must(t, a.Open(a.ctx(), true))
+	a.has(waiting)
+
+	// With the wait on, a write ends when the partner is back.
+	waiting = a.shop(1)
+	a.await("a commit waits", func() bool { return a.look().Waiting > 0 })
+	must(t, b.Kill(b.ctx()))
+	must(t, b.Start(b.ctx(), database.Replica))
+	must(t, b.Follow(b.ctx(), a.peer, true))
+	must(t, a.Pair(a.ctx(), b.peer))
+	waiting.more(10)
+}
+
+// TestChangedTableThatWaited: the server refuses to remove it when it starts as a replica. It
+// starts with everything, and that is extra.
+func TestChangedTableThatWaited(t *testing.T) {
+	tier.Lab(t)
+	a, b := newPair(t)
+	b.do("STOP SLAVE IO_THREAD")
+	before := a.get("SELECT @@gtid_binlog_pos")
+	for _, text := range []string{"INSERT INTO shop.orders VALUES (1, 'late')", "CREATE TABLE shop.late (id INT) ENGINE = InnoDB"} {
+		client := a.client("root")
+		go client.Exec(text)
+		a.await("it waits", func() bool { return a.get("SELECT @@gtid_binlog_pos") != before })
+		before = a.get("SELECT @@gtid_binlog_pos")
+	}
+	must(t, a.Kill(a.ctx()))
+	_, err := b.Complete(b.ctx())
+	must(t, err)
+	must(t, b.Open(b.ctx(), false))
+	must(t, a.Start(a.ctx(), database.Replica))
+	var extra *database.Extra
+	if err := a.Follow(a.ctx(), b.peer, true); !errors.As(err, &extra) {
+		t.Errorf("it follows with a table of its own: %v", err)
+	}
+	if a.look().Writable {
+		t.Error("it is open")
+	}
+}
+
+// TestHangingServer: it is seen within a second, and can be ended.
+func TestHangingServer(t *testing.T) {
+	tier.Lab(t)
+	a, _ := newPair(t)
+	orders := a.shop(2)
+	orders.more(10)
+	a.hang()
+	began := time.Now()
+	for range 3 {
+		state := a.Look(a.ctx())
+		if state.Up || !strings.Contains(text(state), "is not responding") {
+			t.Errorf("%+v", state)
+		}
+	}
+	if took := time.Since(began); took > tier.Limit(30*time.Second) {
+		t.Errorf("three looks took %v", took)
+	}
+	ctx, cancel := context.WithTimeout(a.ctx(), 3*time.Second)
+	defer cancel()
+	if err := a.Close(ctx, false); err != nil { // a busy machine takes longer to end it
+		t.Log(err)
+		must(t, a.Kill(a.ctx()))
+	}
+	if a.host.Find() != (local.Process{}) {
+		t.Error("the server runs")
+	}
+	if state := a.Look(a.ctx()); state.Up || !strings.Contains(text(state), "is not running") {
+		t.Errorf("%+v", state)
+	}
+	must(t, a.Kill(a.ctx())) // again
+}

@@ -1,0 +1,16 @@
+// Package mariadb drives the MariaDB server on this machine, 10.6 to 11.8, as a [database.Server].
+// It owns the statements, their order within a step, and their time limits. It doesn't decide when
+// a step runs, and knows nothing of leases. [Server] forwards to six parts, each declared in the
+// file of its name: probe, process, role, replication, seeder and installer.
+//
+// Semi-synchronous replication makes commits wait, always AFTER_SYNC and without a timeout: only
+// the caller may end a wait. Three surprising properties of the server shape this package:
+//
+//   - A replica with GTIDs discards its relay log when its threads start after both were stopped,
+//     including transactions that it has acknowledged. So one thread keeps running until all are
+//     applied, and [database.State.Life] changes with the relay log.
+//   - KILL ends a commit's wait for the replica, and the row stays, on this server only. KILL QUERY
+//     even reports success. So a server on which a client's commit waits is demoted by kill -9.
+//   - A statement keeps running after its client disconnects. So each abandoned statement is killed
+//     over a second connection.
+package mariadb

@@ -1,0 +1,275 @@
+package mariadb
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/runner"
+	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/lag"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// probe observes the server. It changes neither the server nor its files.
+type probe struct {
+	o          *Options
+	host       *mysqlbase.Host
+	db         *connections
+	data       *dataDir
+	optionFile *optionFile
+	replicas   *replicaSet
+	sqlThread  *sqlThread
+	tasks      *primaryTasks
+
+	reads  runner.Lane // those that are too slow for a check
+	schema runner.Cache[[]database.Problem]
+
+	mu      sync.Mutex
+	last    facts // of the last check that could read all of them
+	binlog  binlog
+	applier applier
+}
+
+const (
+	checkTime = 900 * time.Millisecond // for a whole check, less a margin to cancel its statements
+	readTime  = 5 * time.Second        // for a background read
+	readWait  = 200 * time.Millisecond // how long a check waits for a read that it has started
+)
+
+func (pr *probe) observe(ctx context.Context) database.State {
+	state := pr.check(ctx)
+	state.FullDisk = pr.host.FullDisk(pr.lastSettings())
+	return state
+}
+
+func (pr *probe) check(ctx context.Context) database.State {
+	ctx, cancel := context.WithTimeoutCause(ctx, checkTime, errors.New("no response within a second"))
+	defer cancel()
+	if pr.host.Gone() || pr.host.Exiting() {
+		return pr.host.Down(errors.New("the server process is not running"))
+	}
+	pr.host.Keep()
+	log := pr.knownLog()
+	f, err := pr.db.readFacts(ctx)
+	if err != nil && ctx.Err() == nil {
+		f, err = pr.db.readFacts(ctx) // a connection that was idle may have been ended
+	}
+	if f.set == nil {
+		return pr.host.Down(err)
+	}
+	var stall database.Stall
+	if f.writable() && f.threads != nil { // only from what the server says now
+		stall = pr.host.Stall(mysqlbase.Activity{Threads: f.threads, Commits: f.commits(), LogIndex: f.set["log_bin_index"], FullDisk: pr.host.FullDisk(f.set)})
+	}
+	commits := f.commits()
+	f = pr.fill(f, err == nil)
+	if err == nil {
+		log, err = pr.watchLog(ctx, f, log)
+	} else if log.process != f.process {
+		log = binlog{}
+	}
+	var due []dbstate.Task
+	if f.primary() {
+		pr.identify(ctx, f)
+		due = pr.due(f)
+	}
+	var acks *dbstate.Acks // before the state, which must list each member that counts as identified
+	if f.writable() && f.counts != nil {
+		acks = pr.replicas.acks(f)
+	}
+	state := pr.state(f)
+	state.Stall, state.Commits, state.Acks, state.Due = stall, commits, acks, due
+	if err != nil {
+		state.Unsure = "the server's state could not be read completely: " + err.Error()
+		state.Problems = append(state.Problems, database.Problem{Code: problem.Unconfirmed, Text: state.Unsure})
+	} else {
+		state.Log = pr.logPosition(f)
+		pr.watchApplier(ctx, &state, f, log)
+		state.Unsure = cmp.Or(state.Unsure, mysqlbase.BlockedApplier(f.threads))
+		state.Replay = mysqlbase.Replay(f.replica, f.threads, f.replica.paused())
+	}
+	state.Problems = slices.Concat(state.Problems, log.problems(f), pr.problems(ctx, f), pr.host.AccountProblems(ctx, state), pr.unitProblems(), pr.data.exchange().Kept())
+	state.Problems = append(state.Problems, pr.host.LoginProblems(f.set, f.counts, f.threads)...)
+	return state
+}
+
+// identify starts to identify the replicas that acknowledge, if that is needed. It waits briefly, so
+// the same check can usually report the result.
+func (pr *probe) identify(ctx context.Context, f facts) {
+	members := pr.replicas.members()
+	if len(members) == 0 || pr.replicas.current().explains(f) {
+		pr.replicas.forgetForeign()
+		return
+	}
+	read := pr.background(func(ctx context.Context) error {
+		return pr.replicas.exclusively(ctx, func() error { return pr.replicas.identify(ctx, members) })
+	})
+	awaitBriefly(ctx, pr.tasks.start(context.Background(), "identify", read))
+}
+
+// background gives a read its time limit, and logs its failure.
+func (pr *probe) background(read func(context.Context) error) func(context.Context) {
+	return func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, readTime)
+		defer cancel()
+		pr.logFailure(read(ctx))
+	}
+}
+
+func (pr *probe) logFailure(err error) {
+	if err != nil {
+		pr.o.Log.Debug("a background check of the server failed", "err", err)
+	}
+}
+
+func awaitBriefly(ctx context.Context, job *runner.Job) {
+	ctx, cancel := context.WithTimeout(ctx, readWait)
+	defer cancel()
+	job.Wait(ctx)
+}
+
+// fill completes partial facts from the last full ones. The replica status blocks while replication
+// stops, for seconds if the source is dead, and that must not count as a new incarnation.
+func (pr *probe) fill(f facts, whole bool) facts {
+	pr.mu.Lock()
+	defer pr.mu.Unlock()
+	if whole {
+		pr.last = f
+	} else if pr.last.process == f.process {
+		if f.counts == nil {
+			f.counts = maps.Clone(pr.last.counts)
+			delete(f.counts, "rpl_semi_sync_master_status") // it may be from before the wait was switched on
+		}
+		if f.threads == nil {
+			f.threads = pr.last.threads
+		}
+		f.replica, f.others = pr.last.replica, pr.last.others
+	}
+	return f
+}
+
+func (pr *probe) state(f facts) database.State {
+	out := database.State{
+		Up:       true,
+		Writable: f.set["read_only"] == "OFF",
+		Life:     pr.incarnation(f),
+		Copy:     pr.data.copyID(),
+		Position: f.position().String(),
+		Received: f.replica["gtid_io_pos"],
+		Lag:      -1,
+		Waits:    f.waits(),
+		Version:  f.set["version"],
+	}
+	if out.Waits {
+		out.Waiting = len(f.committing())
+	}
+	pr.replicas.describe(&out, f)
+	if f.replica != nil {
+		out.Source = f.replica.source()
+		out.Connected = f.replica["slave_io_running"] == "Yes"
+		out.Applying = f.replica["slave_sql_running"] == "Yes"
+		out.Acknowledges = f.set["rpl_semi_sync_slave_enabled"] == "ON"
+		if seconds, err := strconv.Atoi(f.replica["seconds_behind_master"]); err == nil {
+			out.Lag = time.Duration(seconds) * time.Second
+		}
+	}
+	return out
+}
+
+// incarnation changes with the server's process and with the relay log. When the server discards
+// that log, it creates a new index file. A rotation keeps the index.
+func (pr *probe) incarnation(f facts) string {
+	h := fnv.New64a()
+	fmt.Fprint(h, f.process)
+	if f.replica != nil {
+		log, err := local.Born(pr.relayIndex(f))
+		if log == "" || err != nil {
+			// This file system has no creation times. A relay log survives while one thread runs,
+			// so the same applier thread implies the same log.
+			log = cmp.Or(f.applierThread(), "?")
+		}
+		fmt.Fprint(h, " ", log)
+		// With skip-slave-start the index outlasts a reboot, and the process may look the same, too.
+		if !f.replica.receives() && !f.replica.applies() && f.replica["master_server_id"] == "0" {
+			fmt.Fprint(h, " never started")
+		}
+	}
+	return strconv.FormatUint(h.Sum64(), 16)
+}
+
+func (pr *probe) relayIndex(f facts) string {
+	index := f.set["relay_log_index"]
+	if index == "" {
+		file := f.replica["relay_log_file"]
+		index = strings.TrimSuffix(file, filepath.Ext(file)) + ".index"
+	}
+	if filepath.IsAbs(index) {
+		return index
+	}
+	return filepath.Join(cmp.Or(f.set["datadir"], pr.o.Data), index)
+}
+
+func (pr *probe) lastSettings() map[string]string {
+	pr.mu.Lock()
+	defer pr.mu.Unlock()
+	return pr.last.set
+}
+
+// logPosition is the server's position for db status.
+func (pr *probe) logPosition(f facts) *lag.Position {
+	if f.writable() {
+		return pr.host.PrimaryPosition(f.position().String(), f.set["log_bin_index"])
+	}
+	return &lag.Position{
+		GTID:     f.position().String(),
+		At:       mysqlbase.Offset(f.replica["relay_master_log_file"], f.replica["exec_master_log_pos"]),
+		Received: mysqlbase.Offset(f.replica["master_log_file"], f.replica["read_master_log_pos"]),
+	}
+}
+
+func (pr *probe) progress(ctx context.Context) (database.Progress, error) {
+	return pr.host.Progress(ctx, "Rpl_semi_sync_master_")
+}
+
+func (pr *probe) lastHeartbeat(ctx context.Context) (database.Heartbeat, error) {
+	return pr.host.LastHeartbeat(ctx)
+}
+
+func (pr *probe) hasReceived(ctx context.Context, at string) (bool, error) {
+	want, err := parsePosition(at)
+	if err != nil || len(want) == 0 {
+		return false, fmt.Errorf("%q is not a valid heartbeat position", at)
+	}
+	c, err := pr.db.wrap(pr.host.Watch(ctx))
+	if err != nil {
+		return false, err
+	}
+	defer c.Close()
+	r, err := c.replica(ctx)
+	if err != nil {
+		return false, err
+	}
+	received, err := parsePosition(r["gtid_io_pos"])
+	return received.reaches(want), err
+}
+
+func (pr *probe) unfinished(ctx context.Context) ([]database.Work, error) {
+	return pr.db.mover().Unfinished(ctx)
+}
+
+func (pr *probe) stopped() database.Stop { return pr.host.Unit().Stopped() }
+
+func (pr *probe) awaitExit(ctx context.Context) error { return pr.host.Find().AwaitExit(ctx) }

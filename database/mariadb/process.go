@@ -1,0 +1,147 @@
+package mariadb
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/tool"
+	"github.com/solevip/solevip/database/local"
+)
+
+// process starts and kills the server. It also trims the log, because a start may have to.
+type process struct {
+	o     *Options
+	host  *mysqlbase.Host
+	db    *connections
+	data  *dataDir
+	probe *probe
+
+	trimmed atomic.Bool // trim has read the log since the last start
+}
+
+// options make the server start read-only, and without scheduled events, which could write anyway.
+// They also decide about transactions that the engine hasn't committed (MDEV-33465). A replica
+// truncates them, and fetches those that the primary has (recovery.go). A server that stays primary
+// must keep them, because reusing their numbers would break its replicas.
+func options(role database.Role) []string {
+	as := "MASTER"
+	if role == database.Replica {
+		as = "SLAVE"
+	}
+	return []string{"--read-only=ON", "--event-scheduler=OFF", "--init-rpl-role=" + as}
+}
+
+func (*process) environment(role database.Role) string {
+	return `MYSQLD_OPTS="` + strings.Join(options(role), " ") + `"` + "\n"
+}
+
+func (ps *process) start(ctx context.Context, role database.Role) error {
+	if p := ps.host.Find(); p == (local.Process{}) {
+		if err := ps.data.exchange().Mend(); err != nil {
+			return fmt.Errorf("restore the old data directory after an interrupted rebuild: %w", err)
+		}
+		if err := ps.launchAs(ctx, role); err != nil {
+			return err
+		}
+	}
+	return mysqlbase.Until(ctx, func() (bool, error) {
+		brief, cancel := mysqlbase.Soon(ctx, time.Second) // the login goes on for the next attempt
+		defer cancel()
+		c, err := ps.db.session(brief)
+		switch {
+		case err != nil && ps.host.Gone(): // it was found in its shutdown
+			return true, errors.New("the database server exited; see its error log")
+		case err != nil:
+			return mysqlbase.Rejected(err), err
+		}
+		defer c.Close()
+		err = ps.data.finishSeeding(ctx, c)
+		return !mysqlbase.Is(err, mysqlbase.ErrLockWait), err // a backup may have begun already
+	})
+}
+
+// launchAs starts the server in a role if possible. As a replica it refuses to truncate DDL (10.11,
+// 11.8). It does start untruncated, and follow then reports the errant transactions. That costs a
+// rebuild, so it isn't tried if the disk may be the cause.
+func (ps *process) launchAs(ctx context.Context, role database.Role) error {
+	before := ps.diskFault(ctx)
+	err := ps.launch(ctx, role)
+	if err == nil || role != database.Replica || ctx.Err() != nil || !ps.reachedServer() {
+		return err
+	}
+	if fault := cmp.Or(before, ps.diskFault(ctx)); fault != nil {
+		return fmt.Errorf("%w; %w", err, fault)
+	}
+	ps.o.Log.Warn("the database server failed to start as a replica; retrying without truncating its binary log", "err", err)
+	return ps.launchUntruncated(ctx)
+}
+
+// launch starts the server, and returns when it answers, or has ended.
+func (ps *process) launch(ctx context.Context, role database.Role) error {
+	if ps.o.Control != "" {
+		if trimmed := ps.trimmed.Swap(false); role == database.Replica && !trimmed { // a unit does it in db role
+			defer ps.trimmed.Store(false)
+			if err := ps.trim(ctx, ""); err != nil {
+				return err
+			}
+		}
+		if err := tool.Control(ctx, ps.o.Control, append([]string{"start"}, options(role)...)...); err != nil {
+			return err
+		}
+		return ps.host.ComesUp(ctx)
+	}
+	if err := os.MkdirAll(filepath.Dir(ps.o.RoleFile), 0o755); err != nil {
+		return err
+	}
+	if err := os.WriteFile(ps.o.RoleFile, []byte(ps.environment(role)), 0o644); err != nil {
+		return err
+	}
+	return ps.host.StartUnit(ctx)
+}
+
+// reachedServer reports whether a start that failed got as far as the server. The unit leaves the
+// role file empty when the daemon names no role, and an operator may have stopped the unit
+// meanwhile.
+func (ps *process) reachedServer() bool {
+	role, _ := os.ReadFile(ps.o.RoleFile)
+	return ps.o.Control != "" || len(role) > 0 && !ps.probe.stopped().Ordered
+}
+
+// launchUntruncated starts the server with its whole log, whichever role the ledger gives its unit.
+func (ps *process) launchUntruncated(ctx context.Context) error {
+	if ps.o.Control == "" {
+		if err := os.WriteFile(keepFile(ps.o), []byte(ps.environment(database.Writer)), 0o644); err != nil {
+			return err
+		}
+		defer os.Remove(keepFile(ps.o))
+	}
+	return ps.launch(ctx, database.Writer)
+}
+
+// keepFile is taken by the unit once instead of the ledger's answer.
+func keepFile(o *Options) string { return o.RoleFile + ".keep" }
+
+func (ps *process) kill(ctx context.Context) error { return ps.host.Kill(ctx) }
+
+func (ps *process) testDisks(ctx context.Context) error {
+	return ps.host.TestDisks(ctx, ps.probe.lastSettings())
+}
+
+// diskFault fails if a disk is nearly full, or refuses writes.
+func (ps *process) diskFault(ctx context.Context) error {
+	if dir := ps.host.FullDisk(ps.probe.lastSettings()); dir != "" {
+		return fmt.Errorf("the disk of %s is full", dir)
+	}
+	return ps.testDisks(ctx)
+}
+
+func (ps *process) killCommand() string { return ps.host.Find().KillCommand() }

@@ -1,0 +1,190 @@
+package mariadb
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/text/private"
+)
+
+// catchUp stops the receiver only when the applier is known to work. The server discards the relay
+// log when it starts one of these threads after both were stopped.
+func (ro *role) catchUp(ctx context.Context) (database.State, error) {
+	c, err := ro.db.session(ctx)
+	if err != nil {
+		return database.State{}, err
+	}
+	defer c.Close()
+	f, err := c.facts(ctx)
+	if err != nil {
+		return database.State{}, err
+	}
+	if f.set["read_only"] == "OFF" {
+		if err := ro.demote(ctx, false); err != nil {
+			return database.State{}, err
+		}
+	}
+	if f.replica == nil {
+		f, err = c.facts(ctx)
+		return ro.probe.state(f), err
+	}
+	incarnation := ro.probe.incarnation(f)
+	if err := ro.host.TakeOver(ctx, c.Session, writesLocked, func() error { return ro.applyAll(ctx, c, f) }); err != nil {
+		return database.State{}, err
+	}
+	if f, err = c.facts(ctx); err != nil {
+		return database.State{}, err
+	}
+	if now := ro.probe.incarnation(f); now != incarnation {
+		return database.State{}, errors.New("the replica lost its relay log: the server or its replication threads were restarted during the promotion")
+	}
+	return ro.probe.state(f), nil
+}
+
+// applyAll ends with the receiver stopped and all that it had received applied.
+func (ro *role) applyAll(ctx context.Context, c *session, f facts) error {
+	receives, applies := f.replica["slave_io_running"] != "No", f.replica["slave_sql_running"] == "Yes"
+	if !receives && !applies {
+		if f.replica.left(f.set["gtid_slave_pos"]) {
+			return fmt.Errorf("both replication threads were stopped before the relay log was applied (applied %s, received %s); MariaDB discards the rest when replication restarts",
+				f.set["gtid_slave_pos"], f.replica["gtid_io_pos"])
+		}
+		return nil
+	}
+	if f.set["rpl_semi_sync_master_enabled"] == "ON" { // the applier would wait for an answer that never comes
+		if err := ro.db.setSemiSync(ctx, false); err != nil {
+			return err
+		}
+	}
+	if !applies {
+		if err := f.refuseFilters(); err != nil {
+			return err
+		}
+		if err := ro.sqlThread.start(ctx, c, f); err != nil {
+			return err
+		}
+	}
+	// What is there is applied first, so that an applier that fails leaves the receiver running,
+	// and with it all that was received.
+	if err := c.applied(ctx); err != nil || !receives {
+		return err
+	}
+	if err := c.stopReceiver(ctx, f); err != nil {
+		return err
+	}
+	return c.applied(ctx)
+}
+
+// stopConnectTime is how long a receiver that stops may try to reach its source.
+const stopConnectTime = 50 * time.Millisecond
+
+// stopReceiver doesn't wait for a source that is dead. A receiver that acknowledges connects to its
+// source once more, only to end its session there, and gives up after a whole second at the earliest.
+// A source that lives ends that session by itself, at its next heartbeat.
+func (c *session) stopReceiver(ctx context.Context, f facts) error {
+	abort := func() error {
+		if err := f.process.Disconnect(f.replica.source()); err != nil {
+			c.db.o.Log.Debug("could not interrupt the I/O thread's connection to the previous primary", "err", err)
+		}
+		return nil
+	}
+	return meanwhile(stopConnectTime, abort, func() error {
+		return c.Do(ctx, "SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1", "STOP SLAVE IO_THREAD")
+	})
+}
+
+// applied waits until the relay log is applied. It compares positions, because a thread that "has
+// read all relay log" may have passed it to workers that are still busy.
+func (c *session) applied(ctx context.Context) error {
+	return mysqlbase.Until(ctx, func() (bool, error) {
+		r, err := c.replica(ctx)
+		if err != nil {
+			return true, err
+		}
+		now, err := c.Row(ctx, "SELECT @@global.gtid_slave_pos AS at")
+		switch {
+		case err != nil:
+			return true, err
+		case !r.left(now["at"]):
+			return true, nil
+		case r.paused(): // a backup tool has stopped it meanwhile
+			err := c.Exec(ctx, "START SLAVE SQL_THREAD")
+			return err != nil, err
+		case r["slave_sql_running"] == "No":
+			return true, fmt.Errorf("the replica can't apply its relay log (applied %s, received %s): %w", now["at"], r["gtid_io_pos"], r.whyStopped())
+		}
+		return false, fmt.Errorf("the replica is still applying its relay log (applied %s, received %s): %s", now["at"], r["gtid_io_pos"], r["slave_sql_running_state"])
+	})
+}
+
+func (r replica) whyStopped() error {
+	if text := r["last_sql_error"]; text != "" {
+		return private.Attach(errors.New(text), mysqlbase.ApplierMessage(r))
+	}
+	return errors.New("the replication SQL thread was stopped")
+}
+
+// promote resets the replica's configuration last, so that a retry after a partial failure still
+// knows what was received.
+func (ro *role) promote(ctx context.Context, wait bool) error {
+	return ro.db.withFacts(ctx, func(c *session, f facts) error {
+		if err := f.mayPromote(); err != nil {
+			return err
+		}
+		if err := ro.data.forgetCrash(); err != nil {
+			ro.o.Log.Warn("could not remove the crash marker; this server may need a rebuild when it becomes a replica", "err", err)
+		}
+		ro.data.recordIndex(f.set)
+		ro.db.admitMembers(ctx, ro.replicas.configured())
+		// Enabling an event is a write, so it precedes semi-sync. It also precedes the clients'
+		// writes, so that no event runs late.
+		events, err := c.EnableEvents(ctx)
+		if err != nil {
+			ro.o.Log.Warn("scheduled events of the previous primary are disabled; enable them with ALTER EVENT ... ENABLE", "err", err)
+		}
+		if wait && f.timedOut() { // it would wait again only when a replica has caught up
+			if err := ro.db.setSemiSync(ctx, false); err != nil {
+				return err
+			}
+		}
+		if wait || f.set["rpl_semi_sync_master_enabled"] == "ON" {
+			if err := ro.db.setSemiSync(ctx, wait); err != nil {
+				return err
+			}
+		}
+		if f.set["read_only"] != "OFF" {
+			if err := c.Exec(ctx, "SET GLOBAL read_only = OFF"); err != nil {
+				return err
+			}
+		}
+		if f.replica != nil {
+			if err := c.Do(ctx, "STOP SLAVE", "RESET SLAVE ALL"); err != nil {
+				return err
+			}
+		}
+		ro.tasks.resume()
+		if events && f.set["event_scheduler"] == "OFF" {
+			return c.Exec(ctx, "SET GLOBAL event_scheduler = ON")
+		}
+		return nil
+	})
+}
+
+// mayPromote refuses a replica that has something to apply or to receive.
+func (f facts) mayPromote() error {
+	switch {
+	case f.set["wsrep_on"] == "ON" || f.inEngineLog():
+		return errors.New("solevip can't manage a server that is part of a Galera cluster, or keeps its binary log inside InnoDB")
+	case f.replica == nil:
+		return nil
+	case f.replica["slave_io_running"] != "No":
+		return fmt.Errorf("the server is still replicating from %s", f.replica.source())
+	case f.replica.left(f.set["gtid_slave_pos"]):
+		return fmt.Errorf("the replica is still applying its relay log (applied %s, received %s)", f.set["gtid_slave_pos"], f.replica["gtid_io_pos"])
+	}
+	return nil
+}

@@ -1,0 +1,78 @@
+package mariadb
+
+import (
+	"context"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+)
+
+// stuckAfter is longer than a commit should wait for its acknowledgement.
+const stuckAfter = 500 * time.Millisecond
+
+// stuck reports whether a commit is overdue although a semi-sync replica is connected.
+func (f facts) stuck() bool {
+	return overdue(f.firstWaiting()) && f.hasAckClient()
+}
+
+// releaseCommits releases commits that the standby has received, and whose acknowledgement was
+// lost.
+//
+// A replica that reconnects reports its GTID position, but the server doesn't count that as an
+// acknowledgement: the commit waits until the next transaction is acknowledged. Only one more
+// commit group enters the log meanwhile. If the replica had received that too before the link
+// broke, nothing is left to send, and all writes hang forever (10.11).
+func (re *replication) releaseCommits(ctx context.Context, f facts) error {
+	if !f.stuck() {
+		return nil
+	}
+	standby, known := re.replicas.awaitedStandby(f)
+	if !known {
+		return errNoStandby
+	}
+	there, err := re.db.dial(ctx, standby)
+	if err != nil {
+		return err
+	}
+	defer there.Close()
+	c, err := re.db.session(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return mysqlbase.Until(ctx, func() (bool, error) { return c.releaseFirst(ctx, there, standby) })
+}
+
+// releaseFirst releases the first waiting commit if the standby has it, and reports whether no
+// commit is overdue any more. KILL makes the commit succeed. It names the statement, because the
+// session may have moved on to its next commit.
+func (c *session) releaseFirst(ctx context.Context, there *session, standby database.Peer) (done bool, err error) {
+	f, err := c.facts(ctx)
+	if err != nil {
+		return true, err
+	}
+	// Read after the commit was seen to wait, or had ended, so it is part of this.
+	written, err := c.gtids(ctx, "@@global.gtid_binlog_pos")
+	if err != nil {
+		return true, err
+	}
+	if ready, err := c.acknowledgesAlone(ctx, there, standby); !ready || err != nil {
+		return false, err
+	}
+	r, err := there.replica(ctx)
+	if err != nil {
+		return true, err
+	}
+	if received, err := parsePosition(r["gtid_io_pos"]); err != nil || !received.reaches(written) {
+		return false, err
+	}
+	first := f.firstWaiting()
+	if !overdue(first) {
+		return true, nil
+	}
+	if err := c.Exec(ctx, "KILL QUERY ID "+first["query_id"]); err != nil && !mysqlbase.Is(err, errNoSuchQuery) {
+		return true, err
+	}
+	return false, nil
+}

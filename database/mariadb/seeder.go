@@ -1,0 +1,271 @@
+package mariadb
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/database/internal/logfile"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/tool"
+	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/proc"
+)
+
+// seeder sends base backups, and replaces the data with one.
+type seeder struct {
+	o        *Options
+	host     *mysqlbase.Host
+	db       *connections
+	data     *dataDir
+	probe    *probe
+	replicas *replicaSet
+}
+
+// header precedes a base backup.
+type header struct {
+	Version string // of the server that sends
+	State   string // its gtid_binlog_state: what its data hold, by server
+	Before  string // its gtid_binlog_pos before the backup began; older releases send none
+	Bytes   uint64 // about how large the data are
+
+	Upgraded map[string]string // see upgradeNotes
+}
+
+func (se *seeder) send(ctx context.Context, to io.Writer) error {
+	program, err := exec.LookPath("mariadb-backup")
+	if err != nil {
+		return errNoBackupProgram
+	}
+	row, err := mysqlbase.Once(ctx, se.host.Session, "SELECT @@version AS version, @@global.gtid_binlog_state AS state, @@global.gtid_binlog_pos AS at, @@datadir AS datadir")
+	if err != nil {
+		return err
+	}
+	se.probe.forgetLogReset()
+	se.db.admitMembers(ctx, se.replicas.configured())
+	out := &local.Framed{To: to}
+	h := header{row["version"], row["state"], row["at"], mysqlbase.SizeOf(row["datadir"]), readUpgradeNotes(row["datadir"])}
+	if err := json.NewEncoder(out).Encode(h); err != nil {
+		return err
+	}
+	owner, err := se.data.exchange().Runner() // it follows links among the data
+	if err != nil {
+		return err
+	}
+	args, end, err := se.backupLogin(ctx)
+	if err != nil {
+		return fmt.Errorf("create a directory for mariadb-backup: %w", err)
+	}
+	defer end()
+	args = append(args, "--backup", "--stream=mbstream", "--datadir="+row["datadir"], "--databases-exclude=lost+found")
+	err = meanwhile(time.Second, func() error { se.unblockBackup(ctx); return nil }, func() error {
+		return runBackup(ctx, proc.Command{Path: program, Args: args, User: owner, Stdout: out}, se.o.Password)
+	})
+	switch {
+	case out.Err != nil:
+		return fmt.Errorf("send the base backup: %w", out.Err)
+	case err != nil:
+		return fmt.Errorf("take the base backup: mariadb-backup: %w", err)
+	}
+	return out.Close()
+}
+
+// backupLogin makes what mariadb-backup needs to log in as the administrator, and returns the options
+// that name it. Only the owner of the data can use that, and only root can change the folder.
+func (se *seeder) backupLogin(ctx context.Context) (args []string, end func(), err error) {
+	dir, err := os.MkdirTemp("", "solevip-copy")
+	if err != nil {
+		return nil, nil, err
+	}
+	options, socket, target := filepath.Join(dir, "password.cnf"), filepath.Join(dir, "socket"), filepath.Join(dir, "target")
+	endRelay, err := se.host.Relay(ctx, socket)
+	if err != nil {
+		return nil, nil, errors.Join(err, os.RemoveAll(dir))
+	}
+	end = func() { endRelay(); os.RemoveAll(dir) }
+	text := "[client]\n"
+	if se.o.Password != "" { // others could read it in the list of processes
+		text += "password = " + optionValue(se.o.Password) + "\n"
+	}
+	err = errors.Join(os.WriteFile(options, []byte(text), 0o600), os.Mkdir(target, 0o700), os.Chmod(socket, 0o600))
+	for _, path := range []string{options, socket, target} {
+		err = errors.Join(err, local.ChownLike(path, se.o.Data))
+	}
+	if err == nil {
+		err = os.Chmod(dir, 0o711)
+	}
+	if err != nil {
+		end()
+		return nil, nil, err
+	}
+	return []string{"--defaults-file=" + options, "--user=" + se.o.User, "--socket=" + socket, "--target-dir=" + target}, end, nil
+}
+
+func optionValue(text string) string {
+	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(text) + `"`
+}
+
+func (se *seeder) checkReplace(ctx context.Context) (string, error) {
+	return se.o.Data, se.host.FitsCopy(ctx)
+}
+
+func (se *seeder) replace(ctx context.Context, server database.Server, from io.Reader) error {
+	return se.replaceData(ctx, server, from, se.host.IsEmpty)
+}
+
+func (se *seeder) replaceData(ctx context.Context, server database.Server, from io.Reader, needless func(context.Context) bool) error {
+	swap := se.beginExchange(ctx)
+	return se.host.Replace(ctx, server, swap, needless, func() error {
+		h, err := receive(ctx, swap, from)
+		if err != nil {
+			return err
+		}
+		if err := prepare(ctx, swap); err != nil {
+			return err
+		}
+		return swap.InFresh(func(dir *os.Root) error {
+			return cmp.Or(dropLinks(dir), noteOrigin(dir, h.State, h.Before), writeUpgradeNotes(dir, h.Upgraded))
+		})
+	})
+}
+
+// beginExchange first records the binary log's location: the current one if the server responds, or
+// else that of the last check.
+func (se *seeder) beginExchange(ctx context.Context) local.Exchange {
+	brief, cancel := mysqlbase.Soon(ctx, 10*time.Second)
+	defer cancel()
+	if c, err := se.db.session(brief); err == nil {
+		se.data.noteIndex(brief, c)
+		c.Close()
+	} else {
+		se.data.recordIndex(se.probe.lastSettings())
+	}
+	return se.data.exchange()
+}
+
+var errNoBackupProgram = errors.New("mariadb-backup isn't installed: install the package mariadb-backup")
+
+// receive unpacks a base backup.
+func receive(ctx context.Context, swap local.Exchange, from io.Reader) (h header, err error) {
+	unpack, err1 := exec.LookPath("mbstream")
+	_, err2 := exec.LookPath("mariadb-backup")
+	if err1 != nil || err2 != nil {
+		return h, errNoBackupProgram
+	}
+	if err := local.ReadHeader(from, &h); err != nil {
+		return h, err
+	}
+	if err := swap.Prepare(local.Layout{Bytes: h.Bytes}); err != nil {
+		return h, err
+	}
+	return h, swap.Unpack(ctx, gauge.Reader(ctx, from, local.ReceivingBackup, h.Bytes), unpack, "-x", "-C", swap.Fresh())
+}
+
+// prepare makes a base backup consistent.
+func prepare(ctx context.Context, swap local.Exchange) error {
+	program, err := exec.LookPath("mariadb-backup")
+	if err != nil {
+		return errNoBackupProgram
+	}
+	owner, err := swap.Runner()
+	if err != nil {
+		return err
+	}
+	gauge.Work(ctx, "preparing the base backup with mariadb-backup")
+	command := proc.Command{Path: program, Args: []string{"--no-defaults", "--prepare", "--target-dir=" + swap.Fresh()}, User: owner}
+	if err := runBackup(ctx, command); err != nil {
+		return fmt.Errorf("prepare the base backup: %w", err)
+	}
+	return nil
+}
+
+// dropLinks deletes the files that lead to tables with a DATA DIRECTORY. The backup has those tables
+// itself, and InnoDB refuses one that it also finds in the other place, from an earlier time.
+func dropLinks(dir *os.Root) error {
+	return fs.WalkDir(dir.FS(), ".", func(path string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() || filepath.Ext(path) != ".isl" {
+			return err
+		}
+		if _, err := dir.Stat(strings.TrimSuffix(path, ".isl") + ".ibd"); err != nil {
+			return fmt.Errorf("the base backup is missing a table that is stored outside the data directory: %w", err)
+		}
+		return dir.Remove(path)
+	})
+}
+
+// runBackup runs mariadb-backup, and fails with its first error.
+func runBackup(ctx context.Context, c proc.Command, secrets ...string) error {
+	c.Env, c.Tee = proc.Env(), &tool.Lines{Fault: backupsError}
+	return tool.Run(ctx, c, backupsOwn, secrets...)
+}
+
+var backupsError = regexp.MustCompile(`^\[\d+\] [-\d]+ [:\d]+ (?i:error): `)
+
+// backupsOwn matches mariadb-backup's own messages. InnoDB's between them may dump a damaged page.
+var backupsOwn = regexp.MustCompile(`^(\[\d+\] |\S*maria(db-)?backup: )`)
+
+// unblockAfter is how long a heartbeat may block a base backup.
+const unblockAfter = 2 * time.Second
+
+// unblockBackup releases an unacknowledged heartbeat. A backup's lock waits for every commit, so
+// with alone_after: never the backup that would provide a standby could not finish.
+func (se *seeder) unblockBackup(ctx context.Context) {
+	ctx, cancel := mysqlbase.Soon(ctx, 5*time.Second)
+	defer cancel()
+	c, err := se.db.session(ctx)
+	if err != nil {
+		return // it is tried again
+	}
+	defer c.Close()
+	f, err := c.facts(ctx)
+	if ms, _ := strconv.ParseFloat(f.firstWaiting()["time_ms"], 64); err == nil && ms > float64(unblockAfter.Milliseconds()) {
+		err = c.endHeartbeat(ctx, f)
+	}
+	if err != nil {
+		se.o.Log.Debug("could not release a heartbeat write from its semi-sync wait", "err", err)
+	}
+}
+
+func (se *seeder) received() uint64 { return se.data.exchange().Received() }
+
+func (*seeder) isTail(errant database.Extra, fork string) bool {
+	return tailBegins(errant, fork) != nil
+}
+
+// tailBegins is the first transaction after the fork in each domain that has errant ones. It is nil
+// unless the server that wrote last before the fork wrote them all.
+func tailBegins(errant database.Extra, fork string) (first position) {
+	last, _ := parsePosition(errant.Positions)
+	at, _ := parsePosition(fork)
+	for _, g := range last {
+		i := slices.IndexFunc(at, func(f gtid) bool { return f.domain == g.domain && f.server == g.server && f.number < g.number })
+		if i < 0 {
+			return nil
+		}
+		first = append(first, gtid{g.domain, g.server, at[i].number + 1})
+	}
+	return first.unique()
+}
+
+func (se *seeder) renew(ctx context.Context, server database.Server, from io.Reader, errant database.Extra, fork string) error {
+	return se.replaceData(ctx, server, from, func(ctx context.Context) bool {
+		first := tailBegins(errant, fork)
+		return first != nil && !slices.ContainsFunc(first, func(g gtid) bool {
+			return !se.host.KeepTail(ctx, "STOP SLAVE", func(t logfile.Transaction) bool { return gtidOf(t) == g })
+		})
+	})
+}

@@ -1,0 +1,142 @@
+package mariadb
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+)
+
+// connections hands out sessions on this server and on the other members' servers.
+type connections struct {
+	o         *Options
+	host      *mysqlbase.Host
+	variables atomic.Pointer[variableList]
+}
+
+// session is one connection, with the statements that only MariaDB has.
+type session struct {
+	*mysqlbase.Session
+	db *connections
+}
+
+// errNoSuchQuery is the server's answer to KILL QUERY ID for a statement that has ended.
+const errNoSuchQuery = 1957
+
+// session takes a connection, to be closed by the caller.
+func (db *connections) session(ctx context.Context) (*session, error) {
+	return db.wrap(db.host.Session(ctx))
+}
+
+// remote is a connection to another node's server, with the account for replication.
+func (db *connections) remote(ctx context.Context, c *session, peer database.Peer) (*session, error) {
+	return db.wrap(db.host.Remote(ctx, c.Session, peer))
+}
+
+func (db *connections) wrap(c *mysqlbase.Session, err error) (*session, error) {
+	if err != nil {
+		return nil, err
+	}
+	return &session{c, db}, nil
+}
+
+// withFacts runs a step with a connection and the server's facts.
+func (db *connections) withFacts(ctx context.Context, do func(*session, facts) error) error {
+	return db.with(func(c *session, ctx context.Context) error {
+		f, err := c.facts(ctx)
+		if err != nil {
+			return err
+		}
+		return do(c, f)
+	})(ctx)
+}
+
+func (db *connections) with(do func(*session, context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		c, err := db.session(ctx)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		return do(c, ctx)
+	}
+}
+
+// forWriting takes a pooled connection, and makes it write under the current server_id. Otherwise
+// it would use the id from when it connected. After a change such writes count as another server's,
+// and mariadb-backup omits them from a backup's position.
+func (db *connections) forWriting(ctx context.Context, take func(context.Context) (*mysqlbase.Session, error)) (*session, error) {
+	c, err := db.wrap(take(ctx))
+	if err != nil {
+		return nil, err
+	}
+	row, err := c.Row(ctx, "SELECT @@session.server_id = @@global.server_id AS same")
+	if err == nil && row["same"] != "1" {
+		err = c.Exec(ctx, "SET SESSION server_id = @@global.server_id")
+	}
+	if err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+func (db *connections) factsAndPassword(ctx context.Context) (f facts, password string, err error) {
+	c, err := db.session(ctx)
+	if err != nil {
+		return f, "", err
+	}
+	defer c.Close()
+	if password, err = c.Password(ctx); err == nil {
+		f, err = c.facts(ctx)
+	}
+	return f, password, err
+}
+
+// logIn connects to the primary as a member. While the password is in the table, a primary of an
+// older release has no such account, and neither has a member that connects from another address.
+func (db *connections) logIn(ctx context.Context, c *session, primary database.Peer) (*session, error) {
+	tabled, err := c.Password(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return db.wrap(db.host.LogIn(ctx, tabled, primary, memberAccount))
+}
+
+// facts reads them without using the connections that are reserved for checks.
+func (db *connections) facts(ctx context.Context) (out facts, err error) {
+	err = db.withFacts(ctx, func(_ *session, f facts) error { out = f; return nil })
+	return out, err
+}
+
+// dial connects to a member. It holds no connection to this server while the login takes place.
+func (db *connections) dial(ctx context.Context, member database.Peer) (*session, error) {
+	c, err := db.session(ctx)
+	if err != nil {
+		return nil, err
+	}
+	password, err := c.Password(ctx)
+	if c.Close(); err != nil {
+		return nil, err
+	}
+	return db.wrap(db.host.LogIn(ctx, password, member))
+}
+
+// meanwhile runs do, and calls other periodically until do returns.
+func meanwhile(every time.Duration, other, do func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- do() }()
+	for {
+		select {
+		case err := <-done:
+			return err
+		case <-time.After(every):
+			if err := other(); err != nil {
+				return errors.Join(err, <-done)
+			}
+		}
+	}
+}
