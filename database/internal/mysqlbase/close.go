@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/demote"
+	"github.com/solevip/solevip/database/internal/poll"
 )
 
 // CloseOrKill is [demote.OrKill] for this server.
@@ -22,12 +23,10 @@ func (c *Session) ReadOnly(ctx context.Context, variable string, patient bool, c
 			return err
 		}
 		if patient {
-			select {
-			case <-ctx.Done():
+			if !poll.Sleep(ctx, time.Second) { // for the writers that queued up behind it
 				return fmt.Errorf("running writes did not finish in time: %w", context.Cause(ctx))
-			case <-time.After(time.Second): // for the writers that queued up behind it
-				continue
 			}
+			continue
 		}
 		if err := cutOff(); err != nil {
 			return err

@@ -107,7 +107,7 @@ func New(kind Kind, o *Options) (*Host, error) {
 
 // Disconnect closes the connections. The server runs on.
 func (h *Host) Disconnect() {
-	h.stalls.holders.End()
+	h.stalls.lane.Close()
 	h.putBack(context.Background())
 	h.leavePlaces()
 	h.kept.close()

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/solevip/solevip/database/internal/poll"
 )
 
 const (
@@ -201,7 +203,7 @@ func (k *kept) add(began time.Time, widen bool) {
 			pause /= 10
 		}
 		k.mu.Unlock()
-		sleep(ctx, pause)
+		poll.Sleep(ctx, pause)
 		k.mu.Lock()
 	}
 	defer k.mu.Unlock()
@@ -252,11 +254,4 @@ func (k *kept) start(task func()) {
 		return
 	}
 	k.tasks.Go(task)
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }

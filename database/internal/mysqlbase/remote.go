@@ -11,6 +11,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/poll"
 )
 
 const (
@@ -133,7 +134,7 @@ func (h *Host) knock(ctx, caller context.Context, peer database.Peer, config *my
 			return l, tries > 0 || time.Since(began) > hardLogin, err
 		}
 		if asks = asks && tries < knocks && h.accounts.AskForRoom(caller, peer.Address) == nil; !asks {
-			sleep(ctx, refusalPause/2)
+			poll.Sleep(ctx, refusalPause/2)
 		}
 	}
 }
@@ -153,7 +154,7 @@ func (h *Host) SqueezeReceiverIn(ctx context.Context, c *Session, errno string, 
 	defer cancel()
 	err := c.Exec(starting, start)
 	if unasked != nil {
-		sleep(ctx, time.Second)
+		poll.Sleep(ctx, time.Second)
 	}
 	return err
 }

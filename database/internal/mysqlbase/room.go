@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/solevip/solevip/database/internal/poll"
 )
 
 // The server checks max_connections only at a login. So solevip raises it for a moment, by as little
@@ -146,7 +148,7 @@ func (h *Host) putBackSoon() {
 	h.room.pending = true
 	h.kept.start(func() {
 		for left := roomLasts; left > 0 && h.kept.life.Err() == nil; {
-			sleep(h.kept.life, left)
+			poll.Sleep(h.kept.life, left)
 			h.room.mu.Lock()
 			left = time.Until(h.room.until)
 			h.room.pending = left > 0

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
 )
 
@@ -42,7 +43,8 @@ type Activity struct {
 
 // stalls follows the heartbeat, and the queue of commits from one look to the next.
 type stalls struct {
-	holders Survey
+	lane    runner.Lane
+	holders runner.Cache[struct{}]
 
 	mu       sync.Mutex
 	session  string // of the heartbeat under way, or ""
@@ -82,7 +84,8 @@ func (h *Host) sizeOfLog(index string) logSize {
 func (h *Host) Stall(a Activity) database.Stall {
 	stall := h.stalls.judge(time.Now(), a, h.sizeOfLog(a.LogIndex))
 	if stall.On == database.OnLock {
-		h.stalls.holders.Found(h.o.Log, time.Second, h.findHolder)
+		InBackground(h.o.Log, &h.stalls.lane, &h.stalls.holders, "lock-holder", time.Second,
+			func(ctx context.Context) (struct{}, error) { return struct{}{}, h.findHolder(ctx) })
 	}
 	return stall
 }
@@ -196,17 +199,17 @@ var holderQueries = []string{
 }
 
 // findHolder notes the session that holds the heartbeat up, where the server shows it.
-func (h *Host) findHolder(ctx context.Context) ([]database.Problem, error) {
+func (h *Host) findHolder(ctx context.Context) error {
 	c, err := h.Watch(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer c.Close()
 	process := h.Find()
 	for _, query := range holderQueries {
 		rows, err := c.Rows(ctx, query)
 		if err != nil && !Refused(err) {
-			return nil, err
+			return err
 		}
 		if holder := find(rows, func(r map[string]string) bool { return r["id"] != "" && !h.Owns(r["id"], process) }); holder != nil {
 			h.stalls.mu.Lock()
@@ -215,5 +218,5 @@ func (h *Host) findHolder(ctx context.Context) ([]database.Problem, error) {
 			break
 		}
 	}
-	return nil, nil
+	return nil
 }

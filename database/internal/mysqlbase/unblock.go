@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/solevip/solevip/database/internal/poll"
 )
 
 const (
@@ -54,12 +56,7 @@ func (h *Host) TakeOver(ctx context.Context, c *Session, inTheWay Lock, apply fu
 
 func (h *Host) unblock(ctx context.Context, inTheWay Lock) {
 	var since time.Time // it is blocked
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(unblockEvery):
-		}
+	for poll.Sleep(ctx, unblockEvery) {
 		if err := h.unblockOnce(ctx, inTheWay, &since); err != nil && ctx.Err() == nil {
 			h.o.Log.Debug("could not terminate the sessions that block the promotion", "error", err)
 		}
