@@ -13,7 +13,8 @@ import (
 )
 
 // The layout of a binary log, version 4 (binlog_event.h and control_events.h in MySQL's source).
-// Only the headers of events, their GTIDs, and the beginnings of statements and table names are read.
+// Only the headers of events, their GTIDs, and the beginnings of statements and table names are
+// read.
 const (
 	logMagic   = "\xfebin" // an encrypted log has another one
 	headerSize = 19        // time 4, type 1, server_id 4, size 4, next position 4, flags 2
@@ -45,13 +46,13 @@ type tail struct {
 	transactions int
 }
 
-// findTail finds the transactions of one server after its number last, at the end of a log that
-// a crash left open. It finds none unless all of them are InnoDB transactions: other changes
-// would stay in the data when their GTID is gone, and nobody would notice. The tail begins with
-// the first one that isn't harmless: a heartbeat stays, because InnoDB may have committed it.
+// findTail finds one server's transactions after the number last, at the end of a log that a crash
+// left open. It finds none unless all are InnoDB transactions: other changes would stay in the data
+// unnoticed once their GTID is gone. The tail begins with the first one that isn't harmless. An
+// earlier heartbeat stays, because InnoDB may have committed it.
 //
-// The partner has a transaction of each run in which commits waited for it. So a log that a start
-// of the server began, and that has none of those, is of a run that somebody else has opened.
+// The standby has a transaction of each run in which commits waited for it. So if a log began at a
+// server start and has none of those, somebody else made the server writable in that run.
 func findTail(log io.Reader, uuid [16]byte, last uint64) (tail, error) {
 	r := bufio.NewReaderSize(log, 1<<16)
 	first, err := r.Peek(len(logMagic) + headerSize)
@@ -62,7 +63,7 @@ func findTail(log io.Reader, uuid [16]byte, last uint64) (tail, error) {
 		return tail{}, nil
 	}
 	r.Discard(len(logMagic))
-	foreign := beganWithStart(r)
+	unmanaged := beganWithStart(r)
 	var t tail
 	var current int64 // where the transaction under way begins, if it is one after last
 	var previous byte // the type of the last whole event
@@ -71,19 +72,19 @@ func findTail(log io.Reader, uuid [16]byte, last uint64) (tail, error) {
 		if err != nil {
 			// A transaction that the crash tore was never committed. One that ends with a statement
 			// may be whole: DDL, XA, or a change of a MyISAM table.
-			if previous == queryEvent || previous == rotateEvent || previous == prepareEvent || t.from == 0 || foreign || unlessEOF(err) != nil {
+			if previous == queryEvent || previous == rotateEvent || previous == prepareEvent || t.from == 0 || unmanaged || unlessEOF(err) != nil {
 				return tail{}, unlessEOF(err)
 			}
 			return t, nil
 		}
 		if e.begins() {
-			extra := e.kind == gtidEvent && e.uuid == uuid && e.number > last
+			errant := e.kind == gtidEvent && e.uuid == uuid && e.number > last
 			committed := previous == xidEvent || previous == payloadEvent
-			if t.from != 0 && !(extra && committed) {
+			if t.from != 0 && !(errant && committed) {
 				return tail{}, nil
 			}
-			t.head, current, foreign = cmp.Or(t.head, at), 0, foreign && extra
-			if extra {
+			t.head, current, unmanaged = cmp.Or(t.head, at), 0, unmanaged && errant
+			if errant {
 				current = at
 			}
 		}
@@ -94,7 +95,7 @@ func findTail(log io.Reader, uuid [16]byte, last uint64) (tail, error) {
 	}
 }
 
-// beganWithStart looks at a log's first event.
+// beganWithStart reports whether the server created the log when it started.
 func beganWithStart(r *bufio.Reader) bool {
 	const end = headerSize + createdAt + 4
 	b, err := r.Peek(end)
@@ -107,7 +108,8 @@ type event struct {
 	uuid   [16]byte // of a gtidEvent
 	number uint64
 	server uint32 // the server_id of the server that committed it first
-	// harmless says that it changes no client's data, and that later transactions apply with or without it.
+	// harmless says that it changes no client's data, and that later transactions apply with or
+	// without it.
 	harmless bool
 }
 
@@ -153,7 +155,7 @@ func unlessEOF(err error) error {
 	return err
 }
 
-// isBegin looks at the end of a query event: its schema's terminator, its text, perhaps a checksum.
+// isBegin tests the end of a query event: the schema's terminator, the text, perhaps a checksum.
 func isBegin(event []byte) bool {
 	begin := []byte("\x00BEGIN")
 	return bytes.HasSuffix(event, begin) || bytes.HasSuffix(event[:max(0, len(event)-4)], begin)
@@ -166,8 +168,8 @@ var harmlessStatement = regexp.MustCompile(`^(?i:\s*(FLUSH|ANALYZE|OPTIMIZE)\s|C
 // heartbeatTable is how a tableEvent names that table, after 8 bytes of number and flags.
 const heartbeatTable = "\x07solevip\x00\x09heartbeat\x00"
 
-// isHarmless judges an event by its first bytes. The row of the very first heartbeat isn't harmless:
-// another writer would insert it again.
+// isHarmless judges an event by its first bytes. The insert of the very first heartbeat isn't
+// harmless, because another primary would insert that row again.
 func isHarmless(kind byte, start []byte) bool {
 	body := start[min(len(start), headerSize):]
 	switch kind {

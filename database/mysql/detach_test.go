@@ -26,15 +26,15 @@ func TestDetachedServersAreOrdinary(t *testing.T) {
 }
 
 // detach does what db detach does. Afterwards nothing is left to do.
-func (n *node) detach(writer bool) {
+func (n *node) detach(primary bool) {
 	n.t.Helper()
-	steps, err := n.Detach(n.ctx, writer)
+	steps, err := n.Detach(n.ctx, primary)
 	must(n.t, err)
 	for _, step := range steps {
 		n.t.Log(step.Text)
 		must(n.t, step.Do(n.ctx))
 	}
-	if again, err := n.Detach(n.ctx, writer); err != nil || len(again) > 0 {
+	if again, err := n.Detach(n.ctx, primary); err != nil || len(again) > 0 {
 		n.t.Fatalf("after the detach there is %v, %v", again, err)
 	}
 }

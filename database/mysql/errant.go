@@ -1,71 +1,96 @@
 package mysql
 
 import (
+	"bufio"
 	"cmp"
 	"context"
-	"database/sql/driver"
+	"errors"
 	"fmt"
+	"hash/crc32"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/database/internal/tool"
+	"github.com/solevip/solevip/durable"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/text/private"
+	"github.com/solevip/solevip/proc"
 )
 
-// A replica may have transactions that the writer lacks, and that change no client's data: a former
-// writer's last heartbeat, or the FLUSH of a backup. It follows all the same, and offers their GTIDs
-// to the writer, which commits them empty. Otherwise the writer would ask for them after a
-// switchover, when they may be purged.
+// Some errant transactions change no client's data, such as an old primary's last heartbeat or a
+// backup's FLUSH. The replica follows anyway, and offers their GTIDs to the primary, which commits
+// them as empty transactions. Otherwise the primary would request them after a switchover, when
+// they may have been purged.
 
 const (
-	// offer is the user variable in which a replica's session on the writer holds those GTIDs. The
-	// account for replication may not commit them itself.
+	// offer is the user variable in which a replica's session on the primary holds those GTIDs. The
+	// replication account is not allowed to commit them itself.
 	offer     = "solevip_harmless"
 	offerTime = 10 * time.Second
-	// recompareEvery is how often a replica is compared while it differs from the writer.
+	// recompareEvery is how often a replica with errant transactions is compared again.
 	recompareEvery = 5 * time.Second
 )
 
-// comparison is how a replica differed from its writer.
+// errantCheck compares a replica's GTIDs with its primary's, and remembers the result.
+type errantCheck struct {
+	db    connections
+	files dataDir
+	mu    sync.Mutex
+	last  comparison
+}
+
+func (e *errantCheck) result() comparison {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.last
+}
+
+// comparison is how a replica differed from its primary.
 type comparison struct {
 	copy, own string // the replica then: see [facts.own]
-	extra     string // the transactions that the writer lacked
+	errant    string // the transactions that the primary lacked
 	harmless  bool
 }
 
 // own are the GTIDs that this server has made itself. They don't change on a replica.
 func (f facts) own() string { return partOf(f.set["gtid_executed"], f.set["server_uuid"]) }
 
-// differ compares this server's transactions with the writer's, and keeps the result for Look.
-func (s *Server) differ(ctx context.Context, c, there session, f facts) (comparison, error) {
-	own, err1 := c.executed(ctx) // before the writer's, as both may grow
+// compare finds this server's errant transactions, and stores the result for the probe.
+func (e *errantCheck) compare(ctx context.Context, c, there session, f facts) (comparison, error) {
+	own, err1 := c.executed(ctx) // read before the primary's set, because both may grow
 	theirs, err2 := there.logged(ctx)
-	writer, err3 := there.value(ctx, "@@server_uuid")
-	extra, err4 := c.lacking(ctx, own, theirs)
+	primary, err3 := there.value(ctx, "@@server_uuid")
+	errant, err4 := c.lacking(ctx, own, theirs)
 	if err := cmp.Or(err1, err2, err3, err4); err != nil {
 		return comparison{}, err
 	}
-	s.mu.Lock()
-	was := s.compared
-	s.mu.Unlock()
-	is := comparison{copy: f.copy, own: partOf(own, f.set["server_uuid"]), extra: extra, harmless: was.harmless}
-	if extra != "" && (extra != was.extra || f.copy != was.copy) {
-		// The writer would use GTIDs of its own again, and this server would skip them.
-		harmless, err := s.harmless(ctx, c, extra)
-		if is.harmless = harmless && partOf(extra, writer) == ""; err != nil {
+	was := e.result()
+	is := comparison{copy: f.copy, own: partOf(own, f.set["server_uuid"]), errant: errant, harmless: was.harmless}
+	if errant != "" && (errant != was.errant || f.copy != was.copy) {
+		// The primary would reuse GTIDs with its own UUID, and this server would skip them.
+		harmless, err := e.files.harmless(ctx, c, errant)
+		if is.harmless = harmless && partOf(errant, primary) == ""; err != nil {
 			return is, err
 		}
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.compared = is
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.last = is
 	return is, nil
 }
 
 // harmless reports whether all transactions of a set are in the log, and change no client's data.
-func (s *Server) harmless(ctx context.Context, c session, set string) (bool, error) {
+func (d dataDir) harmless(ctx context.Context, c session, set string) (bool, error) {
 	left, plain := parseSet(set)
 	if !plain {
 		return false, nil
@@ -73,7 +98,7 @@ func (s *Server) harmless(ctx context.Context, c session, set string) (bool, err
 	logs, err := c.logsWith(ctx, set)
 	count, within, harmless := left.size(), false, true
 	for _, log := range logs {
-		err = cmp.Or(err, s.readLog(log, int64(len(logMagic)), func(e event) bool {
+		err = cmp.Or(err, d.readLog(log, int64(len(logMagic)), func(e event) bool {
 			if e.begins() {
 				if within = e.kind == gtidEvent && left.has(e.uuid, e.number); within {
 					count--
@@ -86,98 +111,152 @@ func (s *Server) harmless(ctx context.Context, c session, set string) (bool, err
 	return harmless && count == 0, err
 }
 
-// errant says how a replica differs from its writer, and has it compared where that isn't known.
-func (s *Server) errant(f facts) (unsure string, problems []database.Problem) {
+// errantProblems reports a replica's errant transactions, and starts a comparison when one is due.
+func (p *probe) errantProblems(f facts) (unsure string, problems []database.Problem) {
 	if !f.isReplica() || !f.byOurAccount() {
 		return "", nil
 	}
-	s.mu.Lock()
-	last := s.compared
-	s.mu.Unlock()
+	last := p.errant.result()
 	switch {
-	case last.copy == f.copy && last.extra != "" && !last.harmless:
-		s.comparing.Found(s.o.Log, recompareEvery, s.recompare)
+	case last.copy == f.copy && last.errant != "" && !last.harmless:
+		p.refresh(&p.comparing, "compare", recompareEvery, p.errant.recompare)
 		return "", []database.Problem{{
 			Code:   problem.ExtraTransactions,
-			Text:   "the replica has errant transactions: " + last.extra,
+			Text:   "the replica has errant transactions: " + last.errant,
 			Remedy: "save any that you need, then discard them with solevip db rebuild; to list them", Verb: "extra", Breaks: true,
 		}}
 	case last.copy != f.copy || last.own != f.own():
-		s.comparing.Found(s.o.Log, stuckAfter, s.recompare)
+		p.refresh(&p.comparing, "compare", stuckAfter, p.errant.recompare)
 		return "the replica has not been checked for errant transactions yet", nil
-	case last.extra != "":
-		s.comparing.Found(s.o.Log, recompareEvery, s.recompare)
+	case last.errant != "":
+		p.refresh(&p.comparing, "compare", recompareEvery, p.errant.recompare)
 	}
 	return "", nil
 }
 
-// recompare compares a replica with its source, and offers harmless GTIDs to that.
-func (s *Server) recompare(ctx context.Context) ([]database.Problem, error) {
-	return nil, s.with(ctx, func(c session, f facts) error {
+// recompare compares a replica with its source, and offers the harmless GTIDs there. An offer only
+// sets a variable of solevip's own session; the primary's AcceptOffers task does the writing.
+func (e *errantCheck) recompare(ctx context.Context) error {
+	return e.db.with(ctx, func(c session, f facts) error {
 		brief, cancel := mysqlbase.Soon(ctx, recompareEvery)
 		defer cancel()
-		there, err := s.remote(brief, c, database.Peer{Node: "the primary", Address: f.source()})
+		there, err := e.db.remote(brief, c, database.Peer{Node: "the primary", Address: f.source()})
 		if err != nil {
 			return err
 		}
 		defer there.Close()
 		for began := time.Now(); ; {
-			is, err := s.differ(ctx, c, there, f)
-			if err != nil || is.extra == "" || !is.harmless || time.Since(began) > offerTime {
+			is, err := e.compare(ctx, c, there, f)
+			if err != nil || is.errant == "" || !is.harmless || time.Since(began) > offerTime {
 				return err
 			}
-			if err := there.Exec(ctx, "SET @"+offer+" = ?", is.extra); err != nil {
+			if err := there.Exec(ctx, "SET @"+offer+" = ?", is.errant); err != nil {
 				return err
 			}
-			select {
-			case <-ctx.Done():
+			if !poll.Sleep(ctx, stuckAfter) {
 				return context.Cause(ctx)
-			case <-time.After(stuckAfter):
 			}
 		}
 	})
 }
 
-// mayBeOffered reports whether a member's daemon has a session here.
-func (f facts) mayBeOffered() bool {
-	return slices.ContainsFunc(f.threads, func(t map[string]string) bool {
-		return t["user"] == mysqlbase.Account && !strings.HasPrefix(t["command"], "Binlog Dump")
+// errantWords is how much of the SQL db extra shows.
+const errantWords = 150
+
+// describeErrant summarizes errant transactions, and saves them in full beside the data directory.
+func (d dataDir) describeErrant(ctx context.Context, c session, set string) *database.Extra {
+	out := &database.Extra{Positions: set}
+	path := d.keptPath(fmt.Sprintf("%08x.sql", crc32.ChecksumIEEE([]byte(set))))
+	if _, err := os.Stat(path); err != nil {
+		if err := d.saveErrant(ctx, c, set, path); err != nil {
+			out.Detail = "the errant transactions can't be shown: " + err.Error()
+			return out
+		}
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		out.Detail = "the errant transactions can't be shown: " + err.Error()
+		return out
+	}
+	defer file.Close()
+	text, tables := summary(file)
+	if text == "" {
+		out.Detail = "the errant transactions change no data, or are no longer in the binary log"
+		return out
+	}
+	out.Rows, out.Detail = private.New(text), "saved in full in "+path
+	if all, counted := parseSet(set); counted { // a set with tags can't be counted
+		out.Detail = database.DescribeExtra(int(all.size()), tables) + "; " + out.Detail
+	}
+	return out
+}
+
+func (d dataDir) saveErrant(ctx context.Context, c session, set, path string) error {
+	program, err := exec.LookPath("mysqlbinlog")
+	if err != nil {
+		return errors.New("mysqlbinlog isn't installed")
+	}
+	logs, err1 := c.logsWith(ctx, set)
+	owner, err2 := d.exchange().Runner()
+	if err := cmp.Or(err1, err2); err != nil {
+		return err
+	}
+	return durable.WriteFileWith(path, nil, func(out *os.File) error {
+		decode := func(files []string, as proc.User) error {
+			if len(files) == 0 {
+				return nil
+			}
+			args := append([]string{"--no-defaults", "--base64-output=decode-rows", "--verbose", "--include-gtids=" + set}, files...)
+			return tool.Run(ctx, proc.Command{Path: program, Args: args, Env: proc.Env(), User: as, Stdout: out}, nil)
+		}
+		if err := cmp.Or(decode(d.savedTails(), proc.User{}), decode(logs, owner)); err != nil {
+			return fmt.Errorf("mysqlbinlog: %w", err)
+		}
+		return nil
 	})
 }
 
-// acceptOffers commits an empty transaction for each GTID that a replica offers.
-func (s *Server) acceptOffers(ctx context.Context) ([]database.Problem, error) {
-	conn, err := s.host.Lasting(ctx)
-	if err != nil {
+// logsWith lists the newest binary logs, back to the one in which a set begins.
+func (c session) logsWith(ctx context.Context, set string) (paths []string, err error) {
+	base, err1 := c.value(ctx, "@@log_bin_basename")
+	logs, err2 := c.Rows(ctx, "SHOW BINARY LOGS")
+	if err := cmp.Or(err1, err2); err != nil {
 		return nil, err
 	}
-	defer conn.Close()
-	c := session{conn}
-	offers, err := c.Rows(ctx, `SELECT GTID_SUBTRACT(variable_value, @@global.gtid_executed) AS gtids, @@server_uuid AS own
-		FROM performance_schema.user_variables_by_thread JOIN performance_schema.threads USING (thread_id)
-		WHERE variable_name = ? AND processlist_user = ?`, offer, mysqlbase.Account)
-	for _, o := range offers {
-		set, plain := parseSet(o["gtids"])
-		if !plain || partOf(o["gtids"], o["own"]) != "" {
-			continue
-		}
-		for gtid := range set.all() {
-			if err := c.commitEmpty(ctx, gtid); err != nil {
-				return nil, fmt.Errorf("empty transaction for %s: %w", gtid, err)
-			}
+	for _, log := range slices.Backward(logs) {
+		paths = slices.Insert(paths, 0, filepath.Join(filepath.Dir(base), log["log_name"]))
+		// The second event of a log lists the transactions of all earlier logs.
+		earlier, err1 := c.Row(ctx, "SHOW BINLOG EVENTS IN ? LIMIT 1, 1", log["log_name"])
+		later, err2 := c.lacking(ctx, set, earlier["info"])
+		if err := cmp.Or(err1, err2); err != nil || later == set {
+			return paths, err
 		}
 	}
-	return nil, err
+	return paths, nil
 }
 
-// commitEmpty checks for itself that the server is open: super_read_only lets such a commit pass.
-func (c session) commitEmpty(ctx context.Context, gtid string) error {
-	if closed, err := c.value(ctx, "@@global.read_only"); closed != "0" {
-		return cmp.Or(err, mysqlbase.ErrClosed)
+// framing matches the lines of mysqlbinlog's output that change no data.
+var framing = regexp.MustCompile(`^(#|/\*|SET |DELIMITER |BEGIN|COMMIT|ROLLBACK|use )`)
+
+// credentials matches the rest of a statement from where a password's hash may follow.
+var credentials = regexp.MustCompile(`IDENTIFIED .*`)
+
+// tableMap matches the line with which mysqlbinlog names the table of the rows that follow.
+var tableMap = regexp.MustCompile("^#\\d{6} +[\\d:]+ server id \\d+ +end_log_pos \\d+ [^\t]*\tTable_map: `([^`]+)`\\.`([^`]+)`")
+
+// summary returns the first statements and rows in mysqlbinlog's output, and their tables.
+func summary(from io.Reader) (text string, tables []string) {
+	var words []string
+	for lines := bufio.NewScanner(from); lines.Scan(); {
+		if name := tableMap.FindStringSubmatch(lines.Text()); name != nil {
+			tables = append(tables, name[1]+"."+name[2])
+		}
+		if line, row := strings.CutPrefix(lines.Text(), "### "); row || !framing.MatchString(line) {
+			words = append(words, strings.Fields(fmt.Sprintf("%.200s", credentials.ReplaceAllString(line, "...")))...)
+		}
+		if len(words) > errantWords {
+			return strings.Join(words[:errantWords], " ") + " ...", tables
+		}
 	}
-	err := c.Do(ctx, "SET gtid_next = "+mysqlbase.Quote(gtid), "BEGIN", mysqlbase.HeartbeatCommit, "SET gtid_next = AUTOMATIC")
-	if err != nil {
-		c.Raw(func(any) error { return driver.ErrBadConn }) // nobody else may get a session with that GTID
-	}
-	return err
+	return strings.Join(words, " "), tables
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/solevip/solevip/database/local"
 )
 
-// facts are what the server says about itself.
+// facts are what the server reports about itself.
 type facts struct {
 	process  local.Process
 	copy     string            // see [database.State.Copy]
@@ -24,24 +24,23 @@ type facts struct {
 	threads  []map[string]string
 	replica  map[string]string   // the status of the default channel; nil without a source
 	channels []map[string]string // that of all other channels
-	// unpersisted is the answer of [session.closedAtStart], in Look and Setup.
-	unpersisted []string
-	filters     []string          // see [session.filters]; in Look and Setup
-	log         map[string]string // the answer to [facts.logStatus]; likewise
-	logKnown    bool              // that was answered in this life of the server
-	oldestLog   string            // see [Server.oldestLog]; only in Look
-	backup      string            // see [database.State.Backup]; likewise
-	failure     failure           // likewise
-	attendance                    // likewise
+	// Only a check reads the remaining fields, and a setup the first four of them.
+	unpersisted []string          // see [session.missingAtStart]
+	filters     []string          // see [session.filters]
+	log         map[string]string // the result of [facts.logStatus]
+	logKnown    bool              // this server process has answered that query
+	oldestLog   string            // see [dataDir.oldestLog]
+	backup      string            // see [database.State.Backup]
+	failure     failure
+	ackSources
 }
 
-// dictionary is the file that lives as long as the data: the server never makes it anew.
+// dictionary is the file that identifies a data directory, because the server never recreates it.
 const dictionary = "mysql.ibd"
 
 // errNoVariable is the server's error number for a variable that it doesn't have.
 const errNoVariable = 1193
 
-// The variables that are read: the server's own, and those of each plugin.
 var (
 	serverVariables = selectVariables(`version read_only super_read_only server_id server_uuid gtid_executed gtid_purged gtid_mode enforce_gtid_consistency
 		log_bin log_bin_index log_replica_updates sync_binlog sync_relay_log innodb_flush_log_at_trx_commit innodb_doublewrite
@@ -63,24 +62,24 @@ func selectVariables(names string) string {
 }
 
 // variables reads the facts that no other statement can block.
-func (s *Server) variables(ctx context.Context) (facts, error) {
-	set, err := mysqlbase.Once(ctx, s.host.Pulse, serverVariables)
+func (db connections) variables(ctx context.Context) (facts, error) {
+	set, err := mysqlbase.Once(ctx, db.host.Pulse, serverVariables)
 	if mysqlbase.Is(err, errNoVariable) {
 		return facts{}, fmt.Errorf("MySQL 8.0.27 or later is needed; for MariaDB write database: mariadb (%w)", err)
 	}
 	if err != nil {
 		return facts{}, err
 	}
-	more, err := mysqlbase.Once(ctx, s.host.Pulse, pluginVariables)
+	more, err := mysqlbase.Once(ctx, db.host.Pulse, pluginVariables)
 	if err != nil && !mysqlbase.Is(err, errNoVariable) { // the plugins are missing before db init
 		return facts{}, err
 	}
 	maps.Copy(set, more)
-	return facts{process: s.host.Find(), copy: local.CopyID(filepath.Join(s.o.Data, dictionary)), set: set}, nil
+	return facts{process: db.host.Find(), copy: local.CopyID(filepath.Join(db.o.Data, dictionary)), set: set}, nil
 }
 
-func (s *Server) facts(ctx context.Context, c session) (facts, error) {
-	f, err := s.variables(ctx)
+func (db connections) facts(ctx context.Context, c session) (facts, error) {
+	f, err := db.variables(ctx)
 	if err != nil {
 		return f, err
 	}
@@ -88,7 +87,7 @@ func (s *Server) facts(ctx context.Context, c session) (facts, error) {
 }
 
 // activity adds what the server is doing. The counters come last: if the relay log was deleted
-// before the replica's status was read, [facts.life] has changed.
+// before the replica's status was read, [facts.incarnation] has changed.
 func (c session) activity(ctx context.Context, f facts) (_ facts, err error) {
 	if f.threads, err = c.Rows(ctx, "SHOW PROCESSLIST"); err != nil {
 		return f, err
@@ -136,10 +135,9 @@ func (c session) filters(ctx context.Context) (out []string, err error) {
 	return out, err
 }
 
-// isReplica reports whether the server is closed, and has a source.
 func (f facts) isReplica() bool { return f.replica != nil && f.on("read_only") }
 
-// byOurAccount reports whether replication is set up as [Server.Follow] does it.
+// byOurAccount reports whether replication is set up as [replication.follow] does it.
 func (f facts) byOurAccount() bool {
 	return f.replica["auto_position"] == "1" && f.replica["source_user"] == mysqlbase.Account
 }
@@ -154,7 +152,7 @@ func (f facts) count(name string) int {
 // connected is the number of connections, dead ones too, that acknowledge commits.
 func (f facts) connected() int { return f.count("rpl_semi_sync_source_clients") }
 
-// waits reports whether commits wait exactly as [Server.wait] has set it.
+// waits reports whether commits wait exactly as [connections.setSemiSync] has set it.
 func (f facts) waits() bool {
 	return f.on("rpl_semi_sync_source_enabled") && f.counts["rpl_semi_sync_source_status"] != "OFF" &&
 		!slices.ContainsFunc(waitRules, func(r rule) bool { return !r.holds(f) })
@@ -182,7 +180,7 @@ func (f facts) waiting() int {
 	return first + behind
 }
 
-// dumps are the sessions of replicas, by number.
+// dumps returns the ids of the replicas' sessions.
 func (f facts) dumps() (out []string) {
 	for _, t := range f.threads {
 		if strings.HasPrefix(t["command"], "Binlog Dump") {
@@ -195,9 +193,9 @@ func (f facts) dumps() (out []string) {
 // stranded reports whether commits wait, and no replica is connected that could release them.
 func (f facts) stranded() bool { return f.waiting() > 0 && f.connected() == 0 }
 
-// life changes with all that can delete the relay log: a restart (with relay_log_recovery), RESET
-// REPLICA, and CHANGE REPLICATION SOURCE. Stopping and starting replication keeps the log.
-func (f facts) life() string {
+// incarnation changes with anything that can delete the relay log: a restart (relay_log_recovery),
+// RESET REPLICA, or CHANGE REPLICATION SOURCE. Stopping and starting replication keeps the log.
+func (f facts) incarnation() string {
 	h := fnv.New64a()
 	fmt.Fprintln(h, f.process, f.set["server_uuid"], f.counts["com_reset"], f.counts["com_change_replication_source"])
 	return strconv.FormatUint(h.Sum64(), 16)

@@ -21,24 +21,24 @@ import (
 	"github.com/solevip/solevip/test/tier"
 )
 
-// The writer dies while its partner is behind and a commit waits. It returns without a new copy.
+// The primary dies while its standby is behind and a commit waits. It returns without a new copy.
 func TestFailover(t *testing.T) {
 	tier.Lab(t)
 	a, b, l := newPair(t, "log_bin = DIR/logs/bin")
-	life := b.look().Life
+	incarnation := b.look().Life
 	b.do("STOP REPLICA SQL_THREAD")
 	must(t, <-a.order(1))
 	l.from.Store(0)
 	waiting := a.order(424242)
-	a.await("the silent partner doesn't count", func() bool { s := a.look(); return s.Waiting > 0 && len(s.Answering) == 0 })
+	a.await("the silent standby doesn't count", func() bool { s := a.look(); return s.Waiting > 0 && len(s.Answering) == 0 })
 	must(t, a.Close(a.ctx, false))
 	if <-waiting == nil {
-		t.Fatal("a commit was acknowledged that the partner lacks")
+		t.Fatal("a commit was acknowledged that the standby lacks")
 	}
 	fails(t, b.Open(b.ctx, false), "still replicating")
 	b.do("STOP REPLICA")
 	fails(t, b.Open(b.ctx, false), "hasn't applied")
-	if b.look().Life != life {
+	if b.look().Life != incarnation {
 		t.Error("the life has changed, though the relay log is there")
 	}
 	fork := b.takeOver()
@@ -46,7 +46,7 @@ func TestFailover(t *testing.T) {
 
 	must(t, a.Trim(a.ctx, fork))
 	must(t, a.Trim(a.ctx, fork))
-	saved, _ := filepath.Glob(a.extraFile("*"))
+	saved, _ := filepath.Glob(a.files.keptPath("*"))
 	out, err := exec.Command("mysqlbinlog", append([]string{"--no-defaults", "--verbose"}, saved...)...).CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "@1=424242") {
 		t.Errorf("what was cut is not in %v: %v\n%s", saved, err, out)
@@ -78,7 +78,7 @@ func TestFailover(t *testing.T) {
 	}
 }
 
-// Somebody starts the former writer by hand, and writes. That commit has waited for nobody.
+// Somebody starts the former primary by hand, and writes. That commit has waited for nobody.
 func TestWhatWasWrittenAfterARestartIsNotCut(t *testing.T) {
 	tier.Lab(t)
 	a, b, _ := newPair(t, "")
@@ -89,7 +89,7 @@ func TestWhatWasWrittenAfterARestartIsNotCut(t *testing.T) {
 	a.do("SET GLOBAL super_read_only = OFF", "INSERT INTO shop.orders (id) VALUES (2)")
 	must(t, a.Kill(a.ctx))
 	must(t, a.Trim(a.ctx, fork))
-	if saved, _ := filepath.Glob(a.extraFile("*")); saved != nil {
+	if saved, _ := filepath.Glob(a.files.keptPath("*")); saved != nil {
 		t.Errorf("an acknowledged write was cut: %v", saved)
 	}
 	a.start()
@@ -97,7 +97,7 @@ func TestWhatWasWrittenAfterARestartIsNotCut(t *testing.T) {
 	tellsRoot(t, a.Follow(a.ctx, b.peer, true), "SET @1=2 ")
 }
 
-// The writer dies while it sends a large transaction. The server would wait a minute for the rest.
+// The primary dies while it sends a large transaction. The server would wait a minute for the rest.
 func TestHalfReceivedTransaction(t *testing.T) {
 	tier.Lab(t)
 	a, b, l := newPair(t, "")
@@ -121,11 +121,11 @@ func TestWaits(t *testing.T) {
 		t.Errorf("answering: %v", got)
 	}
 
-	t.Log("a commit whose acknowledgement was lost is not extra, and ends when the partner is back")
+	t.Log("a commit whose acknowledgement was lost is not extra, and ends when the standby is back")
 	l.to.Store(0)
 	waiting := a.order(1)
 	b.await("it has the commit", func() bool { return b.orders() == "1" })
-	life := b.look().Life
+	incarnation := b.look().Life
 	b.do("STOP REPLICA")
 	must(t, b.Follow(b.ctx, a.peer, true))
 	a.await("the commit ends", func() bool { a.look(); return len(waiting) > 0 })
@@ -134,8 +134,8 @@ func TestWaits(t *testing.T) {
 	t.Log("all that deletes the relay log changes the life")
 	for _, statement := range []string{"DO 1", "CHANGE REPLICATION SOURCE TO SOURCE_CONNECT_RETRY = 2", "RESET REPLICA"} {
 		b.do("STOP REPLICA", statement)
-		before := life
-		if life = b.look().Life; life == before {
+		before := incarnation
+		if incarnation = b.look().Life; incarnation == before {
 			t.Errorf("the same life after %s", statement)
 		}
 	}
@@ -181,7 +181,7 @@ func TestSwitchover(t *testing.T) {
 	must(t, a.Close(a.ctx, true))
 	fails(t, <-a.send("root", "INSERT INTO shop.orders VALUES (1, '')"), "read-only")
 	a.do("SET GLOBAL event_scheduler = OFF")
-	a.noteEvents(a.ctx) // refused in the middle of its transaction, which must not stay open
+	a.replication.recordEvents(a.ctx) // refused in the middle of its transaction, which must not stay open
 	must(t, a.Reopen(a.ctx))
 	must(t, <-a.order(1))
 
@@ -204,7 +204,6 @@ func TestSwitchover(t *testing.T) {
 	must(t, a.Reopen(a.ctx))
 	a.do("SET GLOBAL event_scheduler = ON", "CREATE TABLE shop.ticks (server CHAR(36))",
 		"CREATE DEFINER = app@localhost EVENT shop.tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO shop.ticks VALUES (@@server_uuid)")
-	a.events.Expire()
 	a.await("the event is noted", func() bool { a.look(); return a.get("SELECT COUNT(*) FROM solevip.event") == "2" })
 	for _, n := range [][2]*node{{b, a}, {a, b}} {
 		next, former := n[0], n[1]
@@ -256,7 +255,7 @@ func TestProblems(t *testing.T) {
 	fails(t, a.Send(a.ctx, io.Discard), "shop.old (MyISAM)")
 	_, err := a.Setup(a.ctx, database.Plan{Data: true})
 	fails(t, err, "shop.old (MyISAM)")
-	a.await("the status names the table", func() bool { a.tables.Expire(); return strings.Contains(fmt.Sprint(found(a)), "shop.old") })
+	a.await("the status names the table", func() bool { a.probe.tables.Expire(); return strings.Contains(fmt.Sprint(found(a)), "shop.old") })
 
 	b.do("SET GLOBAL super_read_only = OFF", "SET sql_log_bin = 0", "INSERT INTO shop.orders VALUES (424242, '')", "SET sql_log_bin = 1")
 	must(t, <-a.order(424242))
@@ -298,7 +297,7 @@ func TestRebuild(t *testing.T) {
 	if kept, _ := filepath.Glob(b.dir + "/logs/*-extra-*/bin.000001"); len(kept) != 1 || !strings.Contains(fmt.Sprint(b.look().Problems), filepath.Dir(kept[0])) {
 		t.Errorf("the old logs are in %v; the status says: %v", kept, b.look().Problems)
 	}
-	if kept, _ := filepath.Glob(b.extraFile("*/shop/orders.ibd")); len(kept) != 1 || !strings.Contains(fmt.Sprint(b.look().Problems), "old data") {
+	if kept, _ := filepath.Glob(b.files.keptPath("*/shop/orders.ibd")); len(kept) != 1 || !strings.Contains(fmt.Sprint(b.look().Problems), "old data") {
 		t.Errorf("the old data are in %v; the status says: %v", kept, b.look().Problems)
 	}
 	must(t, <-a.order(2))
@@ -313,7 +312,7 @@ func TestRebuild(t *testing.T) {
 	}
 }
 
-// Only the partner may acknowledge. Other replicas do no harm.
+// Only the standby may acknowledge. Other replicas do no harm.
 func TestThirdReplica(t *testing.T) {
 	tier.Lab(t)
 	a, b, _ := newPair(t, "")

@@ -1,10 +1,7 @@
 package mysql
 
 import (
-	"bufio"
 	"context"
-	"io"
-	"math"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -16,20 +13,20 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// Some gaps leave no setting behind. They show only as a difference between two looks.
+// Some gaps leave no setting behind. They show only as a difference between two checks.
 
 const (
 	// gapShown is how long such a gap is reported. The keeper remembers it until the ledger knows.
 	gapShown = 3 * time.Second
-	// scanPerLook is how many bytes of a replica's log one look reads.
-	scanPerLook = 32 << 20
+	// scanPerCheck is how many bytes of a replica's log one check reads.
+	scanPerCheck = 32 << 20
 )
 
 // gaps remembers the last such gap, and how far a replica's own log was read.
 type gaps struct {
 	mu   sync.Mutex
 	text string
-	copy string // that has it
+	copy string // the data directory that has the gap
 	at   time.Time
 
 	scanning sync.Mutex // guards the rest
@@ -57,8 +54,8 @@ func (g *gaps) problems(f facts) []database.Problem {
 	return []database.Problem{{Code: problem.WritesLeftOut, Text: g.text, Remedy: "run solevip db rebuild on each affected replica", Breaks: true, Gap: true}}
 }
 
-// gapBetween says what was left out between two looks, or "". The earlier one must have ended
-// before the later one began.
+// gapBetween describes writes that were left out between two checks, or returns "". The earlier
+// check must have ended before the later one began.
 func (c session) gapBetween(ctx context.Context, was, is facts) (string, error) {
 	if was.process != is.process || was.set == nil {
 		return "", nil
@@ -78,26 +75,18 @@ func (c session) gapBetween(ctx context.Context, was, is facts) (string, error) 
 	return "", nil
 }
 
-// oldestLog identifies the first file of the binary log. It changes when logs are purged.
-func (s *Server) oldestLog(f facts) string {
-	if logs, _ := s.logs(f.set["log_bin_index"]); len(logs) > 0 {
-		return local.CopyID(logs[0])
-	}
-	return ""
-}
-
-// skipped reads on in a replica's own log, and reports a transaction that was skipped by hand. An
-// applied one keeps the server_id of its origin; its empty stand-in has this server's.
+// findSkipped continues to read a replica's own log, and reports a transaction skipped by hand. An
+// applied transaction keeps the server_id of its origin; an empty substitute has this server's.
 //
-// A restart forgets a filter that was set since the last look. What a filter leaves out is logged
-// as an empty transaction, so the rest of a former process's log must have none.
-func (s *Server) skipped(f facts) string {
-	g := &s.gaps
+// A restart erases a filter that was set since the last check. A filtered transaction is logged as
+// an empty one, so the rest of the previous process's log must contain none.
+func (p *probe) findSkipped(f facts) string {
+	g := &p.gaps
 	if !g.scanning.TryLock() {
 		return ""
 	}
 	defer g.scanning.Unlock()
-	logs, _ := s.logs(f.set["log_bin_index"])
+	logs, _ := p.files.logs(f.set["log_bin_index"])
 	i, restarted := slices.Index(logs, g.log), g.process != f.process
 	g.process = f.process
 	switch {
@@ -116,9 +105,9 @@ func (s *Server) skipped(f facts) string {
 		if log != g.log {
 			g.log, g.offset = log, int64(len(logMagic))
 		}
-		limit := g.offset + scanPerLook
+		limit := g.offset + scanPerCheck
 		var first, previous event // of the transaction, and of the log
-		err := s.readLog(log, g.offset, func(e event) bool {
+		err := p.files.readLog(log, g.offset, func(e event) bool {
 			if e.begins() {
 				first = e
 			}
@@ -139,28 +128,9 @@ func (s *Server) skipped(f facts) string {
 	return found
 }
 
-// skipLog has [Server.skipped] go on from the end of the log.
+// skipLog makes [probe.findSkipped] continue at the end of the log.
 func (g *gaps) skipLog() {
 	g.scanning.Lock()
 	defer g.scanning.Unlock()
 	g.scanned = ""
-}
-
-// readLog passes the whole events after an offset to a function, until that returns false. An
-// encrypted log seems to have none.
-func (s *Server) readLog(path string, offset int64, next func(event) bool) error {
-	file, err := local.OwnerOf(s.o.Data).Open(path)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	magic := make([]byte, len(logMagic))
-	if _, err := file.ReadAt(magic, 0); err != nil || string(magic) != logMagic {
-		return unlessEOF(err)
-	}
-	for r := bufio.NewReaderSize(io.NewSectionReader(file, offset, math.MaxInt64-offset), 1<<16); ; {
-		if e, err := readEvent(r); err != nil || !next(e) {
-			return unlessEOF(err)
-		}
-	}
 }

@@ -25,7 +25,7 @@ func (c session) executed(ctx context.Context) (string, error) {
 	return c.value(ctx, "@@global.gtid_executed")
 }
 
-// owner is the session's number that gtid_owned has after each transaction.
+// owner matches the session id that follows each transaction in gtid_owned.
 var owner = regexp.MustCompile(`#\d+`)
 
 // logged is all that a server may have sent to replicas. A commit that waits is not executed yet,
@@ -90,7 +90,7 @@ func uuidText(u [16]byte) string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:])
 }
 
-// interval is some GTIDs of one server.
+// interval is a range of one server's GTIDs.
 type interval struct {
 	uuid        [16]byte
 	first, last uint64
@@ -130,7 +130,6 @@ func (s gtidSet) size() (n uint64) {
 	return n
 }
 
-// all yields each GTID as text.
 func (s gtidSet) all() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for _, i := range s {

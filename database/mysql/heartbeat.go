@@ -8,13 +8,10 @@ import (
 	"github.com/solevip/solevip/database"
 )
 
-// Expect implements [database.Prover].
-func (s *Server) Expect(e database.Expected) { s.roll.expect(e) }
-
-// CommitHeartbeat implements [database.Prover]. The position is the newest GTID of this server
-// after the commit. A replica receives them in order, so with that one it has the heartbeat.
-func (s *Server) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (string, error) {
-	conn, err := s.host.Heartbeats(ctx)
+// commitHeartbeat returns this server's newest GTID after the commit. A replica receives GTIDs in
+// order, so if it has that one, it has the heartbeat.
+func (r *role) commitHeartbeat(ctx context.Context, h database.Heartbeat) (string, error) {
+	conn, err := r.host.Heartbeats(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -25,11 +22,11 @@ func (s *Server) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (str
 	if err != nil {
 		return "", err
 	}
-	// A compressed heartbeat couldn't be told from a client's write in the log.
+	// In the log, a compressed heartbeat would be indistinguishable from a client's write.
 	if err := c.Exec(ctx, "SET SESSION binlog_transaction_compression = OFF"); err != nil {
 		return "", err
 	}
-	if err := s.host.WriteHeartbeat(ctx, conn, h); err != nil {
+	if err := r.host.WriteHeartbeat(ctx, conn, h); err != nil {
 		return "", err
 	}
 	after, err := c.commits(ctx)
@@ -40,29 +37,30 @@ func (s *Server) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (str
 		return "", database.ErrNotLogged
 	case !before.waits():
 		return after.newest(), nil
-	case !after.waits() || after.slips() != before.slips():
+	case !after.waits() || after.asyncMark() != before.asyncMark():
 		return "", database.ErrUnconfirmed
 	}
-	if err := s.confirm(ctx, c, began); err != nil {
+	if err := r.verifyHeartbeat(ctx, c, began); err != nil {
 		return "", err
 	}
 	return after.newest(), nil
 }
 
-// confirm makes sure that the partner has a heartbeat that was acknowledged, and so all before it.
-// Where a stranger may have answered, the partner is asked.
-func (s *Server) confirm(ctx context.Context, c session, began time.Time) error {
+// verifyHeartbeat makes sure that the standby has an acknowledged heartbeat, and thus all earlier
+// commits. If a foreign replica may have sent the acknowledgement, it queries the standby.
+func (r *role) verifyHeartbeat(ctx context.Context, c session, began time.Time) error {
 	acks, err := c.acknowledgers(ctx)
 	if err != nil {
 		return err
 	}
-	if who := s.roll.call(acks, s.roll.entitled()); len(who.strangers) > 0 || len(acks) == 0 || s.doubt.raisedSince(began) {
+	bypassed, _ := r.replicas.lastBypass()
+	if who := r.replicas.classify(acks, r.replicas.entitled()); len(who.foreign) > 0 || len(acks) == 0 || !bypassed.Before(began) {
 		began = time.Now()
-		if err := s.askAll(ctx); err != nil {
+		if err := r.replicas.queryAll(ctx); err != nil {
 			return fmt.Errorf("%w: %w", database.ErrUnconfirmed, err)
 		}
 	}
-	s.doubt.settle(began)
+	r.replicas.noteConfirmed(began)
 	return nil
 }
 
@@ -81,25 +79,8 @@ func (f facts) newest() string {
 	return fmt.Sprintf("%s:%d", uuid, lastOf(f.set["gtid_executed"], uuid))
 }
 
-// slips changes whenever the wait was switched off, or a commit ended without an acknowledgement.
-// KILL is no such case: it disconnects the client, and the commit waits on.
-func (f facts) slips() [2]int {
-	return [2]int{f.count("rpl_semi_sync_source_no_times"), f.count("rpl_semi_sync_source_no_tx")}
-}
-
-// LastHeartbeat implements [database.Prover].
-func (s *Server) LastHeartbeat(ctx context.Context) (database.Heartbeat, error) {
-	return s.host.LastHeartbeat(ctx)
-}
-
-// HasReceived implements [database.Prover].
-func (s *Server) HasReceived(ctx context.Context, position string) (bool, error) {
-	c, err := s.host.Watch(ctx)
-	if err != nil {
-		return false, err
-	}
-	defer c.Close()
-	has, err := session{c}.value(ctx, `GTID_SUBSET(?, CONCAT_WS(',', @@global.gtid_executed,
-		(SELECT received_transaction_set FROM performance_schema.replication_connection_status WHERE channel_name = '')))`, position)
-	return has == "1" && position != "", err
+// asyncMark changes whenever semi-sync was switched off, or a commit ended unacknowledged. KILL is
+// no such case: it disconnects the client, and the commit keeps waiting.
+func (f facts) asyncMark() uint64 {
+	return uint64(f.count("rpl_semi_sync_source_no_times"))<<32 + uint64(f.count("rpl_semi_sync_source_no_tx"))
 }

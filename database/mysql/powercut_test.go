@@ -11,22 +11,22 @@ import (
 	"github.com/solevip/solevip/test/unsynced"
 )
 
-// losePower restarts a partner that has an order in its relay log alone, and tears that.
-func (n *node) losePower(writer *node, order int, fate unsynced.Fate) {
+// losePower restarts a standby that has an order in its relay log alone, and tears that.
+func (n *node) losePower(primary *node, order int, fate unsynced.Fate) {
 	n.t.Helper()
 	n.t.Log(fate.Name)
-	life, log := n.look().Life, n.get("SELECT @@relay_log_basename")
+	incarnation, log := n.look().Life, n.get("SELECT @@relay_log_basename")
 	former := n.host.Find()
 	n.do("STOP REPLICA SQL_THREAD")
-	must(n.t, <-writer.order(order))
+	must(n.t, <-primary.order(order))
 	must(n.t, n.Kill(n.ctx))
 	must(n.t, fate.Befall(log+".0*"))
 	n.start()
-	if n.look().Life == life {
+	if n.look().Life == incarnation {
 		n.t.Error("the life outlasts the relay log")
 	}
-	must(n.t, n.with(n.ctx, func(_ session, f facts) error {
-		if f.process = former; f.life() == life { // a reboot may bring the same process id at the same clock tick
+	must(n.t, n.db.with(n.ctx, func(_ session, f facts) error {
+		if f.process = former; f.incarnation() == incarnation { // a reboot may bring the same process id at the same clock tick
 			n.t.Error("only the process tells the lives apart")
 		}
 		return nil
@@ -35,11 +35,11 @@ func (n *node) losePower(writer *node, order int, fate unsynced.Fate) {
 
 // A replica doesn't sync its relay log with each event. After a power cut it is not counted on, and
 // fetches what it lacks once more.
-func TestPartnerWithTornRelayLogFollows(t *testing.T) {
+func TestStandbyWithTornRelayLogFollows(t *testing.T) {
 	tier.Lab(t)
 	a, b, _ := newPair(t, "")
 	if b.get("SELECT @@sync_relay_log") == "1" {
-		t.Error("the partner syncs each event that it receives")
+		t.Error("the standby syncs each event that it receives")
 	}
 	var orders []string
 	for id, fate := range unsynced.Fates {
@@ -50,8 +50,8 @@ func TestPartnerWithTornRelayLogFollows(t *testing.T) {
 	}
 }
 
-// The writer is gone for good as well, and a person accepts the loss.
-func TestPartnerWithTornRelayLogOpens(t *testing.T) {
+// The primary is gone for good as well, and a person accepts the loss.
+func TestStandbyWithTornRelayLogOpens(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	for _, fate := range unsynced.Fates {

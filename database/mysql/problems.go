@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,16 +12,17 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/relaysync"
+	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// harm is what a problem means for a take-over.
+// harm is what a problem means for a failover.
 type harm int
 
 const (
 	noted  harm = iota
-	warns       // it needs a human, or Mend; a take-over would still lose nothing
-	breaks      // a take-over could lose a write, or fail
+	warns       // it needs fixing, but a failover would lose nothing
+	breaks      // a failover could lose a write, or fail
 	gap         // and writes may be missing already
 )
 
@@ -28,7 +30,6 @@ func (h harm) problem(code problem.Code, text, remedy string) database.Problem {
 	return database.Problem{Code: code, Text: text, Remedy: remedy, Warns: h == warns, Breaks: h >= breaks, Gap: h == gap}
 }
 
-// either is the first harm if a condition holds, and otherwise the second.
 func either(holds bool, then, otherwise harm) harm {
 	if holds {
 		return then
@@ -40,10 +41,9 @@ func either(holds bool, then, otherwise harm) harm {
 type rule struct {
 	name, want string
 	why        string // after "SETTING is VALUE: "
-	// replica is the harm on a server that has a source, open that on one that accepts writes. On any
-	// other server it is a warning at most.
-	open, replica harm
-	file          bool // it can't be changed while the server runs
+	// The harm in each role. On a read-only server without a source it is a warning at most.
+	primary, replica harm
+	file             bool // it can't be changed while the server runs
 }
 
 var rules = []rule{
@@ -59,7 +59,7 @@ var rules = []rule{
 
 var skipErrors = rule{"replica_skip_errors", "OFF", "a replica skips transactions that fail to apply", warns, gap, true}
 
-// waitRules are how [Server.wait] has commits wait. They don't matter while the wait is off.
+// waitRules are set by [connections.setSemiSync]. They don't matter while semi-sync is off.
 var waitRules = []rule{
 	{name: "rpl_semi_sync_source_timeout", want: mysqlbase.WaitForever, why: "after that timeout, commits succeed without a replica's acknowledgement"},
 	{name: "rpl_semi_sync_source_wait_point", want: "AFTER_SYNC", why: "other sessions can see writes that a failover may lose"},
@@ -78,7 +78,7 @@ func (r rule) text(f facts) string { return fmt.Sprintf("%s is %s: %s", r.name, 
 
 // check returns the problem of a setting that breaks the rule.
 func (r rule) check(f facts) (database.Problem, bool) {
-	h := either(f.isReplica(), r.replica, either(f.on("read_only"), min(r.open, warns), r.open))
+	h := either(f.isReplica(), r.replica, either(f.on("read_only"), min(r.primary, warns), r.primary))
 	if r.file {
 		return h.problem(problem.UnsafeSetting, r.text(f), removeOption(r.name)), !r.holds(f)
 	}
@@ -93,8 +93,8 @@ func removeOption(name string) string {
 
 const removeFilter = "remove the filter from the server's option file, and restart the server"
 
-// takesEverything refuses a server that would leave transactions out as a replica.
-func (f facts) takesEverything() error {
+// checkAppliesAll refuses a server that would leave transactions out as a replica.
+func (f facts) checkAppliesAll() error {
 	if len(f.filters) > 0 {
 		return fmt.Errorf("as a replica this server would filter out writes: %s; %s", f.filters[0], removeFilter)
 	}
@@ -104,13 +104,14 @@ func (f facts) takesEverything() error {
 	return nil
 }
 
-func (s *Server) problems(f facts) []database.Problem {
-	out := slices.Concat(f.logProblems(), f.problems(), s.replicaProblems(f), s.host.Storage(f.set),
-		s.tables.Found(s.o.Log, mysqlbase.SurveyEvery, s.survey), missingPrograms(), s.relaySync.Problems(f.set[relaysync.Variable], s.storesRelaySync))
-	if s.o.Control == "" {
-		for _, p := range unitProblems(s.o.Unit, s.host.DropInFile()) { // only the writer's stop acknowledges
-			p.Warns, p.Breaks = f.on("read_only"), !f.on("read_only")
-			out = append(out, p)
+func (p *probe) problems(f facts) []database.Problem {
+	out := slices.Concat(f.logProblems(), f.problems(), p.replicaProblems(f), p.host.Storage(f.set),
+		mysqlbase.InBackground(p.o.Log, &p.lane, &p.tables, "tables", mysqlbase.SurveyEvery, p.checkTables),
+		missingPrograms(), p.relaySync.Problems(f.set[relaysync.Variable], p.files.storesRelaySync))
+	if p.o.Control == "" {
+		for _, found := range unitProblems(p.o.Unit, p.host.DropInFile()) { // only a primary's stop acknowledges
+			found.Warns, found.Breaks = f.on("read_only"), !f.on("read_only")
+			out = append(out, found)
 		}
 	}
 	return out
@@ -130,14 +131,14 @@ type finding struct {
 	is           bool
 	code         problem.Code
 	harm         harm
-	mendable     bool
+	fixable      bool
 	text, remedy string
 }
 
 func problemsOf(findings []finding) (out []database.Problem) {
 	for _, row := range findings {
 		if p := row.harm.problem(row.code, row.text, row.remedy); row.is {
-			p.Mendable = row.mendable
+			p.Mendable = row.fixable
 			if p.Code == problem.ReplicationByHand {
 				p.Verb = "init"
 			}
@@ -153,7 +154,7 @@ func (f facts) problems() (out []database.Problem) {
 			out = append(out, p)
 		}
 	}
-	for _, r := range waitRules { // [database.State.Waits] is false then, which ends the partnership
+	for _, r := range waitRules { // [database.State.Waits] is then false, which drops the standby
 		if f.on("rpl_semi_sync_source_enabled") && !r.holds(f) {
 			out = append(out, warns.problem(problem.CommitsDontWait, r.text(f), "SET GLOBAL "+r.name+" = "+r.want))
 		}
@@ -164,7 +165,7 @@ func (f facts) problems() (out []database.Problem) {
 			"GTIDs or the plugins for semi-synchronous replication are off; db init turns them on, and shows its plan first", ""},
 		{len(f.unpersisted) > 0, problem.UnsafeSetting, warns, false,
 			"after a restart the server would be writable, or start replicating before solevip has checked it", strings.Join(f.unpersisted, "; ")},
-		{f.waits() && len(f.strangers) > 0, problem.Stranger, noted, true, "a replica other than the synchronous standby may be acknowledging commits", ""},
+		{f.waits() && len(f.foreign) > 0, problem.Stranger, noted, false, "a replica other than the synchronous standby may be acknowledging commits", ""},
 		{len(f.answering) > 1, problem.Stranger, warns, false,
 			"several semi-sync replicas acknowledge commits, so the synchronous standby may not have the latest commit",
 			"on all replicas but the synchronous standby: SET PERSIST rpl_semi_sync_replica_enabled = OFF; STOP REPLICA IO_THREAD; START REPLICA IO_THREAD"},
@@ -173,7 +174,7 @@ func (f facts) problems() (out []database.Problem) {
 			"STOP REPLICA FOR CHANNEL ...; RESET REPLICA ALL FOR CHANNEL ..."},
 		{len(f.filters) > 0 && !f.isReplica(), problem.UnsafeSetting, warns, false,
 			"as a replica this server would filter out writes: " + mysqlbase.Few(f.filters), removeFilter},
-		// A writer that stops has it on, and its partner must take over.
+		// A stopping primary has offline_mode on, and its standby must still take over.
 		{f.on("offline_mode"), problem.UnsafeSetting, either(f.isReplica(), breaks, warns), false,
 			"offline_mode is on: clients and replicas can't connect", "SET GLOBAL offline_mode = OFF"},
 		{f.accountsWait(), problem.CommitsWait, warns, false, "an account change (such as GRANT) is waiting for the synchronous standby, which isn't connected", blockedLogins},
@@ -188,11 +189,11 @@ func (f facts) otherChannels() (names []string, running bool) {
 	return names, running
 }
 
-func (s *Server) replicaProblems(f facts) []database.Problem {
+func (p *probe) replicaProblems(f facts) []database.Problem {
 	if !f.isReplica() {
 		return nil
 	}
-	_, member := s.roll.member(f.source())
+	_, member := p.replicas.member(f.source())
 	delay := f.replica["sql_delay"]
 	return append(mysqlbase.ReplicaProblems(f.replica, "REPLICA"), problemsOf([]finding{
 		{!f.byOurAccount(), problem.ReplicationByHand, breaks, member,
@@ -216,13 +217,35 @@ func (f facts) accountsWait() bool {
 	return f.stranded() && slices.ContainsFunc(f.threads, func(t map[string]string) bool { return changesAccounts.MatchString(t["info"]) })
 }
 
-// survey finds the problems that take long to find where there are many tables.
-func (s *Server) survey(ctx context.Context) (out []database.Problem, err error) {
-	err = s.with(ctx, func(c session, _ facts) error {
+// checkTables finds problems of tables and events, which is slow where there are many tables.
+func (p *probe) checkTables(ctx context.Context) (out []database.Problem, err error) {
+	err = p.db.with(ctx, func(c session, _ facts) error {
 		tables, err1 := c.OtherEngines(ctx)
 		asleep, err2 := c.Asleep(ctx)
 		out = slices.Concat(tables, asleep)
 		return cmp.Or(err1, err2)
 	})
 	return out, err
+}
+
+var callsLeave = regexp.MustCompile(`(?m)^ExecStop=.* db leave .*--stopping`)
+
+// unitProblems reports a missing or outdated drop-in.
+func unitProblems(name, path string) []database.Problem {
+	if text, _ := os.ReadFile(path); callsLeave.Match(text) {
+		return nil
+	}
+	return []database.Problem{{
+		Code:   problem.DatabaseUnit,
+		Text:   name + " doesn't call solevip db leave, so stopping the server can acknowledge commits that the synchronous standby hasn't received",
+		Remedy: "to write " + path, Verb: "init",
+		Breaks: true,
+	}}
+}
+
+func missingPrograms() []database.Problem {
+	return setup.Missing([]setup.Program{{
+		Path: "mysqlbinlog", Without: "errant transactions can't be saved as SQL",
+		Packages: "of MySQL that has it: mysql-server-core, mysql-community-client or mysql",
+	}})
 }

@@ -14,21 +14,24 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/syncset"
 	"github.com/solevip/solevip/test/tier"
 )
 
-// expect tells the writer and its partner of each other.
-func (n *node) expect(partner *node, l *link) {
-	n.Expect(database.Expected{Partner: partner.peer, Members: []database.Peer{partner.peer}})
-	partner.Expect(database.Expected{Members: []database.Peer{l.peer}})
+// expect tells the primary and its standby of each other.
+func (n *node) expect(standby *node, l *link) {
+	n.Expect(database.Expected{Partner: standby.peer, Members: []database.Peer{standby.peer}})
+	standby.Expect(database.Expected{Members: []database.Peer{l.peer}})
 }
 
 // beat commits a heartbeat in the background, and delivers how it ended.
 func (n *node) beat() <-chan error {
 	ended := make(chan error, 1)
 	go func() {
-		_, err := n.CommitHeartbeat(n.ctx, database.Heartbeat{Data: "shop", Number: 1})
-		ended <- err
+		ended <- n.upkeep.Heartbeat(func() error {
+			_, err := n.CommitHeartbeat(n.ctx, database.Heartbeat{Data: "shop", Number: 1})
+			return err
+		})
 	}()
 	return ended
 }
@@ -108,7 +111,7 @@ func TestFaultsShowAtOnce(t *testing.T) {
 		} else {
 			row.on.do(strings.Split(row.undo, "; ")...)
 		}
-		row.on.gaps = gaps{} // it would be shown for some seconds more
+		row.on.probe.gaps = gaps{} // it would be shown for some seconds more
 		if !row.on.well() {
 			t.Fatalf("after %s: %+v", row.does, row.on.look())
 		}
@@ -129,7 +132,7 @@ func TestFaultsShowAtOnce(t *testing.T) {
 	must(t, <-a.order(5))
 	b.await("it stands", func() bool { return !b.look().Applying })
 	b.problem("Duplicate entry")
-	must(t, b.with(b.ctx, func(c session, _ facts) error {
+	must(t, b.db.with(b.ctx, func(c session, _ facts) error {
 		must(t, c.Exec(b.ctx, "LOCK TABLES shop.orders WRITE"))
 		b.do("START REPLICA")
 		if p := b.problem("Duplicate entry"); !p.Breaks {
@@ -148,11 +151,11 @@ func TestFaultsShowAtOnce(t *testing.T) {
 	if p := b.problem("by a replication filter"); !p.Gap {
 		t.Errorf("%+v", p)
 	}
-	b.gaps = gaps{}
+	b.probe.gaps = gaps{}
 	b.do("START REPLICA")
 	b.await("it goes on", b.well)
 
-	t.Log("a write on the partner is found")
+	t.Log("a write on the standby is found")
 	b.do("SET GLOBAL super_read_only = OFF", "INSERT INTO shop.orders VALUES (1, '')", "SET GLOBAL super_read_only = ON")
 	if b.well() {
 		t.Error("it is well")
@@ -162,7 +165,7 @@ func TestFaultsShowAtOnce(t *testing.T) {
 		t.Errorf("%+v", p)
 	}
 
-	t.Log("a wait that timed out can be switched on again without the partner")
+	t.Log("a wait that timed out can be switched on again without the standby")
 	b.do("STOP REPLICA", "CHANGE REPLICATION FILTER REPLICATE_WILD_IGNORE_TABLE = ('shop.%')")
 	a.do("SET GLOBAL rpl_semi_sync_source_timeout = 1")
 	must(t, <-a.order(2))
@@ -175,8 +178,8 @@ func TestFaultsShowAtOnce(t *testing.T) {
 	_, err = b.Setup(b.ctx, database.Plan{})
 	fails(t, err, "replicate_wild_ignore_table")
 
-	t.Log("the writer's log is reset, and then switched off")
-	a.do(map[bool]string{true: "RESET MASTER", false: "RESET BINARY LOGS AND GTIDS"}[a.last.before(8, 2)])
+	t.Log("the primary's log is reset, and then switched off")
+	a.do(map[bool]string{true: "RESET MASTER", false: "RESET BINARY LOGS AND GTIDS"}[a.probe.lastFacts().before(8, 2)])
 	if p := a.problem("were reset"); !p.Gap {
 		t.Errorf("%+v", p)
 	}
@@ -188,15 +191,15 @@ func TestFaultsShowAtOnce(t *testing.T) {
 	}
 }
 
-// A copy of the partner, with its UUID and its account, neither stands in for it nor keeps it away.
-func TestStrangers(t *testing.T) {
+// A copy of the standby, with its UUID and its account, neither stands in for it nor keeps it away.
+func TestForeignReplicas(t *testing.T) {
 	tier.Lab(t)
 	a, b, l := newPair(t, "")
 	a.expect(b, l)
-	stranger := newServer(t, "")
-	join := func(acknowledges bool) { must(t, stranger.Follow(stranger.ctx, a.peer, acknowledges)) }
+	foreign := newServer(t, "")
+	join := func(acknowledges bool) { must(t, foreign.Follow(foreign.ctx, a.peer, acknowledges)) }
 	stopped := func() bool {
-		return stranger.get("SELECT service_state FROM performance_schema.replication_connection_status") == "OFF"
+		return foreign.get("SELECT service_state FROM performance_schema.replication_connection_status") == "OFF"
 	}
 
 	t.Log("a further replica changes nothing")
@@ -213,6 +216,7 @@ func TestStrangers(t *testing.T) {
 	a.await("the meter shows the wait", func() bool { silent, _ = a.Progress(a.ctx); return silent.Client })
 	join(true)
 	must(t, <-a.order(2))
+	a.noEviction.Store(true) // the heartbeat below needs the foreign replica, and Mend evicts it
 	if p, err := a.Progress(a.ctx); err != nil || p.Confirmed != silent.Confirmed || a.look().Unsure == "" {
 		t.Errorf("after %+v: %+v, %v; %+v", silent, p, err, a.look())
 	}
@@ -220,24 +224,25 @@ func TestStrangers(t *testing.T) {
 		t.Errorf("heartbeat: %v", err)
 	}
 
-	t.Log("it is sent away for good, and the doubt stays until the partner is back")
+	t.Log("it is sent away for good, and the doubt stays until the standby is back")
 	must(t, a.Mend(a.ctx))
-	stranger.await("it has stopped", stopped)
+	foreign.await("it has stopped", stopped)
 	if !a.problem("was disconnected").Warns || a.look().Unsure == "" {
 		t.Errorf("%+v", a.look())
 	}
-	if _, overdue := a.doubt.report(time.Now().Add(doubtLimit)); len(overdue) != 1 || !overdue[0].Breaks {
-		t.Errorf("a doubt that lasts: %+v", overdue)
+	time.Sleep(syncset.ConfirmLimit)
+	if overdue := a.problem("has not confirmed them"); !overdue.Breaks {
+		t.Errorf("commits that stay unconfirmed: %+v", overdue)
 	}
 	must(t, b.Follow(b.ctx, l.peer, true))
-	a.await("the partner has confirmed everything", func() bool { return <-a.beat() == nil && a.well() })
+	a.await("the standby has confirmed everything", func() bool { return <-a.beat() == nil && a.well() })
 
 	if p, err := a.Progress(a.ctx); err != nil || p.Confirmed < silent.Written {
 		t.Errorf("after %+v: %+v, %v", silent, p, err)
 	}
 
-	t.Log("the partner takes its place back from a copy with its UUID")
-	must(t, a.replace(a.ctx, a.last, b.uuidText()))
+	t.Log("the standby takes its place back from a copy with its UUID")
+	must(t, a.replication.displace(a.ctx, a.probe.lastFacts(), b.uuidText()))
 	b.await("it was displaced", func() bool { return !b.look().Connected })
 	if p := b.problem("clone of this replica"); !p.Mendable || slices.ContainsFunc(b.look().Problems, func(p database.Problem) bool { return p.Breaks }) {
 		t.Errorf("%+v", b.look())
@@ -246,8 +251,8 @@ func TestStrangers(t *testing.T) {
 	must(t, <-a.order(3))
 }
 
-// The partner is away, and only solevip's heartbeat waits for it.
-func TestIdleWriter(t *testing.T) {
+// The standby is away, and only solevip's heartbeat waits for it.
+func TestIdlePrimary(t *testing.T) {
 	tier.Lab(t)
 	a, b, l := newPair(t, "")
 	a.expect(b, l)
@@ -260,7 +265,7 @@ func TestIdleWriter(t *testing.T) {
 	lock := a.send("root", "FLUSH LOCAL TABLES WITH READ LOCK")
 	a.await("the backup has its lock", func() bool { a.look(); return len(lock) > 0 })
 	if must(t, <-lock); <-beat == nil {
-		t.Error("a heartbeat counts that the partner lacks")
+		t.Error("a heartbeat counts that the standby lacks")
 	}
 	a.beat()
 	a.awaitWaiting(1)
@@ -269,16 +274,16 @@ func TestIdleWriter(t *testing.T) {
 	t.Log("a client's commit is never released with it")
 	a.beat()
 	a.awaitWaiting(1)
-	before := a.last
+	before := a.probe.lastFacts()
 	order := a.order(1)
 	a.await("the client's commit is logged", func() bool { return strings.Count(a.get("SELECT @@global.gtid_owned"), "#") == 2 })
-	if err := a.with(a.ctx, func(c session, _ facts) error { return a.releaseHeartbeat(a.ctx, c, before) }); !errors.Is(err, errWaits) {
+	if err := a.db.with(a.ctx, func(c session, _ facts) error { return a.db.releaseHeartbeat(a.ctx, c, before) }); !errors.Is(err, errWaits) {
 		t.Errorf("release: %v", err)
 	}
 	must(t, b.Follow(b.ctx, l.peer, true))
 	must(t, <-order)
 
-	t.Log("the writer closes without being killed, though the partner's connection stays and a query is slow")
+	t.Log("the primary closes without being killed, though the standby's connection stays and a query is slow")
 	l.from.Store(0)
 	a.beat()
 	a.awaitWaiting(1)
@@ -302,11 +307,11 @@ func TestIdleWriter(t *testing.T) {
 	}
 	b.expect(a, b.pairWith(a))
 	must(t, <-b.beat())
-	if kept, _ := filepath.Glob(a.extraFile("*")); kept != nil {
+	if kept, _ := filepath.Glob(a.files.keptPath("*")); kept != nil {
 		t.Errorf("kept: %v", kept)
 	}
 
-	t.Log("the new writer takes its GTID over, and that of a backup's FLUSH")
+	t.Log("the new primary takes its GTID over, and that of a backup's FLUSH")
 	a.do("FLUSH PRIVILEGES")
 	b.await("it has all GTIDs", func() bool { b.look(); return a.well() && b.hasAllOf(a) })
 }

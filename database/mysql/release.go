@@ -7,25 +7,55 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/poll"
 )
 
-// The server takes the position from which a replica asks for the log as that replica's
-// acknowledgement. So solevip can end the wait of some commits, while all later ones wait on.
+// The server treats the position from which a replica requests the log as an acknowledgement. So
+// solevip can release the commits before a position, while all later ones keep waiting.
+
+// releaseCommits asks the standby what it has received, and acknowledges that for it. A standby
+// doesn't repeat an acknowledgement that was lost with its connection.
+func (r *replication) releaseCommits(ctx context.Context) error {
+	return r.db.with(ctx, func(c session, f facts) error {
+		acks, err := c.acknowledgers(ctx)
+		standby, known := r.replicas.sole(acks)
+		if err != nil || !known || f.waiting() == 0 {
+			return err
+		}
+		end, err := r.db.logEnd(ctx, f)
+		if err != nil {
+			return err
+		}
+		if err := r.replicas.query(ctx, c, standby); err != nil {
+			return err
+		}
+		return r.db.acknowledge(ctx, end)
+	})
+}
+
+// releaseHeartbeat keeps a waiting heartbeat from blocking a backup's lock.
+func (r *replication) releaseHeartbeat(ctx context.Context) error {
+	return r.db.with(ctx, func(c session, f facts) error {
+		if !f.heartbeatBlocksLock() {
+			return nil
+		}
+		return r.db.releaseHeartbeat(ctx, c, f)
+	})
+}
 
 // ownDump is a user variable that marks solevip's own requests for the log.
 const ownDump = "solevip_dump"
 
-// place is a position in the binary log.
-type place struct {
+type logOffset struct {
 	file   string
 	offset uint32
 }
 
-// logStatus is the query for the end of the binary log, and its filters. A log that is off has no row.
+// logStatus is the query for the binary log's end and filters. A disabled log returns no row.
 func (f facts) logStatus() string {
 	if f.before(8, 2) {
 		return "SHOW MASTER STATUS"
@@ -33,31 +63,31 @@ func (f facts) logStatus() string {
 	return "SHOW BINARY LOG STATUS"
 }
 
-func endOf(status map[string]string) (place, error) {
+func endOf(status map[string]string) (logOffset, error) {
 	offset, err := strconv.ParseUint(status["position"], 10, 32)
 	if err != nil {
-		return place{}, fmt.Errorf("end of the binary log: %w", err)
+		return logOffset{}, fmt.Errorf("end of the binary log: %w", err)
 	}
-	return place{status["file"], uint32(offset)}, nil
+	return logOffset{status["file"], uint32(offset)}, nil
 }
 
-// logEndTime ends the wait for a log that a rotation holds, behind a commit that waits. A server
-// that closes is then killed, so this is longer than a busy one takes.
+// logEndTime limits the wait for a log whose rotation is blocked by a waiting commit. A demotion
+// then kills the server, so the limit is longer than a busy server needs.
 const logEndTime = 3 * time.Second
 
-func (s *Server) logEnd(ctx context.Context, f facts) (place, error) {
+func (db connections) logEnd(ctx context.Context, f facts) (logOffset, error) {
 	ctx, cancel := mysqlbase.Soon(ctx, logEndTime)
 	defer cancel()
-	status, err := mysqlbase.Once(ctx, s.host.Log, f.logStatus())
+	status, err := mysqlbase.Once(ctx, db.host.Log, f.logStatus())
 	if err != nil {
-		return place{}, err
+		return logOffset{}, err
 	}
 	return endOf(status)
 }
 
-// acknowledge ends the wait of all commits before a place.
-func (s *Server) acknowledge(ctx context.Context, upTo place) error {
-	return s.host.BeginDump(ctx, "@rpl_semi_sync_replica = 1, @rpl_semi_sync_slave = 1, @"+ownDump+" = 1", upTo.file, upTo.offset)
+// acknowledge releases all commits before an offset.
+func (db connections) acknowledge(ctx context.Context, upTo logOffset) error {
+	return db.host.BeginDump(ctx, "@rpl_semi_sync_replica = 1, @rpl_semi_sync_slave = 1, @"+ownDump+" = 1", upTo.file, upTo.offset)
 }
 
 // heartbeats are the sessions in which a heartbeat commits, whichever process began it.
@@ -75,14 +105,14 @@ func (f facts) onlyHeartbeatWaits() bool {
 	return f.waiting() > 0 && f.waiting() == len(f.heartbeats())
 }
 
-// releaseHeartbeat lets a heartbeat end that waits alone. The heartbeat's session is cut off first,
-// so nobody takes that for the partner's answer.
-func (s *Server) releaseHeartbeat(ctx context.Context, c session, f facts) error {
+// releaseHeartbeat releases a heartbeat if no other commit waits. It first kills the heartbeat's
+// session, so that the release is not mistaken for the standby's acknowledgement.
+func (db connections) releaseHeartbeat(ctx context.Context, c session, f facts) error {
 	if !f.waits() { // at another wait point, a commit that waits owns no GTID
 		return errWaits
 	}
-	// A commit owns its GTID from before it is logged until its wait ends. So the end comes first.
-	end, err := s.logEnd(ctx, f)
+	// A commit owns its GTID from before it is logged until its wait ends, so read the end first.
+	end, err := db.logEnd(ctx, f)
 	if err != nil {
 		return err
 	}
@@ -101,25 +131,25 @@ func (s *Server) releaseHeartbeat(ctx context.Context, c session, f facts) error
 			return err
 		}
 	}
-	return s.acknowledge(ctx, end)
+	return db.acknowledge(ctx, end)
 }
 
-// clearHeartbeat returns fresh facts, in which no heartbeat waits alone any more. The partner has
-// some time to answer it, if one is connected.
-func (s *Server) clearHeartbeat(ctx context.Context, c session, patience time.Duration) (f facts, err error) {
+// clearHeartbeat releases a heartbeat that waits alone, and returns fresh facts. A connected
+// standby first gets some time to acknowledge it.
+func (db connections) clearHeartbeat(ctx context.Context, c session, patience time.Duration) (f facts, err error) {
 	began := time.Now()
 	var released time.Time
 	err = mysqlbase.Until(ctx, func() (bool, error) {
 		var err error
 		asked := time.Now()
-		if f, err = s.facts(ctx, c); err != nil || !f.onlyHeartbeatWaits() {
+		if f, err = db.facts(ctx, c); err != nil || !f.onlyHeartbeatWaits() {
 			return true, err
 		}
 		switch {
 		case !released.IsZero():
 			return asked.Sub(released) > time.Second, nil
 		case f.stranded() || time.Since(began) > patience:
-			err = s.releaseHeartbeat(ctx, c, f)
+			err = db.releaseHeartbeat(ctx, c, f)
 			released = time.Now()
 		}
 		return err != nil, err
@@ -127,62 +157,30 @@ func (s *Server) clearHeartbeat(ctx context.Context, c session, patience time.Du
 	return f, err
 }
 
-// unstick ends waits that help nobody. A partner doesn't repeat an acknowledgement that was lost
-// with a connection, so it is asked. And a heartbeat must not keep a backup from its lock.
-func (s *Server) unstick(ctx context.Context) ([]database.Problem, error) {
-	return nil, s.with(ctx, func(c session, f facts) error {
-		if f.onlyHeartbeatWaits() && f.awaitsLock() {
-			return s.releaseHeartbeat(ctx, c, f)
-		}
-		acks, err := c.acknowledgers(ctx)
-		if err != nil {
-			return err
-		}
-		partner, known := s.roll.sole(acks)
-		if !known {
-			return nil
-		}
-		end, err := s.logEnd(ctx, f)
-		if err != nil {
-			return err
-		}
-		if err := s.ask(ctx, c, partner); err != nil {
-			return err
-		}
-		return s.acknowledge(ctx, end)
-	})
-}
-
-// awaitsLock reports whether a session waits for all commits to end.
-func (f facts) awaitsLock() bool {
-	return slices.ContainsFunc(f.threads, func(t map[string]string) bool {
+// heartbeatBlocksLock reports whether only a heartbeat waits, and a session's lock waits for it.
+func (f facts) heartbeatBlocksLock() bool {
+	return f.onlyHeartbeatWaits() && slices.ContainsFunc(f.threads, func(t map[string]string) bool {
 		return strings.HasPrefix(t["state"], "Waiting for commit lock") || strings.HasPrefix(t["state"], "Waiting for global read lock")
 	})
 }
 
-// withoutHeartbeats runs work that would hang behind a heartbeat which the partner doesn't answer.
-func (s *Server) withoutHeartbeats(ctx context.Context, work func() error) error {
+// withoutHeartbeats runs work that would hang behind an unacknowledged heartbeat.
+func (db connections) withoutHeartbeats(ctx context.Context, work func() error) error {
 	ctx, cancel := context.WithCancel(ctx)
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
+	var releasing sync.WaitGroup
+	defer releasing.Wait()
+	defer cancel()
+	releasing.Go(func() {
 		for ctx.Err() == nil {
-			err := s.with(ctx, func(c session, _ facts) error {
-				_, err := s.clearHeartbeat(ctx, c, 2*time.Second)
+			err := db.with(ctx, func(c session, _ facts) error {
+				_, err := db.clearHeartbeat(ctx, c, 2*time.Second)
 				return err
 			})
 			if err != nil && ctx.Err() == nil && !errors.Is(err, errWaits) {
-				s.o.Log.Debug("could not release a heartbeat write from its semi-sync wait", "err", err)
+				db.o.Log.Debug("could not release a heartbeat write from its semi-sync wait", "err", err)
 			}
-			select {
-			case <-ctx.Done():
-			case <-time.After(stuckAfter):
-			}
+			poll.Sleep(ctx, stuckAfter)
 		}
-	}()
-	defer func() {
-		cancel()
-		<-ended
-	}()
+	})
 	return work()
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/solevip/solevip/test/tier"
 )
 
-// A third member applied a commit that the next writer never got. That is kept, and the rest of its
+// A third member applied a commit that the next primary never got. That is kept, and the rest of its
 // old data is not.
 func TestRenew(t *testing.T) {
 	tier.Lab(t)
@@ -28,20 +28,20 @@ func TestRenew(t *testing.T) {
 	third.await("it has the commit", func() bool { return third.orders() == "111111,424242" })
 	must(t, a.Kill(a.ctx))
 	fork := b.takeOver()
-	extra, _ := errors.AsType[*database.Extra](third.Follow(third.ctx, b.peer, false))
-	if extra == nil || !third.IsTail(*extra, fork) || a.IsTail(*extra, fork) {
-		t.Fatalf("after %s: %v", fork, extra)
+	errant, _ := errors.AsType[*database.Extra](third.Follow(third.ctx, b.peer, false))
+	if errant == nil || !third.IsTail(*errant, fork) || a.IsTail(*errant, fork) {
+		t.Fatalf("after %s: %v", fork, errant)
 	}
-	if !strings.Contains(extra.Rows.Reveal(), "@1=424242") || strings.Contains(extra.Error(), "=424242") || !strings.Contains(extra.Detail, "1 transaction, with changes in shop.orders;") {
-		t.Errorf("everybody reads %q, and root %q", extra, extra.Rows.Reveal())
+	if !strings.Contains(errant.Rows.Reveal(), "@1=424242") || strings.Contains(errant.Error(), "=424242") || !strings.Contains(errant.Detail, "1 transaction, with changes in shop.orders;") {
+		t.Errorf("everybody reads %q, and root %q", errant, errant.Rows.Reveal())
 	}
 
 	var stream bytes.Buffer
 	must(t, b.Send(b.ctx, &stream))
-	must(t, third.Renew(third.ctx, &stream, *extra, fork))
+	must(t, third.Renew(third.ctx, &stream, *errant, fork))
 	must(t, third.Follow(third.ctx, b.peer, false))
 	third.has("111111")
-	saved, _ := filepath.Glob(third.extraFile("*.binlog"))
+	saved, _ := filepath.Glob(third.files.keptPath("*.binlog"))
 	out, err := exec.Command("mysqlbinlog", append([]string{"--no-defaults", "--verbose"}, saved...)...).CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "@1=424242") || strings.Contains(string(out), "@1=111111") {
 		t.Errorf("kept in %v: %v\n%s", saved, err, out)

@@ -12,26 +12,21 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
-// MarkGap implements [database.GapMarker].
-func (s *Server) MarkGap(ctx context.Context, name string) error { return s.host.MarkGap(ctx, name) }
-
-// Describe implements [database.Restorer].
-func (s *Server) Describe(ctx context.Context) (any, error) {
-	if err := s.with(ctx, func(c session, _ facts) error { return c.clonable(ctx) }); err != nil { // nor has a backup their rows
+func (s *seeder) describe(ctx context.Context) (any, error) {
+	if err := s.db.with(ctx, func(c session, _ facts) error { return c.clonable(ctx) }); err != nil { // a backup would lack those rows too
 		return nil, err
 	}
 	row, err := mysqlbase.Once(ctx, s.host.Session, "SELECT @@global.gtid_purged AS purged")
 	if err != nil {
 		return nil, err
 	}
-	return s.host.Describe(ctx, "", row["purged"]) // [Server.Follow] finds what the writer lacks
+	return s.host.Describe(ctx, "", row["purged"]) // follow finds errant transactions
 }
 
-// Restore implements [database.Restorer].
-func (s *Server) Restore(ctx context.Context, b database.Backup) error {
+func (s *seeder) restore(ctx context.Context, server database.Server, b database.Backup) error {
 	swap := s.beginExchange(ctx)
-	defer s.tables.Expire()
-	var holds string // by xtrabackup's word. Its data lack the last GTIDs unless the server finds its log
+	defer s.probe.tables.Expire()
+	var holds string // per xtrabackup; the data lack the last GTIDs unless the server finds its log
 	ready := func(context.Context, mysqlbase.Origin) error {
 		return swap.InFresh(func(dir *os.Root) error {
 			if err := cmp.Or(backup.Need(dir, dictionary, "MySQL"), mysqlbase.NeedWhole(dir)); err != nil {
@@ -44,18 +39,18 @@ func (s *Server) Restore(ctx context.Context, b database.Backup) error {
 			if fields := strings.Fields(string(text)); len(fields) > 2 {
 				holds = strings.Join(fields[2:], "")
 			}
-			return cmp.Or(backup.Remove(dir, "auto.cnf", persistedFile, "*.pid", freshMark), s.prepareFirstStart(dir))
+			return cmp.Or(backup.Remove(dir, "auto.cnf", persistedFile, "*.pid", freshMark), s.files.prepareFirstStart(dir))
 		})
 	}
 	compare := func(ctx context.Context, o mysqlbase.Origin) error {
-		return s.with(ctx, func(c session, _ facts) error { return c.compareBackup(ctx, holds, o.Purged) })
+		return s.db.with(ctx, func(c session, _ facts) error { return c.compareBackup(ctx, holds, o.Purged) })
 	}
 	stop := func(ctx context.Context) error {
-		defer s.gaps.skipLog() // in that, a transaction with this server's id isn't one that was skipped
+		defer s.probe.gaps.skipLog() // this server's id in the replayed log doesn't mean a skip
 		_, err := mysqlbase.Once(ctx, s.host.Session, "STOP REPLICA")
 		return err
 	}
-	return s.host.Restore(ctx, s, swap, b, mysqlbase.Restoring{Ready: ready, Compare: compare, Stop: stop})
+	return s.host.Restore(ctx, server, swap, b, mysqlbase.Restoring{Ready: ready, Compare: compare, Stop: stop})
 }
 
 func (c session) compareBackup(ctx context.Context, holds, purged string) error {

@@ -26,7 +26,7 @@ func TestRestore(t *testing.T) {
 	b.has("1")
 	for _, name := range []string{"server_uuid", "server_id"} {
 		if question := "SELECT @@" + name; a.get(question) == b.get(question) {
-			t.Errorf("it has the writer's %s", name)
+			t.Errorf("it has the primary's %s", name)
 		}
 	}
 	a.do("FLUSH LOCAL BINARY LOGS", "PURGE BINARY LOGS BEFORE NOW() + INTERVAL 1 DAY")

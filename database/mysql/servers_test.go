@@ -22,6 +22,8 @@ import (
 	driver "github.com/go-sql-driver/mysql"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/drivertest"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/mysqld"
 	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/ports"
@@ -46,6 +48,13 @@ func TestMain(m *testing.M) {
 // node is one real server, and its adapter.
 type node struct {
 	*Server
+	o          *Options
+	db         connections
+	files      dataDir
+	upkeep     drivertest.Upkeep
+	noEviction atomic.Bool  // makes Evict tasks fail
+	recorded   atomic.Int32 // counts the RecordEvents tasks that have ended
+
 	t    *testing.T
 	ctx  context.Context
 	dir  string
@@ -75,11 +84,13 @@ setsid mysqld --defaults-file=DIR/my.cnf >>DIR/log 2>&1 </dev/null &
 	n.Server, err = New(Options{Socket: n.dir + "/sock", Data: n.dir + "/data", Port: at.Port(), Control: n.dir + "/control",
 		Settings: n.dir + "/conf.d/solevip.cnf", Log: slog.New(slog.NewTextHandler(t.Output(), nil))})
 	must(t, err)
+	n.o, n.db, n.files = n.probe.o, n.probe.db, n.probe.files
 	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 	n.ctx = ctx
 	t.Cleanup(func() {
 		cancel()
 		n.Kill(context.Background())
+		n.upkeep.Stop()
 		n.Stop()
 		if log, _ := os.ReadFile(n.dir + "/log"); t.Failed() {
 			t.Logf("log of %s:\n%s", n.peer.Node, log[max(0, len(log)-2000):])
@@ -139,7 +150,7 @@ func newServer(t *testing.T, settings string) *node {
 	return n
 }
 
-// newPair is a writer, its partner, and the link by which that receives.
+// newPair is a primary, its standby, and the link by which that receives.
 func newPair(t *testing.T, settings string) (a, b *node, l *link) {
 	t.Parallel()
 	a, b = newServer(t, settings), newServer(t, settings)
@@ -147,15 +158,33 @@ func newPair(t *testing.T, settings string) (a, b *node, l *link) {
 	return a, b, a.pairWith(b)
 }
 
-// pairWith also waits for the writer's own background write, so that tests can count commits.
-func (n *node) pairWith(partner *node) *link {
+// pairWith also waits for the primary's own background write, so that tests can count commits.
+func (n *node) pairWith(standby *node) *link {
 	n.t.Helper()
 	l := n.link()
-	must(n.t, partner.Follow(n.ctx, l.peer, true))
-	must(n.t, n.Pair(n.ctx, partner.peer))
-	n.await("the partner answers", func() bool { return len(n.look().Answering) == 1 })
-	n.events.Wait()
+	must(n.t, standby.Follow(n.ctx, l.peer, true))
+	n.look()
+	must(n.t, n.upkeep.Pair(func() error { return n.Pair(n.ctx, standby.peer) }))
+	recorded := n.recorded.Load()
+	n.await("the standby answers", func() bool { return len(n.look().Answering) == 1 })
+	n.await("the events are recorded", func() bool { n.look(); return n.recorded.Load() > recorded })
 	return l
+}
+
+func (n *node) Upkeep(ctx context.Context, task dbstate.Task) error {
+	if task == dbstate.Evict && n.noEviction.Load() {
+		return errors.New("the test postpones the eviction")
+	}
+	if task == dbstate.RecordEvents {
+		defer n.recorded.Add(1)
+	}
+	return n.Server.Upkeep(ctx, task)
+}
+
+// Close first ends the running tasks, as the keeper does.
+func (n *node) Close(ctx context.Context, patient bool) error {
+	n.upkeep.Stop()
+	return n.Server.Close(ctx, patient)
 }
 
 func (n *node) start() {
@@ -192,23 +221,23 @@ func fails(t *testing.T, err error, says string) {
 // tellsRoot wants extra transactions whose data are in the private text alone.
 func tellsRoot(t *testing.T, err error, data string) {
 	t.Helper()
-	extra, is := errors.AsType[*database.Extra](err)
+	errant, is := errors.AsType[*database.Extra](err)
 	if !is {
 		t.Fatalf("got %v, want extra transactions", err)
 	}
-	if strings.Contains(err.Error(), data) || !strings.Contains(extra.Rows.Reveal(), data) {
-		t.Fatalf("got %v, and for root %q; want %q for root alone", err, extra.Rows.Reveal(), data)
+	if strings.Contains(err.Error(), data) || !strings.Contains(errant.Rows.Reveal(), data) {
+		t.Fatalf("got %v, and for root %q; want %q for root alone", err, errant.Rows.Reveal(), data)
 	}
 }
 
 func (n *node) do(statements ...string) {
 	n.t.Helper()
-	must(n.t, n.with(n.ctx, func(c session, _ facts) error { return c.Do(n.ctx, statements...) }))
+	must(n.t, n.db.with(n.ctx, func(c session, _ facts) error { return c.Do(n.ctx, statements...) }))
 }
 
 func (n *node) get(query string) (out string) {
 	n.t.Helper()
-	must(n.t, n.with(n.ctx, func(c session, _ facts) (err error) {
+	must(n.t, n.db.with(n.ctx, func(c session, _ facts) (err error) {
 		out, err = c.value(n.ctx, "("+query+")")
 		return err
 	}))
@@ -228,7 +257,7 @@ func (n *node) has(orders string) {
 func (n *node) look() (s database.State) {
 	n.t.Helper()
 	n.await("it answers", func() bool {
-		s = n.Look(n.ctx)
+		s = n.upkeep.Look(n.ctx, n)
 		return s.Up && !strings.Contains(fmt.Sprint(s.Problems), "could not be read completely")
 	})
 	return s
@@ -323,8 +352,8 @@ func TestStartingClosedIsTakenBack(t *testing.T) {
 		want int
 	}{{last.Do, 0}, {last.Undo, 2}} {
 		must(t, row.do(a.ctx))
-		must(t, a.with(a.ctx, func(c session, _ facts) error {
-			missing, err := c.closedAtStart(a.ctx)
+		must(t, a.db.with(a.ctx, func(c session, _ facts) error {
+			missing, err := c.missingAtStart(a.ctx)
 			if len(missing) != row.want {
 				t.Errorf("after %q: %v", last.Text, missing)
 			}

@@ -74,7 +74,7 @@ func TestRelaySyncOfAnEarlierInitIsRemoved(t *testing.T) {
 	n.do(earlier...)
 	must(t, n.host.Stop(n.ctx))
 	n.start()
-	life := n.look().Life
+	incarnation := n.look().Life
 	for _, row := range []struct {
 		name                  string
 		before, sinceLook     []string
@@ -90,7 +90,7 @@ func TestRelaySyncOfAnEarlierInitIsRemoved(t *testing.T) {
 	} {
 		n.write("conf.d/own.cnf", "[mysqld]\n"+row.file+"\n")
 		n.do(row.before...)
-		n.relaySync = relaysync.Leftover{} // a new daemon
+		*n.probe.relaySync = relaysync.Leftover{} // a new daemon
 		n.look()
 		n.do(row.sinceLook...)
 		must(t, n.Mend(n.ctx))
@@ -98,7 +98,7 @@ func TestRelaySyncOfAnEarlierInitIsRemoved(t *testing.T) {
 		if got := n.get("SELECT @@sync_relay_log"); got != row.want || persisted != row.persisted {
 			t.Errorf("%s: the value is %s, and %q is persisted", row.name, got, persisted)
 		}
-		if s := n.look(); s.Life != life || strings.Contains(fmt.Sprint(s.Problems), "sync_relay_log") != (row.want == "1") {
+		if s := n.look(); s.Life != incarnation || strings.Contains(fmt.Sprint(s.Problems), "sync_relay_log") != (row.want == "1") {
 			t.Errorf("%s: %+v", row.name, s)
 		}
 	}

@@ -1,15 +1,12 @@
 package mysql
 
 import (
-	"bytes"
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"math"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 
 	"github.com/solevip/solevip/database/internal/logfile"
@@ -17,17 +14,17 @@ import (
 	"github.com/solevip/solevip/durable"
 )
 
-// Trim implements [database.Trimmer]. Crash recovery rolls back a prepared transaction that isn't
-// in the binary log. One that InnoDB had committed stays, and so does its GTID: then
-// [Server.Follow] refuses. What is cut off is saved beside the data, as a binary log.
-func (s *Server) Trim(_ context.Context, fork string) error {
+// trim relies on crash recovery to roll back a prepared transaction that isn't in the binary log.
+// One that InnoDB had committed stays with its GTID, and [replication.follow] then refuses. The
+// truncated part is saved beside the data directory, as a binary log.
+func (s *seeder) trim(_ context.Context, fork string) error {
 	if !s.host.Gone() {
 		return nil
 	}
-	name, uuid := s.uuid()
+	name, uuid := s.files.uuid()
 	last := lastOf(fork, name)
-	logs, _ := s.logs(s.index())
-	if last <= s.openedAt(name) || len(logs) == 0 {
+	logs, _ := s.files.logs(s.files.index())
+	if last <= s.files.promotedAt(name) || len(logs) == 0 {
 		return nil
 	}
 	log, err := local.OwnerOf(s.o.Data).OpenFile(logs[len(logs)-1], os.O_RDWR)
@@ -54,7 +51,7 @@ func (s *Server) Trim(_ context.Context, fork string) error {
 }
 
 // keepTail saves a tail beside the data, unless it has only solevip's own writes.
-func (s *Server) keepTail(log *os.File, t tail, name string) (path string, err error) {
+func (s *seeder) keepTail(log *os.File, t tail, name string) (path string, err error) {
 	ofUsers := false
 	_, err = logfile.Read(s.o.Data, log.Name(), func(_ logfile.Log, next logfile.Transaction) {
 		ofUsers = ofUsers || next.Offset >= t.from && next.OfUsers
@@ -62,45 +59,32 @@ func (s *Server) keepTail(log *os.File, t tail, name string) (path string, err e
 	if err != nil || !ofUsers {
 		return "", err
 	}
-	return s.extraFile(name), logfile.Save(log, t.head, t.from, s.extraFile(name))
+	return s.files.keptPath(name), logfile.Save(log, t.head, t.from, s.files.keptPath(name))
 }
 
-// openedNote is a file in the data directory with the GTIDs that the server had when it was last
-// opened. A partner that took over since has at least one more of its own, from [Server.Pair]. A
-// fork without that is from an earlier failover, or about other data, and must not be cut to.
-const openedNote = "solevip-opened"
+// promotedNote is a file in the data directory with the server's GTIDs at its last promotion. A
+// standby that took over since has at least one more, from [replication.enableSync]. A fork without
+// one belongs to an earlier failover or to other data, and the log must not be truncated to it.
+const promotedNote = "solevip-opened"
 
-func (s *Server) noteOpened(f facts) error {
-	return durable.WriteFile(filepath.Join(s.o.Data, openedNote), []byte(f.set["gtid_executed"]))
+func (d dataDir) notePromoted(f facts) error {
+	return durable.WriteFile(filepath.Join(d.o.Data, promotedNote), []byte(f.set["gtid_executed"]))
 }
 
-func (s *Server) openedAt(uuid string) uint64 {
-	set, err := local.ReadNote(filepath.Join(s.o.Data, openedNote))
+func (d dataDir) promotedAt(uuid string) uint64 {
+	set, err := local.ReadNote(filepath.Join(d.o.Data, promotedNote))
 	if err != nil {
 		return math.MaxUint64
 	}
 	return lastOf(string(set), uuid)
 }
 
-// savedTails are the files that Trim wrote since the server was last opened. Older ones have GTIDs
-// that were used again.
-func (s *Server) savedTails() []string {
-	opened, never := os.Stat(filepath.Join(s.o.Data, openedNote))
-	all, _ := filepath.Glob(s.extraFile("*.binlog"))
+// savedTails are the files that trim wrote since the last promotion. Older ones have reused GTIDs.
+func (d dataDir) savedTails() []string {
+	promoted, never := os.Stat(filepath.Join(d.o.Data, promotedNote))
+	all, _ := filepath.Glob(d.keptPath("*.binlog"))
 	return slices.DeleteFunc(all, func(path string) bool {
 		saved, err := os.Stat(path)
-		return never != nil || err != nil || saved.ModTime().Before(opened.ModTime())
+		return never != nil || err != nil || saved.ModTime().Before(promoted.ModTime())
 	})
-}
-
-var uuidLine = regexp.MustCompile(`(?m)^server-uuid=([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})`)
-
-// uuid is the server's, as text and in binary. The text is empty where it isn't known.
-func (s *Server) uuid() (text string, raw [16]byte) {
-	file, _ := local.OwnerOf(s.o.Data).ReadFile(filepath.Join(s.o.Data, "auto.cnf"))
-	if m := uuidLine.FindSubmatch(file); m != nil {
-		text = string(m[1])
-		hex.Decode(raw[:], bytes.ReplaceAll(m[1], []byte("-"), nil))
-	}
-	return text, raw
 }

@@ -15,8 +15,8 @@ func TestRolesAreSwapped(t *testing.T) {
 	a.do("CREATE TABLE shop.big (x LONGTEXT)", "INSERT INTO shop.big VALUES (REPEAT('x', 2000000))")
 	must(t, a.Close(ctx, true))
 	a.StepDown(ctx)
-	must(t, a.Open(ctx, true)) // the partner did not come
-	if a.steppingDown.Wait(); !a.look().Waits {
+	must(t, a.Open(ctx, true)) // the standby did not come
+	if a.role.steppingDown.Wait(ctx); !a.look().Waits {
 		t.Fatal("the wait was switched off after the server had opened again")
 	}
 	must(t, <-a.order(1))

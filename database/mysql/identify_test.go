@@ -7,18 +7,18 @@ import (
 	"github.com/solevip/solevip/database"
 )
 
-func TestCall(t *testing.T) {
-	partner := database.Peer{Node: "db2", Address: netip.MustParseAddrPort("10.0.0.2:3306")}
+func TestClassify(t *testing.T) {
+	standby := database.Peer{Node: "db2", Address: netip.MustParseAddrPort("10.0.0.2:3306")}
 	from := func(uuid, host, address string) acknowledger {
 		at, _ := netip.ParseAddr(address)
 		return acknowledger{identity: identity{uuid, host}, at: at}
 	}
 	own := from("u", "db2", "10.0.0.2")
 	for _, row := range []struct {
-		name                 string
-		known                identity
-		acks                 []acknowledger
-		answering, strangers int
+		name               string
+		known              identity
+		acks               []acknowledger
+		answering, foreign int
 	}{
 		{"not asked yet, at its address", identity{}, []acknowledger{own}, 1, 0},
 		{"not asked yet, two at its address", identity{}, []acknowledger{own, from("v", "db2", "10.0.0.2")}, 0, 2},
@@ -29,10 +29,10 @@ func TestCall(t *testing.T) {
 		{"from its second address", identity{"u", "10.1.0.2"}, []acknowledger{from("u", "10.1.0.2", "10.1.0.2")}, 1, 0},
 		{"a program without a UUID", identity{}, []acknowledger{from("", "db2", "10.0.0.2")}, 0, 1},
 	} {
-		var r roll
-		r.learn(partner, row.known)
-		got := r.call(row.acks, []database.Peer{partner})
-		if len(got.answering) != row.answering || len(got.strangers) != row.strangers || row.answering > 0 && got.answering[0] != partner.Address.Addr() {
+		var r replicas
+		r.learn(standby, row.known)
+		got := r.classify(row.acks, []database.Peer{standby})
+		if len(got.answering) != row.answering || len(got.foreign) != row.foreign || row.answering > 0 && got.answering[0] != standby.Address.Addr() {
 			t.Errorf("%s: %+v", row.name, got)
 		}
 	}

@@ -9,11 +9,97 @@ import (
 	"strings"
 	"time"
 
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/internal/text/private"
 )
 
-// idleTime is how long an applier that is to stop may go on with what it has received.
+func (r *role) catchUp(ctx context.Context) (state database.State, err error) {
+	err = r.db.with(ctx, func(c session, before facts) error {
+		if !before.on("read_only") {
+			if err := r.demote(ctx, false); err != nil {
+				return err
+			}
+		}
+		if before.replica != nil {
+			if err := r.host.TakeOver(ctx, c.Session, promotionLocked, func() error { return r.applyAll(ctx, c) }); err != nil {
+				return err
+			}
+		}
+		after, err := r.db.facts(ctx, c)
+		if err != nil {
+			return err
+		}
+		if after.incarnation() != before.incarnation() {
+			return errors.New("the replica may have lost its relay log: it was restarted or reconfigured during the promotion")
+		}
+		state = after.state()
+		return nil
+	})
+	return state, err
+}
+
+func (r *role) promote(ctx context.Context, wait bool) error {
+	return r.db.with(ctx, func(c session, f facts) error {
+		if err := c.checkCanPromote(ctx, f); err != nil {
+			return err
+		}
+		if f.replica != nil {
+			if err := c.stopReplica(ctx); err != nil {
+				return err
+			}
+			if err := c.Exec(ctx, "RESET REPLICA ALL FOR CHANNEL ''"); err != nil {
+				return err
+			}
+		}
+		r.files.noteIndex(f)
+		if err := r.files.notePromoted(f); err != nil {
+			return err
+		}
+		if f.on("read_only") {
+			if err := r.resumeEvents(ctx, c); err != nil {
+				return err
+			}
+		}
+		if err := r.db.setSemiSync(ctx, wait); err != nil {
+			return err
+		}
+		return c.Exec(ctx, "SET GLOBAL read_only = OFF")
+	})
+}
+
+// checkCanPromote refuses a replica that has something to receive or to apply.
+func (c session) checkCanPromote(ctx context.Context, f facts) error {
+	if f.replica == nil {
+		return nil
+	}
+	if f.replica["replica_io_running"] != "No" {
+		return fmt.Errorf("the server is still replicating from %s", f.source())
+	}
+	left, err := c.unapplied(ctx, f.replica)
+	if left != "" {
+		return fmt.Errorf("the replica hasn't applied %s yet", left)
+	}
+	return err
+}
+
+// resumeEvents enables the scheduled events that ran on the previous primary. That is a write, so
+// it runs before semi-sync is enabled, while only administrators can write.
+func (r *role) resumeEvents(ctx context.Context, c session) error {
+	if err := c.Exec(ctx, "SET GLOBAL super_read_only = OFF"); err != nil {
+		return err
+	}
+	scheduler, err := c.EnableEvents(ctx)
+	if scheduler {
+		err = errors.Join(err, c.Exec(ctx, "SET GLOBAL event_scheduler = ON"))
+	}
+	if err != nil {
+		r.log.Warn("scheduled events of the previous primary are disabled; enable them with ALTER EVENT ... ENABLE", "err", err)
+	}
+	return nil
+}
+
+// idleTime is how long an applier may keep applying the relay log before it is stopped.
 const idleTime = time.Second
 
 // stopReplica stops the receiver and the applier. When the source died in the middle of sending a
@@ -45,27 +131,27 @@ func (c session) stopReplica(ctx context.Context) error {
 }
 
 // applyAll stops the receiver, and waits until all that it received is applied.
-func (s *Server) applyAll(ctx context.Context, c session) error {
-	if err := s.wait(ctx, false); err != nil { // the applier would wait for a replica of its own
+func (r *role) applyAll(ctx context.Context, c session) error {
+	if err := r.db.setSemiSync(ctx, false); err != nil { // the applier would wait for a replica of its own
 		return err
 	}
 	if err := c.Do(ctx, "STOP REPLICA IO_THREAD FOR CHANNEL ''", "START REPLICA SQL_THREAD FOR CHANNEL ''"); err != nil {
 		return err
 	}
 	return mysqlbase.Until(ctx, func() (bool, error) {
-		r, _, err := c.replica(ctx)
+		status, _, err := c.replica(ctx)
 		if err != nil {
 			return true, err
 		}
-		left, err := c.unapplied(ctx, r)
+		left, err := c.unapplied(ctx, status)
 		switch {
 		case err != nil || left == "":
 			return true, err
-		case r["replica_sql_running"] != "Yes" && r["last_sql_error"] == "": // by UNTIL, or by a backup tool
+		case status["replica_sql_running"] != "Yes" && status["last_sql_error"] == "": // by UNTIL, or by a backup tool
 			err := c.Exec(ctx, "START REPLICA SQL_THREAD FOR CHANNEL ''")
 			return err != nil, err
-		case r["replica_sql_running"] != "Yes":
-			return true, fmt.Errorf("the replica can't apply its relay log (%s remaining): %w", left, c.applierError(ctx, r))
+		case status["replica_sql_running"] != "Yes":
+			return true, fmt.Errorf("the replica can't apply its relay log (%s remaining): %w", left, c.applierError(ctx, status))
 		}
 		return false, fmt.Errorf("the replica hasn't applied %s yet", left)
 	})
@@ -88,7 +174,6 @@ type failure struct {
 	gtid string
 }
 
-// addTo puts the failure into a replica's status.
 func (f failure) addTo(status map[string]string) {
 	if f.row != nil {
 		mysqlbase.TakeApplierError(status, f.row)

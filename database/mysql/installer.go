@@ -14,7 +14,25 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/setup"
+	"github.com/solevip/solevip/database/internal/unit"
 )
+
+// installer plans the steps of db init and db detach. Some methods take a server argument for the
+// restart and promotion steps that all kinds share.
+type installer struct {
+	o    *Options
+	host *mysqlbase.Host
+	db   connections
+}
+
+func (i *installer) contents(ctx context.Context) ([]database.Content, error) {
+	return i.host.Contents(ctx)
+}
+
+func (i *installer) cautions(ctx context.Context, p database.Plan) ([]database.Problem, error) {
+	tables, err := i.host.MemoryTables(ctx, p)
+	return slices.Concat(missingPrograms(), tables, i.host.AccountCautions(ctx, p)), err
+}
 
 // privileges are what the account may do: read the binary log, and ask how replication stands.
 const privileges = "REPLICATION SLAVE, REPLICATION CLIENT"
@@ -25,28 +43,27 @@ type installation struct {
 	plugins map[string]string // their status, by name
 }
 
-// Setup lists what is still to be done before solevip can manage this server. It changes nothing
-// itself. Settings are made with SET PERSIST, which needs no restart and overrides all files.
-func (s *Server) Setup(ctx context.Context, p database.Plan) (steps []database.Step, err error) {
-	err = s.with(ctx, func(c session, f facts) error {
+// setup uses SET PERSIST, which needs no restart and overrides all option files.
+func (i *installer) setup(ctx context.Context, server database.Server, p database.Plan) (steps []database.Step, err error) {
+	err = i.db.with(ctx, func(c session, f facts) error {
 		in, err := c.installation(ctx, f)
 		if err != nil {
 			return err
 		}
-		if err := cmp.Or(in.usable(), s.host.FitsCopy(ctx)); err != nil {
+		if err := cmp.Or(in.usable(), i.host.FitsCopy(ctx)); err != nil {
 			return err
 		}
-		account, err1 := s.accountSteps(ctx, c, p)
-		unit, err2 := s.unitSteps(ctx, p)
-		listen, err3 := s.listenSteps(p, f)
-		closing, err4 := s.closingSteps(ctx, c, in)
-		closing = append(closing, unit...)
-		// An open server is made to start closed last of all: until then it survives an init that ends.
-		last := slices.Concat(listen, closing)
+		account, err1 := i.accountSteps(ctx, c, p)
+		unit, err2 := i.unitSteps(ctx, p)
+		listen, err3 := i.listenSteps(server, p, f)
+		readOnly, err4 := i.readOnlyStartSteps(ctx, c, in)
+		readOnly = append(readOnly, unit...)
+		// A writable server is set to start read-only last, so an aborted db init leaves it usable.
+		last := slices.Concat(listen, readOnly)
 		if p.Managed || f.on("read_only") {
-			last = slices.Concat(setup.Lasting(closing), listen)
+			last = slices.Concat(setup.Lasting(readOnly), listen)
 		}
-		steps = slices.Concat(s.statements(in.missingPlugins()), s.gtidSteps(in), s.statements(in.missingSettings(p)), account, last)
+		steps = slices.Concat(i.statements(in.missingPlugins()), i.gtidSteps(in), i.statements(in.missingSettings(p)), account, last)
 		return cmp.Or(err1, err2, err3, err4)
 	})
 	return steps, err
@@ -55,7 +72,7 @@ func (s *Server) Setup(ctx context.Context, p database.Plan) (steps []database.S
 func (c session) installation(ctx context.Context, f facts) (installation, error) {
 	more, err1 := c.Row(ctx, selectVariables("bind_address persisted_globals_load performance_schema"))
 	plugins, err2 := c.Pairs(ctx, "SELECT plugin_name AS name, plugin_status AS value FROM information_schema.plugins")
-	unpersisted, err3 := c.closedAtStart(ctx)
+	unpersisted, err3 := c.missingAtStart(ctx)
 	filters, err4 := c.filters(ctx)
 	log, err5 := c.Row(ctx, f.logStatus())
 	maps.Copy(f.set, more)
@@ -63,7 +80,7 @@ func (c session) installation(ctx context.Context, f facts) (installation, error
 	return installation{f, plugins}, cmp.Or(err1, err2, err3, err4, err5)
 }
 
-// usable refuses what can't keep the promise.
+// usable refuses a server on which a failover can't be made lossless.
 func (in installation) usable() error {
 	switch {
 	case in.before(8, 0, 27):
@@ -85,7 +102,7 @@ func (in installation) usable() error {
 	if found := in.logProblems(); len(found) > 0 {
 		return fmt.Errorf("%s; %s", found[0].Text, found[0].Remedy)
 	}
-	return in.takesEverything()
+	return in.checkAppliesAll()
 }
 
 func (in installation) missingPlugins() (statements []string) {
@@ -110,37 +127,35 @@ func (in installation) missingSettings(p database.Plan) (statements []string) {
 	return statements
 }
 
-// startClosed are the variables that make the server start closed, and without replicating.
-var startClosed = []string{"read_only", "super_read_only", "skip_replica_start"}
+// startReadOnly are the variables that make the server start read-only, and without replicating.
+var startReadOnly = []string{"read_only", "super_read_only", "skip_replica_start"}
 
 func (c session) persisted(ctx context.Context) (map[string]string, error) {
 	return c.Pairs(ctx, "SELECT variable_name AS name, variable_value AS value FROM performance_schema.persisted_variables")
 }
 
-// closingSteps persist those variables.
-func (s *Server) closingSteps(ctx context.Context, c session, in installation) ([]database.Step, error) {
-	steps := s.statements(in.unpersisted)
+func (i *installer) readOnlyStartSteps(ctx context.Context, c session, in installation) ([]database.Step, error) {
+	steps := i.statements(in.unpersisted)
 	if len(steps) == 0 {
 		return nil, nil
 	}
 	before, err := c.persisted(ctx)
 	var back []string
-	for _, name := range startClosed {
+	for _, name := range startReadOnly {
 		if value, was := before[name]; was {
 			back = append(back, "SET PERSIST_ONLY "+name+" = "+mysqlbase.OnOff(value == "ON" || value == "1"))
 		} else {
 			back = append(back, "RESET PERSIST IF EXISTS "+name)
 		}
 	}
-	steps[0].Undo = s.statements(back)[0].Do
+	steps[0].Undo = i.statements(back)[0].Do
 	return steps, err
 }
 
-// closedAtStart lists the statements that are missing for the server to start closed, and without
-// replicating.
-func (c session) closedAtStart(ctx context.Context) (statements []string, err error) {
+// missingAtStart lists the statements that are still needed to persist [startReadOnly].
+func (c session) missingAtStart(ctx context.Context) (statements []string, err error) {
 	persisted, err := c.persisted(ctx)
-	for _, name := range startClosed {
+	for _, name := range startReadOnly {
 		if value := persisted[name]; value != "ON" && value != "1" {
 			statements = append(statements, "SET PERSIST_ONLY "+name+" = ON")
 		}
@@ -150,14 +165,14 @@ func (c session) closedAtStart(ctx context.Context) (statements []string, err er
 
 // gtidSteps switch GTIDs on while the server runs. It takes one mode at a time, and the last one
 // only after all transactions without a GTID have ended.
-func (s *Server) gtidSteps(in installation) []database.Step {
+func (i *installer) gtidSteps(in installation) []database.Step {
 	modes := []string{"OFF", "OFF_PERMISSIVE", "ON_PERMISSIVE", "ON"}
 	modes = modes[slices.Index(modes, in.set["gtid_mode"])+1:]
 	if len(modes) == 0 {
 		return nil
 	}
 	text := "SET PERSIST enforce_gtid_consistency = ON, gtid_mode = ON: existing replicas of this server need GTIDs, too"
-	return s.step(text, func(c session, ctx context.Context) error {
+	return i.step(text, func(c session, ctx context.Context) error {
 		if err := c.Exec(ctx, "SET PERSIST enforce_gtid_consistency = ON"); err != nil {
 			return err
 		}
@@ -176,44 +191,44 @@ func (s *Server) gtidSteps(in installation) []database.Step {
 	})
 }
 
-func (s *Server) accountSteps(ctx context.Context, c session, p database.Plan) ([]database.Step, error) {
+func (i *installer) accountSteps(ctx context.Context, c session, p database.Plan) ([]database.Step, error) {
 	if !p.Data {
 		return nil, nil
 	}
-	text, do, err := s.host.AccountStep(ctx, c.Session)
+	text, do, err := i.host.AccountStep(ctx, c.Session)
 	if err := cmp.Or(err, c.clonable(ctx)); err != nil || do == nil {
 		return nil, err
 	}
-	return s.step(text, func(c session, ctx context.Context) error { return do(ctx, c.Session) }), nil
+	return i.step(text, func(c session, ctx context.Context) error { return do(ctx, c.Session) }), nil
 }
 
-func (s *Server) unitSteps(ctx context.Context, p database.Plan) ([]database.Step, error) {
-	if s.o.Control != "" {
+func (i *installer) unitSteps(ctx context.Context, p database.Plan) ([]database.Step, error) {
+	if i.o.Control != "" {
 		return nil, nil
 	}
-	return s.host.WriteDropIn(ctx, dropIn(s.host.Unit(), p), p.Program, p.Group, p.RunDir, p.File, p.Node)
+	return i.host.WriteDropIn(ctx, dropIn(i.host.Unit(), p), p.Program, p.Group, p.RunDir, p.File, p.Node)
 }
 
 // listenSteps let other machines connect. Debian's and Ubuntu's packages only listen on loopback,
 // and bind_address can't be persisted. Files are read in the order of their names.
-func (s *Server) listenSteps(p database.Plan, f facts) ([]database.Step, error) {
+func (i *installer) listenSteps(server database.Server, p database.Plan, f facts) ([]database.Step, error) {
 	addresses := strings.Split(f.set["bind_address"], ",")
 	if len(slices.DeleteFunc(addresses, mysqlbase.Loopback)) > 0 {
 		return nil, nil
 	}
-	path := s.o.Settings
-	if dir := settingsDir("/etc"); path == "" && s.o.Control == "" && dir != "" {
+	path := i.o.Settings
+	if dir := settingsDir("/etc"); path == "" && i.o.Control == "" && dir != "" {
 		path = dir + "/zz-solevip.cnf"
 	}
 	if path == "" {
 		return nil, fmt.Errorf("the server only listens on %s; set bind_address = * in its option file, and restart the server", f.set["bind_address"])
 	}
 	write := mysqlbase.Write(path, "# Written by solevip db init.\n[mysqld]\nbind_address = *\n")
-	return s.host.Restart(s, p, []string{"bind_address"}, s.asBefore(p, f)).After(p, write), nil
+	return i.host.Restart(server, p, []string{"bind_address"}, i.restoreWritable(server, p, f)).After(p, write), nil
 }
 
-// settingsDir is the directory whose files the server reads last, or "". Oracle's .rpm has my.cnf.d,
-// and doesn't include it.
+// settingsDir is the directory whose files the server reads last, or "". Oracle's .rpm has
+// my.cnf.d, and doesn't include it.
 func settingsDir(etc string) string {
 	if dir := etc + "/mysql/mysql.conf.d"; exists(dir) {
 		return dir
@@ -225,32 +240,32 @@ func settingsDir(etc string) string {
 	return ""
 }
 
-// asBefore gives a server that was restarted back to its clients. It is nil where the server was
-// closed, or is the daemon's to open.
-func (s *Server) asBefore(p database.Plan, f facts) func(context.Context) error {
+// restoreWritable returns a function that makes a restarted server writable again. It returns nil
+// if the server was read-only, or if the daemon will promote it.
+func (i *installer) restoreWritable(server database.Server, p database.Plan, f facts) func(context.Context) error {
 	switch {
 	case p.Managed || f.on("read_only"):
 		return nil
 	case f.replica == nil:
-		return func(ctx context.Context) error { return s.Open(ctx, false) }
+		return func(ctx context.Context) error { return server.Open(ctx, false) }
 	}
-	return func(ctx context.Context) error { // Open would refuse a server that follows another
-		return s.with(ctx, func(c session, _ facts) error { return c.Exec(ctx, "SET GLOBAL read_only = OFF") })
+	return func(ctx context.Context) error { // a promotion would refuse a replica
+		return i.db.with(ctx, func(c session, _ facts) error { return c.Exec(ctx, "SET GLOBAL read_only = OFF") })
 	}
 }
 
-// statements is the step that runs some, if there are any.
-func (s *Server) statements(all []string) []database.Step {
+// statements returns a step that runs the statements, if there are any.
+func (i *installer) statements(all []string) []database.Step {
 	if len(all) == 0 {
 		return nil
 	}
-	return s.step(strings.Join(all, "; "), func(c session, ctx context.Context) error { return c.Do(ctx, all...) })
+	return i.step(strings.Join(all, "; "), func(c session, ctx context.Context) error { return c.Do(ctx, all...) })
 }
 
-// step runs a function that may write as an administrator, also on a server that is closed.
-func (s *Server) step(text string, do func(session, context.Context) error) []database.Step {
+// step runs a function that may write as an administrator, even on a read-only server.
+func (i *installer) step(text string, do func(session, context.Context) error) []database.Step {
 	return []database.Step{{Text: text, Do: func(ctx context.Context) error {
-		return s.with(ctx, func(c session, f facts) error {
+		return i.db.with(ctx, func(c session, f facts) error {
 			if !f.on("super_read_only") {
 				return do(c, ctx)
 			}
@@ -261,7 +276,14 @@ func (s *Server) step(text string, do func(session, context.Context) error) []da
 			// The time may be up, and the connection gone with it.
 			ctx, cancel := mysqlbase.Soon(context.WithoutCancel(ctx), 10*time.Second)
 			defer cancel()
-			return errors.Join(err, s.with(ctx, func(c session, _ facts) error { return c.Exec(ctx, "SET GLOBAL super_read_only = ON") }))
+			return errors.Join(err, i.db.with(ctx, func(c session, _ facts) error { return c.Exec(ctx, "SET GLOBAL super_read_only = ON") }))
 		})
 	}}}
+}
+
+// dropIn makes the unit call solevip before each start and stop. An orderly stop acknowledges
+// commits that no replica has, so the server is demoted first. If that fails it is killed instead.
+func dropIn(u unit.Unit, p database.Plan) string {
+	start := fmt.Sprintf("ExecStartPre=+%s db role %s --run-dir %s\n", p.Program, p.Group, p.RunDir)
+	return u.Text(p, unit.Parts{Start: start, Asks: true, KillUnclosed: true})
 }

@@ -1,0 +1,152 @@
+package mysql
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+const (
+	// evictTime is how long a foreign replica may keep acknowledging while members are queried.
+	evictTime = 400 * time.Millisecond
+	// leaveTime is how long the server may list a connection that it has ended.
+	leaveTime = 2 * time.Second
+	// evictionShown is how long the status names an evicted replica.
+	evictionShown = 10 * time.Minute
+)
+
+// evict disconnects the foreign replicas, and fails while the server still lists one.
+func (r *replication) evict(ctx context.Context) error {
+	return r.db.with(ctx, func(c session, f facts) error {
+		if err := r.evictForeign(ctx, c, f); err != nil {
+			return err
+		}
+		brief, cancel := mysqlbase.Soon(ctx, evictTime)
+		defer cancel()
+		return mysqlbase.Until(brief, func() (bool, error) {
+			who, err := r.replicas.list(ctx, c)
+			if err != nil || len(who.foreign) == 0 {
+				return true, err
+			}
+			return false, fmt.Errorf("%s still acknowledges commits", who.foreign[0])
+		})
+	})
+}
+
+// evictForeign queries the members first, because one of them may connect from a new address.
+func (r *replication) evictForeign(ctx context.Context, c session, f facts) error {
+	if who, err := r.replicas.list(ctx, c); err != nil || !f.waits() || len(who.foreign) == 0 {
+		return err
+	}
+	brief, cancel := mysqlbase.Soon(ctx, evictTime)
+	defer cancel()
+	_ = r.replicas.queryAll(brief) // a member that doesn't answer can't vouch for a connection
+	who, err := r.replicas.list(ctx, c)
+	if err != nil {
+		return err
+	}
+	return r.disconnect(ctx, c, f, who.foreign)
+}
+
+// disconnect evicts replicas. After KILL a replica would reconnect at once. It stops for good when
+// the server reports that another replica has connected with its UUID.
+func (r *replication) disconnect(ctx context.Context, c session, f facts, foreign []acknowledger) error {
+	select {
+	case r.evicting <- struct{}{}:
+		defer func() { <-r.evicting }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	for _, a := range foreign {
+		if r.replicas.isLeaving(a) { // the standby may be connecting with that UUID just now
+			continue
+		}
+		r.log.Warn("disconnecting a replica that acknowledges commits but is not the synchronous standby", "host", a.host, "uuid", a.uuid)
+		if a.uuid == "" || r.displace(ctx, f, a.uuid) != nil {
+			if err := c.kill(ctx, a.session); err != nil {
+				return err
+			}
+		}
+		r.replicas.noteForeign(f.process)
+		r.replicas.noteEvicted(a)
+	}
+	return nil
+}
+
+// displace connects with a replica's UUID for a moment.
+func (r *replication) displace(ctx context.Context, f facts, uuid string) error {
+	end, err := r.db.logEnd(ctx, f)
+	if err != nil {
+		return err
+	}
+	return r.host.BeginDump(ctx, fmt.Sprintf("@replica_uuid = %s, @slave_uuid = %[1]s", mysqlbase.Quote(uuid)), end.file, end.offset)
+}
+
+func (r *replicas) evictionProblems() []database.Problem {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if time.Since(r.evictedAt) > evictionShown {
+		return nil
+	}
+	return []database.Problem{{
+		Code:   problem.Stranger,
+		Text:   r.evicted.String() + " acknowledged commits but is not the synchronous standby, and was disconnected",
+		Remedy: "on that replica: SET PERSIST rpl_semi_sync_replica_enabled = OFF; START REPLICA. A clone of a member also needs its own server_uuid and server_id",
+		Warns:  true,
+	}}
+}
+
+func (r *replicas) noteEvicted(a acknowledger) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.evicted, r.evictedAt = a, time.Now()
+}
+
+func (r *replicas) isLeaving(a acknowledger) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return a == r.evicted && time.Since(r.evictedAt) < leaveTime
+}
+
+// noteBypass records that commits may have ended without the standby until now.
+func (r *replicas) noteBypass() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.bypassedAt = time.Now()
+}
+
+// noteForeign is noteBypass for a foreign replica that the next check may not see.
+func (r *replicas) noteForeign(in local.Process) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.bypassedAt, r.mark, r.markedIn = time.Now(), r.mark+1, in
+}
+
+func (r *replicas) evictionMark(in local.Process) uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if in != r.markedIn {
+		return 0
+	}
+	return r.mark
+}
+
+func (r *replicas) noteConfirmed(upTo time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if upTo.After(r.confirmedAt) {
+		r.confirmedAt = upTo
+	}
+}
+
+// lastBypass also reports whether the standby has yet to confirm the commits up to then.
+func (r *replicas) lastBypass() (at time.Time, unconfirmed bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.bypassedAt, !r.bypassedAt.IsZero() && !r.bypassedAt.Before(r.confirmedAt)
+}

@@ -1,0 +1,73 @@
+package mysql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/tool"
+)
+
+// process starts and kills the server.
+type process struct {
+	o     *Options
+	host  *mysqlbase.Host
+	db    connections
+	files dataDir
+	probe *probe
+}
+
+func (p *process) environment(database.Role) string { return "" }
+
+func (p *process) start(ctx context.Context, _ database.Role) error {
+	if p.host.Gone() {
+		if err := p.launch(ctx); err != nil {
+			return err
+		}
+	}
+	err := mysqlbase.Until(ctx, func() (bool, error) {
+		_, err := p.db.variables(ctx)
+		if err != nil && p.host.Gone() {
+			return true, errors.New("the database server exited; see its error log")
+		}
+		return err == nil || mysqlbase.Rejected(err), err
+	})
+	if err != nil {
+		return err
+	}
+	return p.files.removeOldData()
+}
+
+func (p *process) launch(ctx context.Context) error {
+	if err := p.files.exchange().Mend(); err != nil {
+		return fmt.Errorf("restore the old data directory after an interrupted rebuild: %w", err)
+	}
+	if err := p.files.matchLogs(); err != nil {
+		return err
+	}
+	if p.o.Control == "" {
+		return p.host.StartUnit(ctx)
+	}
+	if err := tool.Control(ctx, p.o.Control, "start", "--super-read-only=ON", "--skip-replica-start=ON"); err != nil {
+		return err
+	}
+	return p.host.ComesUp(ctx)
+}
+
+func (p *process) kill(ctx context.Context) error { return p.host.Kill(ctx) }
+
+func (p *process) testDisks(ctx context.Context) error {
+	return p.host.TestDisks(ctx, p.probe.lastFacts().set)
+}
+
+func (p *process) killCommand() string { return p.host.Find().KillCommand() }
+
+// defaultUnit is mysqld.service where packages call it so, as Red Hat's do.
+func defaultUnit() string {
+	if exists("/usr/lib/systemd/system/mysqld.service") && !exists("/usr/lib/systemd/system/mysql.service") {
+		return "mysqld.service"
+	}
+	return "mysql.service"
+}

@@ -1,0 +1,243 @@
+package mysql
+
+import (
+	"archive/tar"
+	"cmp"
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/database/internal/logfile"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/local"
+)
+
+// seeder sends base backups, and replaces or trims this server's data. Some methods take a server
+// argument, which mysqlbase uses to check and start the server.
+type seeder struct {
+	o       *Options
+	host    *mysqlbase.Host
+	db      connections
+	files   dataDir
+	probe   *probe
+	sending sync.Mutex // one base backup at a time
+}
+
+// strandedTime is how long a base backup waits for the primary to continue without its standby.
+const strandedTime = 20 * time.Second
+
+// send clones the server into a local directory, and streams that. Unlike a remote CLONE, this
+// works when the receiving server can no longer start.
+func (s *seeder) send(ctx context.Context, to io.Writer) error {
+	if !s.sending.TryLock() {
+		return errors.New("another base backup is being sent; try again when it is done")
+	}
+	defer s.sending.Unlock()
+	return s.db.with(ctx, func(c session, _ facts) error {
+		var dir string
+		err := s.db.withoutHeartbeats(ctx, func() (err error) {
+			if err = cmp.Or(c.clonable(ctx), s.awaitCommits(ctx, c)); err == nil {
+				dir, err = s.clone(ctx, c)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(filepath.Dir(dir))
+		if err := pack(dir, to); err != nil {
+			return fmt.Errorf("send the base backup: %w", err)
+		}
+		return nil
+	})
+}
+
+// clonable refuses tables that CLONE would copy without their rows.
+func (c session) clonable(ctx context.Context) error {
+	found, err := c.OtherEngines(ctx)
+	if len(found) > 0 {
+		return fmt.Errorf("%s; CLONE would copy these tables without their rows, so convert each first: %s", found[0].Text, found[0].Remedy)
+	}
+	return err
+}
+
+// awaitCommits waits until commits can end, because CLONE hangs behind one that can't.
+func (s *seeder) awaitCommits(ctx context.Context, c session) error {
+	brief, cancel := mysqlbase.Soon(ctx, strandedTime)
+	defer cancel()
+	return mysqlbase.Until(brief, func() (bool, error) {
+		if f, err := s.db.facts(ctx, c); err != nil || !f.stranded() {
+			return true, err
+		}
+		return false, errors.New("MySQL can't be cloned while commits wait for a synchronous standby: set alone_after to a duration until the rebuild is done")
+	})
+}
+
+// clone returns a directory with a copy. The caller removes its parent. The server refuses a place
+// within its data. AppArmor and SELinux may refuse one beside them, but allow secure_file_priv.
+func (s *seeder) clone(ctx context.Context, c session) (string, error) {
+	data, err1 := filepath.EvalSymlinks(s.o.Data)
+	files, err2 := c.value(ctx, "@@secure_file_priv")
+	if err := cmp.Or(err1, err2); err != nil {
+		return "", err
+	}
+	var failures error
+	for _, place := range []string{filepath.Dir(data), files} {
+		if !filepath.IsAbs(place) {
+			continue
+		}
+		dir := filepath.Join(place, fmt.Sprintf("solevip-copy-%d", s.o.Port), "data")
+		err := s.cloneTo(ctx, c, dir)
+		if err == nil {
+			return dir, nil
+		}
+		failures = errors.Join(failures, fmt.Errorf("clone into %s: %w", place, err), os.RemoveAll(filepath.Dir(dir)))
+	}
+	return "", failures
+}
+
+func (s *seeder) cloneTo(ctx context.Context, c session, dir string) error {
+	parent := filepath.Dir(dir)
+	if err := os.RemoveAll(parent); err != nil { // left by a crash
+		return err
+	}
+	if err := os.Mkdir(parent, 0o700); err != nil {
+		return err
+	}
+	user, group, err := local.Owner(s.o.Data)
+	if err := cmp.Or(err, os.Lchown(parent, user, group), mysqlbase.Room(parent, mysqlbase.SizeOf(s.o.Data))); err != nil {
+		return err
+	}
+	return c.Exec(ctx, "CLONE LOCAL DATA DIRECTORY = ?", dir)
+}
+
+func (s *seeder) checkReplace(ctx context.Context) (string, error) {
+	return s.o.Data, s.host.FitsCopy(ctx)
+}
+
+func (s *seeder) replace(ctx context.Context, server database.Server, from io.Reader) error {
+	return s.replaceData(ctx, server, from, s.host.IsEmpty)
+}
+
+func (s *seeder) replaceData(ctx context.Context, server database.Server, from io.Reader, needless func(context.Context) bool) error {
+	swap := s.beginExchange(ctx)
+	defer s.probe.tables.Expire()
+	return s.host.Replace(ctx, server, swap, needless, func() error {
+		var h header
+		if err := local.ReadHeader(from, &h); err != nil {
+			return err
+		}
+		if err := swap.Prepare(local.Layout{Bytes: h.Bytes}); err != nil {
+			return err
+		}
+		return swap.InFresh(func(dir *os.Root) error {
+			if err := unpack(gauge.Reader(ctx, from, local.ReceivingBackup, h.Bytes), dir); err != nil {
+				return fmt.Errorf("receive the base backup: %w", cmp.Or(context.Cause(ctx), err))
+			}
+			return s.files.prepareFirstStart(dir)
+		})
+	})
+}
+
+// beginExchange first records the binary log's current location, if the server answers.
+func (s *seeder) beginExchange(ctx context.Context) local.Exchange {
+	brief, cancel := mysqlbase.Soon(ctx, 10*time.Second)
+	defer cancel()
+	if f, err := s.db.variables(brief); err == nil {
+		s.files.noteIndex(f)
+	}
+	return s.files.exchange()
+}
+
+func (s *seeder) received() uint64 { return s.files.exchange().Received() }
+
+// oneRange matches a GTID set with one server's transactions, without a gap.
+var oneRange = regexp.MustCompile(`^([0-9a-f-]{36}):(\d+)(?:-\d+)?$`)
+
+func (s *seeder) isTail(errant database.Extra, fork string) bool {
+	own, _ := s.files.uuid()
+	m := oneRange.FindStringSubmatch(errant.Positions)
+	return m != nil && m[1] != own && lastOf(fork, m[1]) > 0 && m[2] == fmt.Sprint(lastOf(fork, m[1])+1)
+}
+
+func (s *seeder) renew(ctx context.Context, server database.Server, from io.Reader, errant database.Extra, fork string) error {
+	former, _, _ := strings.Cut(errant.Positions, ":")
+	first, uuid := lastOf(fork, former)+1, strings.ReplaceAll(former, "-", "")
+	return s.replaceData(ctx, server, from, func(ctx context.Context) bool {
+		return s.isTail(errant, fork) && s.host.KeepTail(ctx, "STOP REPLICA", func(t logfile.Transaction) bool {
+			return t.Number == first && hex.EncodeToString(t.UUID[:]) == uuid
+		})
+	})
+}
+
+// header comes before the copy, which is a tar archive.
+type header struct {
+	Bytes uint64 // about how large the data are
+}
+
+// pack writes a directory as a stream.
+func pack(dir string, to io.Writer) error {
+	beside, err := os.OpenRoot(filepath.Dir(filepath.Dir(dir))) // the two folders below it are the server's
+	if err != nil {
+		return err
+	}
+	defer beside.Close()
+	root, err := beside.OpenRoot(filepath.Join(filepath.Base(filepath.Dir(dir)), filepath.Base(dir)))
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	out := &local.Framed{To: to}
+	if err := json.NewEncoder(out).Encode(header{mysqlbase.SizeOf(dir)}); err != nil {
+		return err
+	}
+	archive := tar.NewWriter(out)
+	if err := errors.Join(archive.AddFS(root.FS()), archive.Close()); err != nil {
+		return err
+	}
+	return out.Close()
+}
+
+// unpack fills a directory from such a stream, after its header.
+func unpack(from io.Reader, dir *os.Root) error {
+	in := &local.Unframed{From: from}
+	for archive := tar.NewReader(in); ; {
+		entry, err := archive.Next()
+		if err == io.EOF {
+			_, err := io.Copy(io.Discard, in) // fails unless the sender ended the stream
+			return err
+		}
+		if err != nil {
+			return err
+		}
+		if err := extract(archive, entry, dir); err != nil {
+			return err
+		}
+	}
+}
+
+func extract(from io.Reader, entry *tar.Header, dir *os.Root) error {
+	switch {
+	case !filepath.IsLocal(entry.Name) || entry.Typeflag != tar.TypeDir && entry.Typeflag != tar.TypeReg:
+		return fmt.Errorf("%q is not a valid file of a data directory", entry.Name)
+	case entry.Typeflag == tar.TypeDir:
+		return dir.Mkdir(filepath.Clean(entry.Name), 0o750)
+	}
+	file, err := dir.OpenFile(entry.Name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o640)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(file, from)
+	return errors.Join(err, file.Sync(), file.Close())
+}

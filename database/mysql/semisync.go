@@ -1,0 +1,141 @@
+package mysql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+)
+
+// nearTime is how far behind the standby may be when commits begin to wait for it.
+const nearTime = time.Second
+
+// enableSync proves the standby complete with a write of its own. Enabling semi-sync is not enough,
+// because a commit that is half done at that moment doesn't wait.
+func (r *replication) enableSync(ctx context.Context, standby database.Peer) error {
+	return r.db.with(ctx, func(c session, f facts) error {
+		there, err := r.db.remote(ctx, c, standby)
+		if err != nil {
+			return err
+		}
+		defer there.Close()
+		if err := r.synchronize(ctx, c, there, f, standby); err != nil {
+			return fmt.Errorf("standby %s: %w", standby.Node, err)
+		}
+		return nil
+	})
+}
+
+func (r *replication) synchronize(ctx context.Context, c, there session, f facts, standby database.Peer) error {
+	err := mysqlbase.Until(ctx, func() (bool, error) {
+		if done, err := r.acknowledgesAlone(ctx, c, there, f, standby); err != nil {
+			return done, err
+		}
+		began := time.Now()
+		if err := c.awaitReceived(ctx, there); err != nil {
+			return true, err
+		}
+		if time.Since(began) > nearTime {
+			return false, errors.New("replication is still far behind")
+		}
+		return true, nil
+	})
+	if err != nil {
+		return err
+	}
+	if err := r.db.setSemiSync(ctx, true); err != nil {
+		return err
+	}
+	if err := r.commitMarker(ctx); err != nil {
+		return fmt.Errorf("test write for synchronous replication: %w", err)
+	}
+	return mysqlbase.Until(ctx, func() (bool, error) {
+		if done, err := r.acknowledgesAlone(ctx, c, there, f, standby); err != nil {
+			return done, err
+		}
+		began := time.Now()
+		err := c.awaitReceived(ctx, there)
+		if err == nil {
+			r.replicas.noteConfirmed(began)
+		}
+		return true, err
+	})
+}
+
+// acknowledgesAlone fails unless the standby replicates from this server, and no foreign replica
+// acknowledges. It evicts those. It returns false with an error that may be temporary.
+func (r *replication) acknowledgesAlone(ctx context.Context, c, there session, f facts, standby database.Peer) (bool, error) {
+	if err := r.replicas.identify(ctx, c, there, standby); err != nil {
+		return !errors.Is(err, errNotReceiving) && !errors.Is(err, errNotAcknowledging), err
+	}
+	acks, err := c.acknowledgers(ctx)
+	foreign := r.replicas.classify(acks, []database.Peer{standby}).foreign
+	if err != nil || len(foreign) == 0 {
+		return true, err
+	}
+	if len(r.replicas.entitled()) > 0 {
+		if err := r.disconnect(ctx, c, f, foreign); err != nil {
+			return true, err
+		}
+	}
+	return false, fmt.Errorf("%s acknowledges commits, but only the synchronous standby may: turn rpl_semi_sync_replica_enabled off there", foreign[0])
+}
+
+// awaitReceived returns when a replica has received all that is logged here now.
+func (c session) awaitReceived(ctx context.Context, there session) error {
+	written, err := c.logged(ctx)
+	if err != nil {
+		return err
+	}
+	return mysqlbase.Until(ctx, func() (bool, error) {
+		r, _, err := there.replica(ctx)
+		if err != nil {
+			return true, err
+		}
+		left, err := c.lacking(ctx, written, r["retrieved_gtid_set"], r["executed_gtid_set"])
+		if err != nil || left == "" {
+			return true, err
+		}
+		return false, fmt.Errorf("the replica hasn't received %s", left)
+	})
+}
+
+// commitMarker commits a row, which waits for the standby like any other write.
+func (r *replication) commitMarker(ctx context.Context) error {
+	c, err := r.host.Lasting(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if err := c.BeginMarker(ctx); err != nil {
+		return err
+	}
+	return c.Exec(ctx, "COMMIT")
+}
+
+const semiSyncOff = "SET GLOBAL rpl_semi_sync_source_enabled = OFF"
+
+// setSemiSync makes commits wait without a timeout, or not at all. Off releases waiting commits.
+func (db connections) setSemiSync(ctx context.Context, on bool) error {
+	if !on {
+		_, err := mysqlbase.Once(ctx, db.host.Switch, semiSyncOff)
+		return err
+	}
+	statement := "SET"
+	for _, r := range waitRules {
+		statement += " GLOBAL " + r.name + " = " + r.want + ","
+	}
+	if _, err := mysqlbase.Once(ctx, db.host.Switch, statement+" GLOBAL rpl_semi_sync_source_enabled = ON"); err != nil {
+		return err
+	}
+	status, err := mysqlbase.Once(ctx, db.host.Switch, "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_status'")
+	if status["value"] == "OFF" { // after a timeout, only toggling this variable resumes the waits
+		_, err = mysqlbase.Once(ctx, db.host.Switch, "SET GLOBAL rpl_semi_sync_source_wait_no_replica = OFF, GLOBAL rpl_semi_sync_source_wait_no_replica = ON")
+	}
+	return err
+}
+
+func (r *replication) disableSync(ctx context.Context) error { return r.db.setSemiSync(ctx, false) }

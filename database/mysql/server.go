@@ -1,0 +1,237 @@
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"net/netip"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/relaysync"
+	"github.com/solevip/solevip/internal/db/dbstate"
+)
+
+// Options say where the server is. Empty fields are detected.
+type Options = mysqlbase.Options
+
+// Server is the MySQL server on this machine. It forwards each call to one of its six parts.
+type Server struct {
+	host        *mysqlbase.Host
+	probe       *probe
+	process     *process
+	role        *role
+	replication *replication
+	seeder      *seeder
+	installer   *installer
+}
+
+// New finds the server. It needn't run.
+func New(o Options) (*Server, error) {
+	o.Unit = cmp.Or(o.Unit, defaultUnit())
+	host, err := mysqlbase.New(mysqlbase.Kind{Name: "MySQL", TimeLimit: "max_execution_time", Sections: []string{"server", "mysqld"},
+		Member: mysqlbase.Account, Privileges: privileges}, &o)
+	if err != nil {
+		return nil, err
+	}
+	db, files := connections{&o, host}, dataDir{&o, host}
+	known, errant, relaySync := &replicas{db: db}, &errantCheck{db: db, files: files}, &relaysync.Leftover{}
+	s := &Server{host: host}
+	s.probe = &probe{o: &o, host: host, db: db, files: files, replicas: known, errant: errant, relaySync: relaySync}
+	s.process = &process{o: &o, host: host, db: db, files: files, probe: s.probe}
+	s.role = &role{log: o.Log, host: host, db: db, files: files, replicas: known, probe: s.probe}
+	s.replication = &replication{log: o.Log, host: host, db: db, files: files, replicas: known, errant: errant, relaySync: relaySync,
+		role: s.role, evicting: make(chan struct{}, 1)}
+	s.seeder = &seeder{o: &o, host: host, db: db, files: files, probe: s.probe}
+	s.installer = &installer{o: &o, host: host, db: db}
+	return s, nil
+}
+
+// Stop ends the background work, and closes the connections. The server keeps running.
+func (s *Server) Stop() {
+	s.probe.lane.Close()
+	s.role.steppingDown.Close()
+	s.host.Disconnect()
+}
+
+// Look implements [database.Server].
+func (s *Server) Look(ctx context.Context) database.State { return s.probe.observe(ctx) }
+
+// Progress implements [database.Meter].
+func (s *Server) Progress(ctx context.Context) (database.Progress, error) {
+	return s.probe.progress(ctx)
+}
+
+// HasReceived implements [database.Prover].
+func (s *Server) HasReceived(ctx context.Context, position string) (bool, error) {
+	return s.probe.hasReceived(ctx, position)
+}
+
+// LastHeartbeat implements [database.Prover].
+func (s *Server) LastHeartbeat(ctx context.Context) (database.Heartbeat, error) {
+	return s.probe.lastHeartbeat(ctx)
+}
+
+// Stopped implements [database.Stoppable].
+func (s *Server) Stopped() database.Stop { return s.probe.stopped() }
+
+// AwaitExit implements [database.ExitWatcher].
+func (s *Server) AwaitExit(ctx context.Context) error { return s.probe.awaitExit(ctx) }
+
+// Unfinished implements [database.Mover].
+func (s *Server) Unfinished(ctx context.Context) ([]database.Work, error) {
+	return s.probe.unfinished(ctx)
+}
+
+// Start implements [database.Server].
+func (s *Server) Start(ctx context.Context, as database.Role) error { return s.process.start(ctx, as) }
+
+// Kill implements [database.Server].
+func (s *Server) Kill(ctx context.Context) error { return s.process.kill(ctx) }
+
+// KillCommand implements [database.Killable].
+func (s *Server) KillCommand() string { return s.process.killCommand() }
+
+// Environment is empty: the server starts alike in every role, with the settings that it persisted.
+func (s *Server) Environment(as database.Role) string { return s.process.environment(as) }
+
+// TestDisks implements [database.DiskTester].
+func (s *Server) TestDisks(ctx context.Context) error { return s.process.testDisks(ctx) }
+
+// Complete implements [database.Server].
+func (s *Server) Complete(ctx context.Context) (state database.State, err error) {
+	return s.role.catchUp(ctx)
+}
+
+// Open implements [database.Server].
+func (s *Server) Open(ctx context.Context, wait bool) error { return s.role.promote(ctx, wait) }
+
+// Close implements [database.Server].
+func (s *Server) Close(ctx context.Context, patient bool) error { return s.role.demote(ctx, patient) }
+
+// Reopen implements [database.Server].
+func (s *Server) Reopen(ctx context.Context) error { return s.role.undoDemote(ctx) }
+
+// Drain implements [database.Mover].
+func (s *Server) Drain(ctx context.Context) error { return s.role.drain(ctx) }
+
+// WatchPartner implements [database.Mover].
+func (s *Server) WatchPartner(ctx context.Context, standby database.Peer) (database.PartnerWatch, error) {
+	return s.role.watchStandby(ctx, standby)
+}
+
+// StepDown implements [database.Swapper].
+func (s *Server) StepDown(ctx context.Context) { s.role.stepDown(ctx) }
+
+// PrepareSwap implements [database.Swapper].
+func (s *Server) PrepareSwap(ctx context.Context) error { return s.role.prepareSwap(ctx) }
+
+// PrepareStop demotes or kills the server, so that an orderly stop acknowledges no waiting commit.
+// Clients stay locked out until the next start.
+func (s *Server) PrepareStop(ctx context.Context) error { return s.role.prepareStop(ctx) }
+
+// CommitHeartbeat implements [database.Prover].
+func (s *Server) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (string, error) {
+	return s.role.commitHeartbeat(ctx, h)
+}
+
+// Follow implements [database.Server].
+func (s *Server) Follow(ctx context.Context, primary database.Peer, standby bool) error {
+	return s.replication.follow(ctx, primary, standby)
+}
+
+// Pair implements [database.Server].
+func (s *Server) Pair(ctx context.Context, standby database.Peer) error {
+	return s.replication.enableSync(ctx, standby)
+}
+
+// Unpair implements [database.Server].
+func (s *Server) Unpair(ctx context.Context) error { return s.replication.disableSync(ctx) }
+
+// Expect implements [database.Prover].
+func (s *Server) Expect(e database.Expected) { s.replication.expect(e) }
+
+// Admit implements [account.Admitter].
+func (s *Server) Admit(ctx context.Context, node string, seen netip.Addr, m account.Message) (account.Message, error) {
+	return s.replication.admit(ctx, node, seen, m)
+}
+
+// Mend implements [database.Prover].
+func (s *Server) Mend(ctx context.Context) error { return s.replication.fix(ctx) }
+
+// Upkeep performs one task on a primary. For a task that MySQL lacks it returns
+// [errors.ErrUnsupported].
+func (s *Server) Upkeep(ctx context.Context, task dbstate.Task) error {
+	return s.replication.upkeep(ctx, task)
+}
+
+// MarkGap implements [database.GapMarker].
+func (s *Server) MarkGap(ctx context.Context, name string) error {
+	return s.replication.markGap(ctx, name)
+}
+
+// Send implements [database.Server].
+func (s *Server) Send(ctx context.Context, to io.Writer) error { return s.seeder.send(ctx, to) }
+
+// Replace implements [database.Server].
+func (s *Server) Replace(ctx context.Context, from io.Reader) error {
+	return s.seeder.replace(ctx, s, from)
+}
+
+// CheckReplace implements [database.ReplaceChecker].
+func (s *Server) CheckReplace(ctx context.Context) (string, error) { return s.seeder.checkReplace(ctx) }
+
+// Received implements [database.Inspector].
+func (s *Server) Received() uint64 { return s.seeder.received() }
+
+// Describe implements [database.Restorer].
+func (s *Server) Describe(ctx context.Context) (any, error) { return s.seeder.describe(ctx) }
+
+// Restore implements [database.Restorer].
+func (s *Server) Restore(ctx context.Context, b database.Backup) error {
+	return s.seeder.restore(ctx, s, b)
+}
+
+// Trim implements [database.Trimmer].
+func (s *Server) Trim(ctx context.Context, fork string) error { return s.seeder.trim(ctx, fork) }
+
+// IsTail implements [database.Renewer].
+func (s *Server) IsTail(errant database.Extra, fork string) bool {
+	return s.seeder.isTail(errant, fork)
+}
+
+// Renew implements [database.Renewer].
+func (s *Server) Renew(ctx context.Context, from io.Reader, errant database.Extra, fork string) error {
+	return s.seeder.renew(ctx, s, from, errant, fork)
+}
+
+// Contents implements [database.Inspector].
+func (s *Server) Contents(ctx context.Context) ([]database.Content, error) {
+	return s.installer.contents(ctx)
+}
+
+// Cautions implements [database.Inspector].
+func (s *Server) Cautions(ctx context.Context, p database.Plan) ([]database.Problem, error) {
+	return s.installer.cautions(ctx, p)
+}
+
+// Setup lists what is still to be done before solevip can manage this server. It changes nothing.
+func (s *Server) Setup(ctx context.Context, p database.Plan) (steps []database.Step, err error) {
+	return s.installer.setup(ctx, s, p)
+}
+
+// Settings implements [database.Configurable].
+func (s *Server) Settings(ctx context.Context) ([]database.Setting, error) {
+	return s.installer.settings(ctx)
+}
+
+// PlanAdoption implements [database.Configurable].
+func (s *Server) PlanAdoption(ctx context.Context, wanted []database.Setting) (database.Adoption, error) {
+	return s.installer.planAdoption(ctx, wanted)
+}
+
+// Detach implements [database.Detacher].
+func (s *Server) Detach(ctx context.Context, primary bool) (steps []database.Step, err error) {
+	return s.installer.detach(ctx, s, primary)
+}

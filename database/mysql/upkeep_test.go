@@ -1,0 +1,78 @@
+//go:build linux
+
+package mysql
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/test/tier"
+)
+
+func TestLookReportsAForeignReplicaAndUpkeepEvictsIt(t *testing.T) {
+	tier.Lab(t)
+	a, b, l := newPair(t, "")
+	a.expect(b, l)
+	a.upkeep.Stop()
+	foreign := newServer(t, "")
+	must(t, foreign.Follow(foreign.ctx, a.peer, true))
+	acks := func() (seen *dbstate.Acks) {
+		a.await("a check is complete", func() bool { seen = a.Look(a.ctx).Acks; return seen != nil })
+		return seen
+	}
+	const footprint = `SELECT CONCAT(@@gtid_executed, ' ', GROUP_CONCAT(id ORDER BY id)) FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'`
+	before := a.get(footprint)
+	for range 20 {
+		if seen := acks(); seen.Foreign == "" || !seen.Displaces || seen.Evicted != 0 {
+			t.Fatalf("with a foreign replica: %+v", seen)
+		}
+		time.Sleep(evictTime / 4)
+	}
+	if after := a.get(footprint); after != before {
+		t.Fatalf("checks changed the GTIDs and replicas from %s to %s", before, after)
+	}
+
+	a.await("it is evicted", func() bool { return a.Upkeep(a.ctx, dbstate.Evict) == nil })
+	if seen := acks(); seen.Foreign != "" || seen.Evicted == 0 {
+		t.Errorf("after the eviction: %+v", seen)
+	}
+	foreign.await("it has stopped", func() bool { return !foreign.look().Connected })
+	a.await("the standby confirms", func() bool { return a.Upkeep(a.ctx, dbstate.Confirm) == nil })
+
+	b.do("STOP REPLICA IO_THREAD")
+	if a.Upkeep(a.ctx, dbstate.Confirm) == nil {
+		t.Error("a disconnected standby has confirmed")
+	}
+	if err := a.Upkeep(a.ctx, dbstate.CancelWaits); !errors.Is(err, errors.ErrUnsupported) {
+		t.Errorf("a task of another kind: %v", err)
+	}
+	if err := b.Upkeep(b.ctx, dbstate.RecordEvents); !errors.Is(err, mysqlbase.ErrClosed) {
+		t.Errorf("a task on a replica: %v", err)
+	}
+}
+
+// A demotion waits for the tasks that it has cancelled.
+func TestAcceptOffersEndsWhileItsCommitWaits(t *testing.T) {
+	tier.Lab(t)
+	a, b, _ := newPair(t, "")
+	b.do("STOP REPLICA IO_THREAD")
+	must(t, b.db.with(b.ctx, func(c session, _ facts) error {
+		there, err := b.db.remote(b.ctx, c, a.peer)
+		must(t, err)
+		t.Cleanup(there.Close)
+		return there.Exec(b.ctx, "SET @"+offer+" = ?", b.uuidText()+":1")
+	}))
+	ctx, cancel := context.WithCancel(a.ctx)
+	ended := make(chan error, 1)
+	go func() { ended <- a.Upkeep(ctx, dbstate.AcceptOffers) }()
+	a.await("the commit waits", func() bool { return a.Look(a.ctx).Waiting > 0 })
+	cancel()
+	a.await("the task ends", func() bool { return len(ended) > 0 })
+	if err := <-ended; !errors.Is(err, context.Canceled) {
+		t.Errorf("the task ended with %v", err)
+	}
+}
