@@ -48,6 +48,9 @@ type unconfirmed struct {
 
 // Observe takes a check of the server. Checks must come in the order in which they began.
 func (t *Tracker) Observe(now time.Duration, s dbstate.State) Verdict {
+	if s.Up && !s.Writable { // a deadline must not outlast a demotion
+		t.synchronous, t.unconfirmed.deadline = false, 0
+	}
 	if s.Acks == nil {
 		return Verdict{}
 	}
