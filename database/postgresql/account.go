@@ -1,14 +1,13 @@
 package postgresql
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/solevip/solevip/database"
 	accounts "github.com/solevip/solevip/database/account"
@@ -16,78 +15,31 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
-	"github.com/solevip/solevip/database/postgresql/internal/role"
+	pgrole "github.com/solevip/solevip/database/postgresql/internal/role"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/durable"
 )
 
-// Codes of the server's errors.
-const (
-	errNoRule      = "28000"
-	errBadPassword = "28P01"
-)
-
-// password is the one to try first. It is "" on a node that has yet to get it from a member.
-func (c *session) password(ctx context.Context) (string, error) {
-	password, err := role.PasswordInTable(ctx, c)
-	if err == nil && password == "" {
-		password = c.s.accounts.Secret().Password
-	}
-	return password, err
+// account maintains the replication role, its password files and its lines in pg_hba.conf.
+type account struct {
+	pg        *instance
+	conns     *connections
+	accounts  *accounts.Store
+	accepting sync.Mutex // one change of the account's rules and files at a time
 }
 
-func (s *Server) password(ctx context.Context) (string, error) {
-	c, err := s.take(ctx, s.watch)
-	if err != nil {
-		return "", err
-	}
-	defer c.Close()
-	return c.password(ctx)
-}
-
-// login connects to a member's server. If that refuses, its node is asked to admit this one.
-func (s *Server) login(ctx context.Context, password string, peer database.Peer) (there *session, err error) {
-	refused := func(err error) bool { return pgsql.HasCode(err, errNoRule) || pgsql.HasCode(err, errBadPassword) }
-	err = s.accounts.LogIn(ctx, peer, password, refused, func(password string) error {
-		conn, err := pgsql.ConnectPeer(ctx, role.Name, password, peer.Address, s.tlsWords())
-		if err == nil {
-			there = &session{Session: pgsql.Remote(conn)}
-		}
-		return err
-	})
-	return there, err
-}
-
-// passwordAt is the one for a new login at another server. A kept connection may be older than it.
-func (c *session) passwordAt(ctx context.Context, there *session) string {
-	if there.Conn().Password == c.s.accounts.Secret().Password { // this standby may have yet to replay its change
-		return there.Conn().Password
-	}
-	password, _ := c.password(ctx)
-	return cmp.Or(password, there.Conn().Password)
-}
-
-// tlsWords end the connection string for another member's server.
-func (s *Server) tlsWords() (text string) {
-	t := s.accounts.TLS()
-	for _, word := range []struct{ name, value string }{{"sslmode", string(t.Mode)}, {"sslrootcert", t.CA}, {"sslcert", t.Cert}, {"sslkey", t.Key}} {
-		if word.value != "" {
-			text += " " + word.name + "=" + word.value
-		}
-	}
-	return text
-}
-
-// hasOtherTLS reports whether a standby follows by other rules for TLS than those of the options.
-func (s *Server) hasOtherTLS(f replstate.Facts) bool {
-	want := pgsql.ParseConninfo(s.tlsWords())
-	return f.Standby() && f.Source["user"] == role.Name &&
+// hasOtherTLS reports whether a standby connects with other TLS parameters than the configured
+// ones.
+func (a *account) hasOtherTLS(f replstate.Facts) bool {
+	want := pgsql.ParseConninfo(a.conns.tlsParameters())
+	return f.Standby() && f.Source["user"] == pgrole.Name &&
 		slices.ContainsFunc([]string{"sslmode", "sslrootcert", "sslcert", "sslkey"}, func(name string) bool { return f.Source[name] != want[name] })
 }
 
-// discreetly runs statements as one transaction that leaves no text in a log, and fires no trigger.
-func (s *Server) discreetly(ctx context.Context, statements ...string) error {
-	c, err := s.connect(ctx, "postgres")
+// runUnlogged runs statements as one transaction that leaves no text in a log, and fires no
+// trigger.
+func (a *account) runUnlogged(ctx context.Context, statements ...string) error {
+	c, err := a.conns.connect(ctx, "postgres")
 	if err != nil {
 		return err
 	}
@@ -97,11 +49,12 @@ func (s *Server) discreetly(ctx context.Context, statements ...string) error {
 		SET session_replication_role = replica`, strings.Join(statements, "; "))
 }
 
-// createAccount makes the schema and the account with a new password. With shared that is kept
-// outside the database, and a view shows it to superusers: the reader's own rights count for a function.
-func (s *Server) createAccount(ctx context.Context, c *session, shared bool) error {
-	r, err := c.Row(ctx, `SELECT (SELECT relkind FROM pg_class WHERE oid = to_regclass('solevip.account')) AS relkind, to_regrole(`+pgsql.Quote(role.Name)+`) AS role`)
-	if err := errors.Join(err, role.CheckSchemaOwner(ctx, c)); err != nil {
+// create creates the schema and the account with a new password. With shared, the password is
+// stored outside the database. A view shows it only to superusers, because its functions run with
+// the reader's privileges.
+func (a *account) create(ctx context.Context, c *session, shared bool) error {
+	r, err := c.Row(ctx, `SELECT (SELECT relkind FROM pg_class WHERE oid = to_regclass('solevip.account')) AS relkind, to_regrole(`+pgsql.Quote(pgrole.Name)+`) AS role`)
+	if err := errors.Join(err, pgrole.CheckSchemaOwner(ctx, c)); err != nil {
 		return err
 	}
 	statements := slices.Clone(createHeartbeat)
@@ -110,54 +63,54 @@ func (s *Server) createAccount(ctx context.Context, c *session, shared bool) err
 	}
 	secret := accounts.Secret{Password: accounts.NewPassword()}
 	if shared {
-		if secret, err = s.accounts.Renew(ctx); err != nil {
+		if secret, err = a.accounts.Renew(ctx); err != nil {
 			return err
 		}
-		statements = append(statements, `CREATE VIEW solevip.account AS SELECT `+pgsql.Quote(role.Name)+`::text AS name, substring(coalesce(
+		statements = append(statements, `CREATE VIEW solevip.account AS SELECT `+pgsql.Quote(pgrole.Name)+`::text AS name, substring(coalesce(
 			pg_read_file(`+pgsql.Quote(datadir.PasswordFile)+`, 0, 100, true), pg_read_file('../.solevip-' || current_setting('port') || '.pass', 0, 100, true)) FROM '[-\w]+') AS password`)
 	} else {
 		statements = append(statements, "CREATE TABLE solevip.account (name text PRIMARY KEY, password text NOT NULL)",
-			"INSERT INTO solevip.account VALUES ("+pgsql.Quote(role.Name)+", "+pgsql.Quote(secret.Password)+")")
+			"INSERT INTO solevip.account VALUES ("+pgsql.Quote(pgrole.Name)+", "+pgsql.Quote(secret.Password)+")")
 	}
 	verb := "ALTER"
 	if r["role"] == "" {
 		verb = "CREATE"
 	}
-	statements = append(statements, verb+" ROLE "+role.Name+" LOGIN REPLICATION NOSUPERUSER NOCREATEROLE NOCREATEDB PASSWORD "+pgsql.Quote(role.Verifier(secret.Password)))
-	if err := s.discreetly(ctx, append(statements, role.Grants...)...); err != nil || !shared {
+	statements = append(statements, verb+" ROLE "+pgrole.Name+" LOGIN REPLICATION NOSUPERUSER NOCREATEROLE NOCREATEDB PASSWORD "+pgsql.Quote(pgrole.Verifier(secret.Password)))
+	if err := a.runUnlogged(ctx, append(statements, pgrole.Grants...)...); err != nil || !shared {
 		return err
 	}
-	err = s.accept(ctx, c)
-	s.accounts.Spread(ctx)
+	err = a.accept(ctx, c)
+	a.accounts.Spread(ctx)
 	return err
 }
 
-// correction is a difference between the server and the account's file, and what removes it.
+// correction removes one difference between the server and the account's file.
 type correction func(context.Context) error
 
-// compareAccount changes nothing. A server whose password is in the table keeps its open rules.
-func (s *Server) compareAccount(ctx context.Context, c *session) (is accounts.Standing, todo []correction, err error) {
-	tabled, err := role.PasswordInTable(ctx, c)
+// compare changes nothing. A server whose password is in the table keeps its unrestricted rules.
+func (a *account) compare(ctx context.Context, c *session) (is accounts.Standing, todo []correction, err error) {
+	tabled, err := pgrole.PasswordInTable(ctx, c)
 	if err != nil {
 		return is, nil, err
 	}
-	r, err := c.Row(ctx, "SELECT pg_is_in_recovery() AS standby, (SELECT rolpassword FROM pg_authid WHERE rolname = "+pgsql.Quote(role.Name)+") AS verifier")
+	r, err := c.Row(ctx, "SELECT pg_is_in_recovery() AS standby, (SELECT rolpassword FROM pg_authid WHERE rolname = "+pgsql.Quote(pgrole.Name)+") AS verifier")
 	if err != nil {
 		return is, nil, err
 	}
 	is.Writer, is.InTable = r["standby"] == "f", tabled != ""
-	if rules, err := s.access().Plan(ctx, c, is.InTable); err == nil { // a file with a mistake is reported elsewhere
+	if rules, err := a.conns.access().Plan(ctx, c, is.InTable); err == nil { // a file with a mistake is reported elsewhere
 		if is.Lockout = rules.Lockout; rules.Changed && !rules.Opens {
-			todo = append(todo, func(ctx context.Context) error { return s.access().Write(ctx, c, rules.File) })
+			todo = append(todo, func(ctx context.Context) error { return a.conns.access().Write(ctx, c, rules.File) })
 		}
 	}
-	if password := s.accounts.Secret().Password; password != "" && !is.InTable {
-		if !s.data().HasPassword(password, s.o.Port) {
-			todo = append(todo, func(ctx context.Context) error { return s.keepPassword(ctx, c, password) })
+	if password := a.accounts.Secret().Password; password != "" && !is.InTable {
+		if !a.pg.data().HasPassword(password, a.pg.o.Port) {
+			todo = append(todo, func(ctx context.Context) error { return a.updatePassword(ctx, c, password) })
 		}
-		if want := role.Verifier(password); is.Writer && r["verifier"] != "" && r["verifier"] != want {
-			todo = append(todo, func(ctx context.Context) error { // the partner may need this to connect
-				return s.discreetly(ctx, "SET synchronous_commit = local", "ALTER ROLE "+role.Name+" PASSWORD "+pgsql.Quote(want))
+		if want := pgrole.Verifier(password); is.Writer && r["verifier"] != "" && r["verifier"] != want {
+			todo = append(todo, func(ctx context.Context) error { // the synchronous standby may need this to connect
+				return a.runUnlogged(ctx, "SET synchronous_commit = local", "ALTER ROLE "+pgrole.Name+" PASSWORD "+pgsql.Quote(want))
 			})
 		}
 	}
@@ -165,81 +118,74 @@ func (s *Server) compareAccount(ctx context.Context, c *session) (is accounts.St
 	return is, todo, nil
 }
 
-// accept has the server accept the password and the addresses in the account's file.
-func (s *Server) accept(ctx context.Context, c *session) error {
-	s.accepting.Lock()
-	defer s.accepting.Unlock()
-	_, todo, err := s.compareAccount(ctx, c)
+// accept makes the server accept the password and the addresses in the account's file.
+func (a *account) accept(ctx context.Context, c *session) error {
+	a.accepting.Lock()
+	defer a.accepting.Unlock()
+	_, todo, err := a.compare(ctx, c)
 	for _, correct := range todo {
 		err = errors.Join(err, correct(ctx))
 	}
 	return err
 }
 
-// Admit implements [accounts.Admitter].
-func (s *Server) Admit(ctx context.Context, node string, seen netip.Addr, m accounts.Message) (accounts.Message, error) {
-	return s.accounts.Admit(node, seen, m, func() {
-		if err := s.with(func(c *session, ctx context.Context) error { return s.accept(ctx, c) })(ctx); err != nil {
-			s.o.Log.Debug("member not admitted yet", "node", node, "err", err)
-		}
-	})
-}
-
-func (s *Server) accountProblems(ctx context.Context, c *session, f replstate.Facts) []database.Problem {
-	return s.accounts.Problems(func() (accounts.Standing, error) {
-		is, _, err := s.compareAccount(ctx, c)
-		is.Differs = is.Differs || s.hasOtherTLS(f)
+func (a *account) problems(ctx context.Context, c *session, f replstate.Facts) []database.Problem {
+	return a.accounts.Problems(func() (accounts.Standing, error) {
+		is, _, err := a.compare(ctx, c)
+		is.Differs = is.Differs || a.hasOtherTLS(f)
 		return is, err
 	})
 }
 
-func (s *Server) mendAccount(ctx context.Context, c *session, f replstate.Facts) error {
-	tabled, err := role.PasswordInTable(ctx, c)
-	if err != nil || !s.accounts.Shared() {
-		return nil // the look reports a server that doesn't answer, or isn't set up
+func (r *replication) fixAccount(ctx context.Context, c *session, f replstate.Facts) error {
+	tabled, err := pgrole.PasswordInTable(ctx, c)
+	if err != nil || !r.accounts.Shared() {
+		return nil // the check reports a server that doesn't answer, or isn't set up
 	}
 	if tabled == "" {
-		s.accounts.Fetch(ctx)
+		r.accounts.Fetch(ctx)
 	}
-	if err := s.accept(ctx, c); err != nil || !s.hasOtherTLS(f) || f.Receiver["status"] != "streaming" {
+	if err := r.account.accept(ctx, c); err != nil || !r.account.hasOtherTLS(f) || f.Receiver["status"] != "streaming" {
 		return err
 	}
-	return s.receive(ctx, database.Peer{Node: "the primary", Address: f.Follows()}, strings.HasPrefix(f.Source["application_name"], standbys.PartnerPrefix))
+	return r.stream(ctx, database.Peer{Node: "the primary", Address: f.Follows()}, strings.HasPrefix(f.Source["application_name"], standbys.PartnerPrefix))
 }
 
-// placePassword puts the password where the fewest copies have it, and returns the receiver's path.
-func (s *Server) placePassword(ctx context.Context, c *session, password string) (string, error) {
-	if s.data().PasswordExposed() && s.data().Note().Alias == "" { // by this path the writer sees that the name must change
+// placePassword stores the password where the fewest backups include it, and returns the path for
+// the WAL receiver.
+func (a *account) placePassword(ctx context.Context, c *session, password string) (string, error) {
+	if a.pg.data().PasswordExposed() && a.pg.data().Note().Alias == "" { // by this path the primary sees that the name must change
 		return datadir.ExposedPasswordFile, nil
 	}
-	s.accepting.Lock()
-	defer s.accepting.Unlock()
-	if err := errors.Join(s.data().WritePassword(password), s.data().Owner().Remove(s.data().Path(datadir.ExposedPasswordFile))); err != nil {
+	a.accepting.Lock()
+	defer a.accepting.Unlock()
+	if err := errors.Join(a.pg.data().WritePassword(password), a.pg.data().Owner().Remove(a.pg.data().Path(datadir.ExposedPasswordFile))); err != nil {
 		return "", err
 	}
-	if err := s.writeBeside(ctx, c, datadir.PasswordLine(password)); err != nil {
-		s.o.Log.Info("the replication password stays in the data directory; a server started from a snapshot of it can log in", "err", err)
+	if err := a.writeBeside(ctx, c, datadir.PasswordLine(password)); err != nil {
+		a.pg.o.Log.Info("the replication password stays in the data directory; a server started from a snapshot of it can log in", "err", err)
 		return datadir.PasswordFile, nil
 	}
-	return s.data().OuterPasswordFile(s.o.Port), s.data().Owner().Remove(s.data().Path(datadir.PasswordFile))
+	return a.pg.data().OuterPasswordFile(a.pg.o.Port), a.pg.data().Owner().Remove(a.pg.data().Path(datadir.PasswordFile))
 }
 
-// keepPassword replaces the password without a change of the receiver's path, so that stays connected.
-func (s *Server) keepPassword(ctx context.Context, c *session, password string) error {
-	beside := s.writeBeside(ctx, c, datadir.PasswordLine(password))
-	if _, err := s.data().Read(datadir.PasswordFile); err == nil || beside != nil {
-		return s.data().WritePassword(password)
+// updatePassword replaces the password under the same path, so that the WAL receiver stays
+// connected.
+func (a *account) updatePassword(ctx context.Context, c *session, password string) error {
+	beside := a.writeBeside(ctx, c, datadir.PasswordLine(password))
+	if _, err := a.pg.data().Read(datadir.PasswordFile); err == nil || beside != nil {
+		return a.pg.data().WritePassword(password)
 	}
 	return nil
 }
 
 // writeBeside writes the file beside the data, and fails unless the server can read it there.
-func (s *Server) writeBeside(ctx context.Context, c *session, text string) error {
-	data, err := filepath.EvalSymlinks(s.o.Data)
+func (a *account) writeBeside(ctx context.Context, c *session, text string) error {
+	data, err := filepath.EvalSymlinks(a.pg.o.Data)
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(filepath.Dir(data), filepath.Base(s.data().OuterPasswordFile(s.o.Port)))
+	path := filepath.Join(filepath.Dir(data), filepath.Base(a.pg.data().OuterPasswordFile(a.pg.o.Port)))
 	if err := durable.WriteFile(path, []byte(text)); err != nil { // the folder may be root's
 		return err
 	}

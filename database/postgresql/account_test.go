@@ -46,7 +46,7 @@ func TestASchemaOfAnotherRoleIsRefused(t *testing.T) {
 	n.open()
 	n.do(`DROP SCHEMA solevip CASCADE; CREATE ROLE tenant; CREATE SCHEMA solevip AUTHORIZATION tenant; SET LOCAL ROLE tenant;
 		CREATE VIEW solevip.account AS SELECT 'solevip_replica' AS name, 'chosen' AS password`)
-	if password, err := n.password(n.ctx()); !errors.Is(err, database.ErrNotSetUp) {
+	if password, err := n.conns.password(n.ctx()); !errors.Is(err, database.ErrNotSetUp) {
 		t.Errorf("the role's view was read: %q, %v", password, err)
 	}
 	if _, err := n.Setup(n.ctx(), database.Plan{Group: "shop", Data: true}); err == nil || !strings.Contains(err.Error(), "ALTER SCHEMA solevip RENAME") {
@@ -60,8 +60,8 @@ func TestALinkAmongTheDataShowsNoFileOfRoots(t *testing.T) {
 	need.OtherUsers(t)
 	n := newNode(t, "a")
 	roots := filepath.Join(n.dir, "roots")
-	must(t, errors.Join(os.WriteFile(roots, []byte("root's\n"), 0o600), os.Remove(n.data().Path(datadir.SettingsFile)), os.Symlink(roots, n.data().Path(datadir.SettingsFile))))
-	if err := n.autoconf().Configure(autoconf.Set("work_mem", "8MB")); !errors.Is(err, os.ErrPermission) {
+	must(t, errors.Join(os.WriteFile(roots, []byte("root's\n"), 0o600), os.Remove(n.pg.data().Path(datadir.SettingsFile)), os.Symlink(roots, n.pg.data().Path(datadir.SettingsFile))))
+	if err := n.pg.autoconf().Configure(autoconf.Set("work_mem", "8MB")); !errors.Is(err, os.ErrPermission) {
 		t.Errorf("root's file was read for the server's user: %v", err)
 	}
 }
@@ -72,16 +72,16 @@ func TestTheSetupAdmitsTheAccountUnlessARuleNamesIt(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "a")
 	n.open()
-	c, err := n.session(n.ctx())
+	c, err := n.conns.session(n.ctx())
 	must(t, err)
 	defer c.Close()
 	const local = "local all,replication all peer\n"
 	for rules, steps := range map[string]int{local: 1, local + "host replication solevip_replica 192.0.2.2/32 scram-sha-256\n": 0} {
-		must(t, os.WriteFile(n.data().Path(access.HBAName), []byte(rules), 0o644))
-		if access, err := n.accessSteps(n.ctx(), c, false); err != nil || len(access) != steps {
+		must(t, os.WriteFile(n.pg.data().Path(access.HBAName), []byte(rules), 0o644))
+		if access, err := n.installer.accessSteps(n.ctx(), c, false); err != nil || len(access) != steps {
 			t.Errorf("%d steps, %v, for:\n%s", len(access), err, rules)
 		}
-		if _, todo, err := n.compareAccount(n.ctx(), c); err != nil || len(todo) > 0 {
+		if _, todo, err := n.replication.account.compare(n.ctx(), c); err != nil || len(todo) > 0 {
 			t.Errorf("the daemon would make %d corrections, %v, to:\n%s", len(todo), err, rules)
 		}
 	}

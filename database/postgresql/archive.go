@@ -12,6 +12,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/backlog"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
@@ -19,26 +20,34 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
 
+// archive keeps the operator's WAL archive free of gaps when the primary changes.
+type archive struct {
+	pg      *instance
+	conns   *connections
+	backlog backlog.Watch
+	retries runner.Lane
+}
+
 const (
-	// archiveTime is how long a former writer tries to archive its files before it keeps them instead.
+	// archiveTime is how long an old primary tries to archive its files before it saves them.
 	archiveTime = 5 * time.Second
 	// commandTime bounds one run of archive_command or restore_command.
 	commandTime = 20 * time.Second
 
 	errProgramFailed = "38000"
 
-	// backlogRow is a sequence beside the heartbeat's, whose value is the writer's [backlog.Mark].
+	// backlogRow is a sequence beside the heartbeat's, whose value is the primary's [backlog.Mark].
 	backlogRow = "solevip.unarchived"
 )
 
 // runInServer runs archive_command or restore_command for one file, and reports whether it
 // succeeded. The server runs it, so it has the user, the directory and the environment that it
 // expects, and a time-out ends it with its children.
-func (s *Server) runInServer(ctx context.Context, command, name, path string) (bool, error) {
+func (ar *archive) runInServer(ctx context.Context, command, name, path string) (bool, error) {
 	if command == "" {
 		return false, nil
 	}
-	c, err := s.connect(ctx, "postgres")
+	c, err := ar.conns.connect(ctx, "postgres")
 	if err != nil {
 		return false, err
 	}
@@ -58,65 +67,84 @@ func (s *Server) runInServer(ctx context.Context, command, name, path string) (b
 
 // commands implements [backlog.Archive]. With archive_library, push is empty.
 type commands struct {
-	s             *Server
+	archive       *archive
 	push, restore string
 }
 
-func (c *session) commands(ctx context.Context) (commands, error) {
+func (ar *archive) commands(ctx context.Context, c *session) (commands, error) {
 	r, err := c.Row(ctx, `SELECT current_setting('archive_command') AS command
 		WHERE current_setting('archive_mode') <> 'off' AND coalesce(current_setting('archive_library', true), '') = ''`)
 	restore, unknown := c.restoreCommand(ctx)
-	return commands{c.s, r["command"], restore}, errors.Join(err, unknown)
+	return commands{ar, r["command"], restore}, errors.Join(err, unknown)
 }
 
 func (a commands) Push(ctx context.Context, name, path string) bool {
-	ok, _ := a.s.runInServer(ctx, a.push, name, path)
+	ok, _ := a.archive.runInServer(ctx, a.push, name, path)
 	return ok
 }
 
 func (a commands) Fetch(ctx context.Context, name string) []byte {
 	if path := backlog.Tested(a.push, name); path != "" {
-		if text, err := a.s.data().Owner().ReadFile(path); err == nil {
+		if text, err := a.archive.pg.data().Owner().ReadFile(path); err == nil {
 			return text
 		}
 	}
-	path, err := a.s.fetchBy(ctx, a.restore, name)
+	path, err := a.archive.fetchBy(ctx, a.restore, name)
 	if err != nil {
 		return nil
 	}
-	defer a.s.data().Owner().Remove(path)
-	text, _ := a.s.data().Owner().ReadFile(path)
+	defer a.archive.pg.data().Owner().Remove(path)
+	text, _ := a.archive.pg.data().Owner().ReadFile(path)
 	return text
 }
 
-func (s *Server) readyFiles() []string { return backlog.Log{Data: s.o.Data}.Ready() }
+var errNotArchived = errors.New("restore_command doesn't find the file")
 
-func (s *Server) markArchived(names ...string) error {
-	return backlog.Log{Data: s.o.Data}.MarkDone(names...)
+// fetch gets a file from the archive, under a name that the server ignores. The caller removes it.
+func (ar *archive) fetch(ctx context.Context, c *session, name string) (path string, err error) {
+	command, err := c.restoreCommand(ctx)
+	if err != nil {
+		return "", err
+	}
+	return ar.fetchBy(ctx, command, name)
 }
 
-// recorded reads the mark that the log has, and what it takes to make the next one.
-func (c *session) recorded(ctx context.Context) (m backlog.Mark, log backlog.Log, r pgsql.Row, err error) {
+func (ar *archive) fetchBy(ctx context.Context, command, name string) (path string, err error) {
+	fetched := "pg_wal/solevip-fetched-" + name
+	path = ar.pg.data().Path(fetched)
+	if err := ar.pg.data().Owner().Remove(path); err != nil {
+		return "", err
+	}
+	if ok, err := ar.runInServer(ctx, command, name, fetched); err != nil {
+		return "", fmt.Errorf("fetch %s from the archive: %w", name, err)
+	} else if _, missing := os.Stat(path); !ok || missing != nil {
+		return "", errNotArchived
+	}
+	return path, nil
+}
+
+// readBacklog reads the current mark, and the facts that are needed to compute the next.
+func (c *session) readBacklog(ctx context.Context) (m backlog.Mark, log backlog.Log, r pgsql.Row, err error) {
 	r, err = c.Row(ctx, `SELECT current_setting('archive_mode') AS mode, pg_size_bytes(current_setting('wal_segment_size')) AS size,
 		current_setting('archive_library', true) AS library,
 		pg_sequence_last_value(to_regclass('`+backlogRow+`')) AS mark, CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() END AS at`)
 	mark, _ := strconv.ParseUint(r["mark"], 10, 64)
 	size, _ := strconv.ParseUint(r["size"], 10, 64)
-	return backlog.Mark(mark), backlog.Log{Data: c.s.o.Data, Segment: size}, r, err
+	return backlog.Mark(mark), backlog.Log{Data: c.pg.o.Data, Segment: size}, r, err
 }
 
-// recordBacklog returns the statements that bring the mark up to date, for a commit of solevip's.
-// A closing server whose archiver keeps up archives the present file itself, or later as a standby.
-// It could not do the latter by a library.
-func (c *session) recordBacklog(ctx context.Context, closing bool) (statements []string) {
-	was, log, r, _ := c.recorded(ctx)
+// recordBacklog returns the statements that update the mark, for one of solevip's commits. If its
+// archiver keeps up, a server that is being demoted archives the current segment itself, or later
+// as a standby. The latter is impossible with archive_library.
+func (c *session) recordBacklog(ctx context.Context, demoting bool) (statements []string) {
+	was, log, r, _ := c.readBacklog(ctx)
 	at, err := wal.ParseLSN(r["at"])
 	if err != nil {
 		return nil
 	}
 	var mark backlog.Mark
 	if r["mode"] != "off" {
-		if mark = log.Mark(uint64(at)); closing && r["library"] == "" && len(log.Ready()) == 0 {
+		if mark = log.Mark(uint64(at)); demoting && r["library"] == "" && len(log.Ready()) == 0 {
 			mark += backlog.Mark(log.Segment)
 		}
 	}
@@ -136,36 +164,36 @@ func stretches(h wal.History) (out []backlog.Stretch) {
 	return out
 }
 
-// inherit has a standby that is about to open archive what the former writer had not. It returns
-// from where on.
+// inherit makes a standby archive, after its promotion, what the old primary had not. It returns
+// the starting position.
 func (l logs) inherit(ctx context.Context) (backlog.Mark, error) {
-	mark, log, r, err := l.here.recorded(ctx)
+	mark, log, r, err := l.here.readBacklog(ctx)
 	if err != nil || r["mode"] != "on" { // with "always" it has archived all along
 		return 0, err
 	}
 	name := func(at uint64) string { return l.name(l.own.History, wal.LSN(at)) }
 	has, err := log.Inherit(mark, uint64(l.own.End), stretches(l.own.History), name)
 	if mark != 0 && mark.From() < has.From() {
-		err = errors.Join(err, l.s.noteGap(name(mark.From()), name(has.From()-1)))
+		err = errors.Join(err, l.archive.noteGap(name(mark.From()), name(has.From()-1)))
 	}
 	return has, err
 }
 
-func (s *Server) noteGap(first, last string) error {
-	s.o.Log.Warn("the WAL archive may have a gap; see solevip db status", "first", first, "last", last)
-	return s.data().Write(backlog.GapFile, first+" "+last+"\n")
+func (ar *archive) noteGap(first, last string) error {
+	ar.pg.o.Log.Warn("the WAL archive may have a gap; see solevip db status", "first", first, "last", last)
+	return ar.pg.data().Write(backlog.GapFile, first+" "+last+"\n")
 }
 
-// finishArchiving settles the files that a former writer has not archived: as a standby it archives
-// nothing, and deletes them in the end. The writer has taken over those that it had. What fails here
-// is kept beside the data, and tried again later. A failure keeps no server from following.
+// finishArchiving handles the files that an old primary has not archived: as a standby it archives
+// nothing, and eventually deletes them. The new primary has taken over those that it had. Files
+// that fail here are saved beside the data and retried later, and the server follows anyway.
 func (l logs) finishArchiving(ctx context.Context) error {
-	_, log, r, err := l.here.recorded(ctx)
+	_, log, r, err := l.here.readBacklog(ctx)
 	if err != nil || r["mode"] != "on" || len(log.Ready()) == 0 {
 		return err
 	}
-	writer, err1 := l.writersNote(ctx)
-	archive, err2 := l.here.commands(ctx)
+	primary, err1 := l.primaryNote(ctx)
+	archive, err2 := l.archive.commands(ctx, l.here)
 	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
@@ -177,10 +205,10 @@ func (l logs) finishArchiving(ctx context.Context) error {
 		if whole { // other files need only their timeline
 			end += log.Segment
 		}
-		if _, err := os.Lstat(l.s.data().WALPath(name)); err != nil || !l.theirs.Reaches(wal.TimelineOf(name), wal.LSN(end)) {
+		if _, err := os.Lstat(l.pg.data().WALPath(name)); err != nil || !l.theirs.Reaches(wal.TimelineOf(name), wal.LSN(end)) {
 			continue
 		}
-		if log.Covers(writer.Archives, name, stretches(l.theirs)) || (backlog.Late{Data: log.Data, Archive: archive}).Put(brief, name, "pg_wal/"+name) || !backlog.Needed(name) {
+		if log.Covers(primary.Archives, name, stretches(l.theirs)) || (backlog.Late{Data: log.Data, Archive: archive}).Put(brief, name, "pg_wal/"+name) || !backlog.Needed(name) {
 			settled = append(settled, name)
 		} else {
 			owed = append(owed, name)
@@ -188,8 +216,8 @@ func (l logs) finishArchiving(ctx context.Context) error {
 	}
 	if len(owed) > 0 {
 		if err := l.keepUnarchived(ctx, owed...); err != nil {
-			l.s.o.Log.Error("WAL files neither archived nor kept; take a new base backup", "err", err)
-			owed, _ = nil, l.s.noteGap(owed[0], owed[len(owed)-1])
+			l.pg.o.Log.Error("WAL files neither archived nor kept; take a new base backup", "err", err)
+			owed, _ = nil, l.archive.noteGap(owed[0], owed[len(owed)-1])
 		}
 	}
 	return log.MarkDone(slices.Concat(settled, owed)...)
@@ -203,19 +231,19 @@ func (l logs) keepUnarchived(ctx context.Context, names ...string) error {
 			"solevip retries archive_command, and deletes each file that the archive has.\n"+
 			"Without them the archive has a gap, which no restore can pass. Archive them by hand, or take a new base backup.\n")}
 	for _, name := range names {
-		files = append(files, salvage.CopyOf(l.s.data(), l.s.data().WALPath(name), l.own.SegmentSize))
+		files = append(files, salvage.CopyOf(l.pg.data(), l.pg.data().WALPath(name), l.own.SegmentSize))
 	}
-	path, err := salvage.Save(ctx, l.s.data(), names[len(names)-1]+local.NotArchived, files)
+	path, err := salvage.Save(ctx, l.pg.data(), names[len(names)-1]+local.NotArchived, files)
 	if err == nil {
-		l.s.o.Log.Warn("WAL files not archived, so they are kept and tried again", "first", names[0], "files", len(names), "kept", path)
+		l.pg.o.Log.Warn("WAL files not archived, so they are kept and tried again", "first", names[0], "files", len(names), "kept", path)
 	}
 	return err
 }
 
-// archiver says how the server's archiver stands. A file is inherited if it is of an earlier timeline.
-func (c *session) archiver(ctx context.Context) (a backlog.Archiver, inherited bool) {
-	ready := c.s.readyFiles()
-	waited := c.s.backlog.Waited(time.Now(), ready)
+// archiver returns the archiver's state. A file is inherited if it belongs to an earlier timeline.
+func (ar *archive) archiver(ctx context.Context, c *session) (a backlog.Archiver, inherited bool) {
+	ready := ar.pg.readyFiles()
+	waited := ar.backlog.Waited(time.Now(), ready)
 	if waited == 0 {
 		return a, false
 	}
@@ -231,31 +259,34 @@ func (c *session) archiver(ctx context.Context) (a backlog.Archiver, inherited b
 	return a, wal.TimelineOf(a.Failing) < wal.TimelineOf(r["present"])
 }
 
-func (c *session) archiveProblems(ctx context.Context) []database.Problem {
-	a, _ := c.archiver(ctx)
-	return c.s.backlog.Problems(time.Now(), c.s.o.Data, a)
+func (ar *archive) problems(ctx context.Context, c *session) []database.Problem {
+	a, _ := ar.archiver(ctx, c)
+	return ar.backlog.Problems(time.Now(), ar.pg.o.Data, a)
 }
 
-// mendArchive begins an attempt, which goes on beside the steps: the commands may be slow.
-func (c *session) mendArchive(ctx context.Context) error {
-	s := c.s
-	a, inherited := c.archiver(ctx)
-	archive, err := c.commands(ctx)
-	if err != nil || s.ctx.Err() != nil || !s.backlog.Begin(time.Now()) {
+// retry starts an attempt to archive the backlog. It runs in the background, because the commands
+// may be slow.
+func (ar *archive) retry(ctx context.Context, c *session) error {
+	a, inherited := ar.archiver(ctx, c)
+	archive, err := ar.commands(ctx, c)
+	if err != nil || !ar.backlog.Begin(time.Now()) {
 		return err
 	}
-	s.tending.Go(func() {
-		late := backlog.Late{Data: s.o.Data, Archive: archive}
-		helped, err := late.Mend(s.ctx, a.Failing, inherited, func() error { return logs{s: s}.keepUnarchived(s.ctx, a.Failing) })
+	_, started := ar.retries.Start(context.Background(), "archive", func(ctx context.Context) {
+		late := backlog.Late{Data: ar.pg.o.Data, Archive: archive}
+		helped, err := late.Mend(ctx, a.Failing, inherited, func() error { return logs{pg: ar.pg}.keepUnarchived(ctx, a.Failing) })
 		if a.Failing != "" { // a reload wakes the archiver, which pauses for a minute after failures
-			ctx, cancel := context.WithTimeout(s.ctx, commandTime)
+			ctx, cancel := context.WithTimeout(ctx, commandTime)
 			defer cancel()
-			err = errors.Join(err, s.with(func(c *session, ctx context.Context) error { return c.Do(ctx, "SELECT pg_reload_conf()") })(ctx))
+			err = errors.Join(err, ar.conns.with(func(c *session, ctx context.Context) error { return c.Do(ctx, "SELECT pg_reload_conf()") })(ctx))
 		}
-		if err != nil && s.ctx.Err() == nil {
-			s.o.Log.Warn("WAL files not archived; solevip tries again", "err", err)
+		if err != nil && ctx.Err() == nil {
+			ar.pg.o.Log.Warn("WAL files not archived; solevip tries again", "err", err)
 		}
-		s.backlog.End(time.Now(), helped)
+		ar.backlog.End(time.Now(), helped)
 	})
+	if !started {
+		ar.backlog.End(time.Now(), false)
+	}
 	return nil
 }

@@ -64,7 +64,7 @@ func (s shelf) fills(n *node, first string) {
 	last := n.switchLog()
 	l := logs{own: localwal.Log{SegmentSize: 1 << 20}}
 	var err error
-	l.own.History, err = n.data().History(wal.TimelineOf(last))
+	l.own.History, err = n.pg.data().History(wal.TimelineOf(last))
 	must(s.t, err)
 	names := []string{wal.TimelineOf(last).HistoryFile(), wal.TimelineOf(first).HistoryFile()}
 	for at := wal.LSN(0); !slices.Contains(names, last); at += l.own.SegmentSize {
@@ -144,7 +144,7 @@ func TestAFileThatIsInheritedInVain(t *testing.T) {
 			}
 			a, b := newPair(t, settings...)
 			a.awaitFile(s.dir + "/" + a.switchLog())
-			a.await("all is archived", func() bool { return len(a.readyFiles()) == 0 })
+			a.await("all is archived", func() bool { return len(a.pg.readyFiles()) == 0 })
 			a.beat()
 			twice := a.switchLog()
 			a.do("INSERT INTO public.orders VALUES (1, 'both')")
@@ -153,7 +153,7 @@ func TestAFileThatIsInheritedInVain(t *testing.T) {
 			b.takeOver()
 			b.switchLog()
 			s.fills(b, twice)
-			b.tendUntil("its archiver has nothing left", func(database.State) bool { return len(b.readyFiles()) == 0 })
+			b.tendUntil("its archiver has nothing left", func(database.State) bool { return len(b.pg.readyFiles()) == 0 })
 			if reports(b.look(), problem.ArchiveGap) != (c.hidden && !c.restores) {
 				t.Errorf("%+v", b.look().Problems)
 			}
@@ -173,7 +173,7 @@ func TestWhatOnlyTheFormerWriterHas(t *testing.T) {
 	must(t, a.Kill(a.ctx()))
 	_, err := b.Complete(b.ctx())
 	must(t, err)
-	must(t, os.Remove(b.data().WALPath(first)))
+	must(t, os.Remove(b.pg.data().WALPath(first)))
 	must(t, b.Open(b.ctx(), false))
 	a.followsAsItIs(b)
 	for _, n := range []*node{a, b} {

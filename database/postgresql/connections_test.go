@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/drivertest"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/internal/problem"
@@ -32,15 +33,15 @@ func warnsOf(code problem.Code) func(database.State) bool {
 func (n *node) restartDaemon(meanwhile func()) {
 	n.Stop()
 	meanwhile()
-	s, err := New(n.o)
+	s, err := New(n.pg.o)
 	must(n.t, err)
-	n.Server = s
+	n.Server, n.upkeep = s, new(drivertest.Upkeep)
 }
 
 // fill takes every connection, as an application does that is a superuser.
 func (n *node) fill() {
 	for refusals := 0; refusals < 5; { // a session that was closed takes a moment to end
-		c, err := n.endpoint().Dial(n.ctx(), "postgres", kept.Ordinary)
+		c, err := n.pg.endpoint().Dial(n.ctx(), "postgres", kept.Ordinary)
 		if kept.Full(err) {
 			refusals++
 			time.Sleep(5 * pause)
@@ -100,7 +101,7 @@ func TestSlowLoginsAreNoDeath(t *testing.T) {
 	step := a.get("pg_backend_pid()")
 	brief, cancel := context.WithTimeout(a.ctx(), 5*pause)
 	defer cancel()
-	if a.with(func(c *session, ctx context.Context) error { return c.Do(ctx, "SELECT pg_sleep(600)") })(brief) == nil {
+	if a.conns.with(func(c *session, ctx context.Context) error { return c.Do(ctx, "SELECT pg_sleep(600)") })(brief) == nil {
 		t.Error("the query wasn't given up")
 	}
 	a.await("the warning", func() bool {
@@ -122,7 +123,7 @@ func TestSlowLoginsAreNoDeath(t *testing.T) {
 	}
 
 	a.restartDaemon(func() {})
-	first := a.postmaster()
+	first := a.pg.postmaster()
 	if s := a.Look(a.ctx()); s.Up || s.Process != database.ProcessUnknown {
 		t.Errorf("a server that only keeps solevip waiting: %+v", s)
 	}
@@ -139,9 +140,9 @@ func TestALateLookKeepsTheServerUp(t *testing.T) {
 	a := lone(t)
 	a.await("the last answer stands in", func() bool {
 		a.change()
-		c, err := a.take(a.ctx(), a.watch)
+		c, err := a.conns.take(a.ctx(), a.conns.checks)
 		must(t, err)
-		process := a.kernel().Child(fmt.Sprint(c.Conn().PID()))
+		process := a.pg.kernel().Child(fmt.Sprint(c.Conn().PID()))
 		c.Close()
 		must(t, process.Signal(syscall.SIGSTOP))
 		defer process.Signal(syscall.SIGCONT)
@@ -156,7 +157,7 @@ func TestAPostmasterThatAcceptsNobodyHangs(t *testing.T) {
 	tier.Lab(t)
 	a := lone(t)
 	a.change()
-	id := a.postmaster().ID
+	id := a.pg.postmaster().ID
 	held := make(chan error)
 	go func() { // the thread ends with the goroutine, and that lets the process go
 		runtime.LockOSThread()
@@ -179,7 +180,7 @@ func TestASmartShutdownWaitsForClientsOnly(t *testing.T) {
 	b.change()
 	a.change()
 	client, _ := a.visitor()
-	must(t, a.postmaster().Signal(syscall.SIGTERM))
+	must(t, a.pg.postmaster().Signal(syscall.SIGTERM))
 	a.isDown(database.ProcessRuns)
 	must(t, client.Do(a.ctx(), "INSERT INTO public.orders VALUES (1)"))
 	client.Drop()
@@ -190,12 +191,12 @@ func TestASmartShutdownWaitsForClientsOnly(t *testing.T) {
 func TestABusyCheckpointer(t *testing.T) {
 	tier.Lab(t)
 	a, b := newServers(t)
-	a.tending.Wait() // for the checkpoint that follows the promotion
+	a.awaitBackground() // for the checkpoint that follows the promotion
 	a.do("CHECKPOINT")
 	const checkpoint = "SELECT checkpoint_lsn FROM pg_control_checkpoint()"
 	before := a.get(checkpoint)
 	must(t, a.Pair(a.ctx(), b.peer))
-	a.tending.Wait() // and nothing that it has begun makes one
+	a.awaitBackground() // and nothing that it has begun makes one
 	if a.get(checkpoint) != before {
 		t.Error("the pairing has made a checkpoint")
 	}
@@ -210,11 +211,16 @@ func TestABusyCheckpointer(t *testing.T) {
 	t.Log("a new daemon goes on with that")
 	a.restartDaemon(func() {})
 	a.sees("commits wait in vain", func(s database.State) bool { return named(s, "only after the running checkpoint").Mendable })
+	orders.more(20) // by the task alone
+	a.upkeep.Stop()
+	a.await("commits wait again", func() bool { return a.Server.Look(a.ctx()).Waiting == 2 })
 	must(t, a.Mend(a.ctx()))
 	orders.more(20)
 
 	t.Log("no wait is cancelled once there is a partner again")
-	must(t, a.with(func(c *session, ctx context.Context) error { return c.await(ctx, standbys.Nobody) })(a.ctx()))
+	must(t, a.conns.with(func(c *session, ctx context.Context) error {
+		return a.pg.exclusively(ctx, func() error { return a.replication.sync.setNames(ctx, c, standbys.Nobody) })
+	})(a.ctx()))
 	a.sees("both clients wait", func(s database.State) bool { return s.Waiting == 2 })
 	count := orders.count()
 	time.Sleep(releaseAfter)

@@ -20,10 +20,10 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 )
 
-// Detach implements [database.Detacher]. A standby stays one by its standby.signal. The drop-in
-// goes last: while it is there, the package can't be removed.
-func (s *Server) Detach(ctx context.Context, writer bool) ([]database.Step, error) {
-	c, err := s.session(ctx)
+// detach leaves a standby its standby.signal. It removes the drop-in last, because that keeps the
+// package from being removed.
+func (in *installer) detach(ctx context.Context, primary bool, promote database.Step) ([]database.Step, error) {
+	c, err := in.conns.session(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -36,45 +36,45 @@ func (s *Server) Detach(ctx context.Context, writer bool) ([]database.Step, erro
 		return nil, err
 	}
 	var steps []database.Step
-	opens := writer && f.Standby()
-	if opens {
-		steps = append(steps, database.OpenStep(s))
+	promotes := primary && f.Standby()
+	if promotes {
+		steps = append(steps, promote)
 	}
-	// Opening sets synchronous_standby_names and makes a slot, so both are undone after it.
+	// A promotion sets synchronous_standby_names and makes a slot, so both are undone after it.
 	set, err := c.ownSettings(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if len(set) > 0 || opens {
+	if len(set) > 0 || promotes {
 		steps = append(steps, database.Step{
 			Text: "reset solevip's values of " + strings.Join(resetAtDetach, ", ") + ": commits become asynchronous",
-			Do:   s.with((*session).resetSettings),
+			Do:   in.conns.with((*session).resetSettings),
 		})
 	}
-	if strings.Contains(f.Settings["primary_conninfo"], standbys.PartnerPrefix) && !writer {
-		steps = append(steps, database.Step{Text: "connect to the primary as an asynchronous standby", Do: s.with((*session).endPartnership)})
+	if strings.Contains(f.Settings["primary_conninfo"], standbys.PartnerPrefix) && !primary {
+		steps = append(steps, database.Step{Text: "connect to the primary as an asynchronous standby", Do: in.conns.with(func(c *session, ctx context.Context) error { return in.connectAsReplica(ctx, c) })})
 	}
 	slot, err := c.Row(ctx, "SELECT slot_name "+slots.FromOwn)
 	if err != nil {
 		return nil, err
 	}
-	if slot != nil || opens {
+	if slot != nil || promotes {
 		steps = append(steps, database.Step{
 			Text: "drop the replication slots " + slots.Prefix + "*: a standby that used one pauses until it is detached, too",
-			Do:   s.with(func(c *session, ctx context.Context) error { return slots.DropAll(ctx, c) }),
+			Do:   in.conns.with(func(c *session, ctx context.Context) error { return slots.DropAll(ctx, c) }),
 		})
 	}
-	steps = append(steps, s.signalSteps(writer, f)...)
-	if s.o.Control == "" {
-		steps = append(steps, unit.Named(s.o.Unit).Detach(ctx)...)
+	steps = append(steps, in.signalSteps(primary, f)...)
+	if in.pg.o.Control == "" {
+		steps = append(steps, unit.Named(in.pg.o.Unit).Detach(ctx)...)
 	}
 	return steps, nil
 }
 
-// resetAtDetach are the settings of ALTER SYSTEM that harm a server which nobody looks after.
+// resetAtDetach are the settings of ALTER SYSTEM that would harm an unmanaged server.
 var resetAtDetach = []string{"synchronous_standby_names", "primary_slot_name", "synchronized_standby_slots", "default_transaction_read_only", "restart_after_crash"}
 
-// ownSettings are those of them that are set. A slot that solevip didn't make stays in use.
+// ownSettings returns those of them that are set. A slot that solevip didn't create stays in use.
 func (c *session) ownSettings(ctx context.Context) (names []string, err error) {
 	rows, err := c.Rows(ctx, "SELECT name, setting FROM pg_file_settings WHERE sourcefile LIKE "+pgsql.Quote("%/"+datadir.SettingsFile))
 	for _, r := range rows {
@@ -86,9 +86,10 @@ func (c *session) ownSettings(ctx context.Context) (names []string, err error) {
 	return names, err
 }
 
-// resetSettings ends the wait. The note goes first, as in [Server.Unpair].
+// resetSettings ends synchronous replication. It writes the note first, like
+// [replication.disableSync].
 func (c *session) resetSettings(ctx context.Context) error {
-	if err := c.s.data().WriteNote(c.s.data().Note().Unpaired()); err != nil {
+	if err := c.pg.data().WriteNote(c.pg.data().Note().Unpaired()); err != nil {
 		return err
 	}
 	if err := c.resumeArchive(ctx); err != nil {
@@ -107,27 +108,27 @@ func (c *session) resetSettings(ctx context.Context) error {
 	return c.Reload(ctx, statements...)
 }
 
-// endPartnership changes the name under which a standby connects. So a keeper sets its replication
-// up anew, with a slot, when it is attached again. Commits would stall while the writer still waits
-// for the old name, so it gets some seconds to stop that.
-func (c *session) endPartnership(ctx context.Context) error {
+// connectAsReplica changes a standby's application_name, so that a keeper sets up its replication
+// again, with a slot, after the next attach. Commits would stall while the primary still waits for
+// the old name, so the primary gets a few seconds to stop that.
+func (in *installer) connectAsReplica(ctx context.Context, c *session) error {
 	f, err := c.facts(ctx)
 	if err != nil {
 		return err
 	}
-	if c.sourceWaits(ctx, f) {
+	if in.primaryWaits(ctx, c, f) {
 		return database.ErrStillWaits
 	}
 	plain := strings.Replace(f.Settings["primary_conninfo"], standbys.PartnerPrefix, standbys.ReplicaPrefix, 1)
 	return c.Reload(ctx, "ALTER SYSTEM SET primary_conninfo = "+pgsql.Quote(plain))
 }
 
-// sourceWaits reports whether the writer's commits still wait after some seconds. A writer that
-// doesn't answer holds nothing up.
-func (c *session) sourceWaits(ctx context.Context, f replstate.Facts) (waits bool) {
+// primaryWaits reports whether the primary's commits still wait after a few seconds. It returns
+// false if the primary doesn't respond.
+func (in *installer) primaryWaits(ctx context.Context, c *session, f replstate.Facts) (waits bool) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	there, err := c.s.remote(ctx, c, database.Peer{Node: f.Source["host"], Address: f.Follows()})
+	there, err := in.conns.remote(ctx, c, database.Peer{Node: f.Source["host"], Address: f.Follows()})
 	if err != nil {
 		return false
 	}
@@ -143,13 +144,13 @@ func (c *session) sourceWaits(ctx context.Context, f replstate.Facts) (waits boo
 }
 
 // signalSteps make standby.signal agree with what the server is, so that a restart changes nothing.
-func (s *Server) signalSteps(writer bool, f replstate.Facts) []database.Step {
-	path := s.data().Path(datadir.StandbyFile)
+func (in *installer) signalSteps(primary bool, f replstate.Facts) []database.Step {
+	path := in.pg.data().Path(datadir.StandbyFile)
 	_, err := os.Stat(path)
 	switch missing := errors.Is(err, fs.ErrNotExist); {
-	case !writer && missing:
-		return []database.Step{{Text: "write " + path, Do: func(context.Context) error { return s.data().Write(datadir.StandbyFile, "") }}}
-	case writer && !missing && !f.Standby(): // a promotion removes it
+	case !primary && missing:
+		return []database.Step{{Text: "write " + path, Do: func(context.Context) error { return in.pg.data().Write(datadir.StandbyFile, "") }}}
+	case primary && !missing && !f.Standby(): // a promotion removes it
 		return []database.Step{{Text: "remove " + path, Do: func(context.Context) error { return os.Remove(path) }}}
 	}
 	return nil

@@ -1,6 +1,7 @@
 package postgresql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,86 +14,70 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
-	"github.com/solevip/solevip/database/postgresql/internal/role"
+	pgrole "github.com/solevip/solevip/database/postgresql/internal/role"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 )
 
-// conninfo is how a standby connects to the writer. The server writes it into its log, so the
-// password is in a file. The writer ends the connection of a standby that is silent for 3 s: only
-// then it knows that it has no partner. The database is for the copying of logical slots.
-func conninfo(writer database.Peer, name string) string {
+// conninfo returns a standby's primary_conninfo. The server logs it, so the password is in a file.
+// The primary disconnects a standby that is silent for 3 s, and only then notices its loss. The
+// database name is needed to synchronize logical slots.
+func conninfo(primary database.Peer, name string) string {
 	return fmt.Sprintf("host=%s port=%d user=%s dbname=postgres passfile=%s application_name=%s connect_timeout=3 options=-cwal_sender_timeout=3000",
-		writer.Address.Addr(), writer.Address.Port(), role.Name, datadir.PasswordFile, name)
+		primary.Address.Addr(), primary.Address.Port(), pgrole.Name, datadir.PasswordFile, name)
 }
 
-// Follow implements [database.Server].
-func (s *Server) Follow(ctx context.Context, writer database.Peer, partner bool) error {
-	f, err := s.asStandby(ctx)
+func (r *replication) follow(ctx context.Context, primary database.Peer, synchronous bool) error {
+	f, err := r.role.asStandby(ctx)
 	if err != nil {
 		return err
 	}
-	if err := s.exchange().Forget(); err != nil { // the daemon may have ended while a copy started
+	if err := r.pg.exchange().Forget(); err != nil { // the daemon may have ended while a copy started
 		return err
 	}
-	if f.Follows() != writer.Address || f.Receiver["status"] != "streaming" {
-		if f.Follows() == writer.Address { // the receiver may be refused, which only a new login would mend
-			s.peers.At(writer.Address).Drain()
+	if f.Follows() != primary.Address || f.Receiver["status"] != "streaming" {
+		if f.Follows() == primary.Address { // the receiver may be refused, which only a new login would fix
+			r.conns.peers.At(primary.Address).Drain()
 		}
-		if err := s.agree(ctx, writer); err != nil {
+		if err := r.rewinder.reconcile(ctx, primary); err != nil {
 			return err
 		}
 	}
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) { // a rewind took longer than a step
 		return nil
 	}
-	return s.receive(ctx, writer, partner)
+	return r.stream(ctx, primary, synchronous)
 }
 
-// asStandby closes the server unless it is closed, with all that it has.
-func (s *Server) asStandby(ctx context.Context) (replstate.Facts, error) {
-	f, err := s.ask(ctx)
-	if err != nil || f.Standby() {
-		return f, err
-	}
-	if err := s.Close(ctx, false); err != nil {
-		return f, err
-	}
-	if err := s.Start(ctx, database.Writer); err != nil {
-		return f, err
-	}
-	return s.ask(ctx)
-}
-
-// receive has a standby connect to the writer, and waits until it does.
-func (s *Server) receive(ctx context.Context, writer database.Peer, partner bool) error {
-	c, err := s.session(ctx)
+// stream connects a standby to the primary, and waits until it streams.
+func (r *replication) stream(ctx context.Context, primary database.Peer, synchronous bool) error {
+	c, err := r.conns.session(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	password, err := c.password(ctx)
+	password, err := r.conns.readPassword(ctx, c)
 	if err != nil {
 		return err
 	}
-	there, err := s.visit(ctx, password, writer)
+	there, err := r.conns.takePeer(ctx, password, primary)
 	if err != nil {
 		return err
 	}
 	defer there.Close()
-	if err := s.chooseName(ctx, c, there); err != nil {
+	if err := r.chooseName(ctx, c, there); err != nil {
 		return err
 	}
-	n := s.data().Note()
+	n := r.pg.data().Note()
 	who := standbys.ReplicaPrefix + n.Life
-	if partner {
+	if synchronous {
 		who = standbys.PartnerPrefix + n.Life + n.Alias
 	}
-	path, err := s.placePassword(ctx, c, c.passwordAt(ctx, there))
+	path, err := r.account.placePassword(ctx, c, r.conns.passwordAt(ctx, c, there))
 	if err != nil {
 		return err
 	}
-	source := strings.Replace(conninfo(writer, who), datadir.PasswordFile, path, 1) + s.tlsWords()
+	source := strings.Replace(conninfo(primary, who), datadir.PasswordFile, path, 1) + r.conns.tlsParameters()
 	f, err := c.facts(ctx)
 	if err != nil {
 		return err
@@ -107,7 +92,7 @@ func (s *Server) receive(ctx context.Context, writer database.Peer, partner bool
 	if err != nil {
 		return err
 	}
-	s.dropIdleSlots(ctx, c) // from its time as the writer
+	r.dropIdleSlots(ctx, c) // from its time as the primary
 	began := time.Now()
 	return poll.Until(ctx, func() (bool, error) {
 		f, err := c.facts(ctx)
@@ -120,7 +105,7 @@ func (s *Server) receive(ctx context.Context, writer database.Peer, partner bool
 		case f.Receiver["status"] != "streaming" || pgsql.ParseConninfo(f.Receiver["conninfo"])["application_name"] != who:
 			return c.unconnected(ctx, f, time.Since(began))
 		}
-		// The writer looks when this step has ended, and pairs only with a standby that has caught up.
+		// The primary checks after this step, and only makes a caught-up standby synchronous.
 		poll.Briefly(ctx, catchUpTime, func() (bool, error) { return standbys.HasFlushed(ctx, there, who, 0) })
 		return true, c.resumeOnTimeline(ctx, f, there)
 	})
@@ -128,3 +113,38 @@ func (s *Server) receive(ctx context.Context, writer database.Peer, partner bool
 
 // catchUpTime is how long [Server.Follow] waits for a connected standby to catch up.
 const catchUpTime = 500 * time.Millisecond
+
+// chooseName records in the note under which incarnation ID and alias this standby connects next.
+// If commits wait for this standby, it takes the name that they wait for, and keeps its ID.
+// Otherwise nothing depends on the ID, and it gets a new one if a copy may have its name.
+func (r *replication) chooseName(ctx context.Context, c, there *session) error {
+	n := r.pg.data().Note().Unpaired() // a former primary has no synchronous standby any more
+	d, err := standbys.ReadNameUse(ctx, there, n.Life, standbys.PartnerPrefix+n.Life+n.Alias)
+	if err != nil {
+		return err
+	}
+	receives, err := standbys.Receives(ctx, c)
+	switch {
+	case err != nil:
+		return err
+	case d.Awaited != "":
+		n.Alias = standbys.AliasOf(d.Awaited)
+	case r.pg.data().PasswordExposed() && n.Alias == "", d.Connections > 1, d.Connections == 1 && !receives:
+		return r.pg.data().NewIncarnation()
+	}
+	return r.pg.data().WriteNote(n)
+}
+
+// unconnected is one round of the wait for a standby's connection. A delayed standby would keep its
+// old connection, perhaps under a synchronous standby's name. Others may need WAL from the archive.
+func (c *session) unconnected(ctx context.Context, f replstate.Facts, waited time.Duration) (done bool, err error) {
+	if f.AwaitsDelay() {
+		return true, cmp.Or(c.Do(ctx, "SELECT pg_terminate_backend(pid) FROM pg_stat_wal_receiver"), errDelayed)
+	}
+	if waited > 2*replstate.RestoreTime && f.Settings["restore_command"] == autoconf.NoArchive && c.pg.data().ReloadsRestoreCommand() {
+		if err := c.resumeArchive(ctx); err != nil {
+			return true, err
+		}
+	}
+	return false, errors.New("the standby is not streaming; see the PostgreSQL log")
+}

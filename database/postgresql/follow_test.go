@@ -46,11 +46,11 @@ func TestOldWriterReturns(t *testing.T) {
 			if waiting.count() > 0 {
 				t.Errorf("%d orders are acknowledged", waiting.count())
 			}
-			life := a.data().Note().Life
+			life := a.pg.data().Note().Life
 			b.takeOver()
 			b.do("INSERT INTO public.orders VALUES (5000000, 'b')")
-			must(t, os.WriteFile(a.data().Path("server.key"), []byte("its own"), 0o600))
-			settings, err := os.ReadFile(a.data().Path("postgresql.conf"))
+			must(t, os.WriteFile(a.pg.data().Path("server.key"), []byte("its own"), 0o600))
+			settings, err := os.ReadFile(a.pg.data().Path("postgresql.conf"))
 			must(t, err)
 
 			must(t, a.Start(a.ctx(), database.Replica))
@@ -62,16 +62,16 @@ func TestOldWriterReturns(t *testing.T) {
 			a.await("it has what the writer has", func() bool {
 				return a.get("SELECT count(*) FROM public.orders") == fmt.Sprint(there+1) && a.get("SELECT count(*) FROM public.orders WHERE who = 'b'") == "1"
 			})
-			if now, err := os.ReadFile(a.data().Path("postgresql.conf")); string(now) != string(settings) {
+			if now, err := os.ReadFile(a.pg.data().Path("postgresql.conf")); string(now) != string(settings) {
 				t.Errorf("its settings are another server's: %v", err)
 			}
-			if key, err := os.ReadFile(a.data().Path("server.key")); string(key) != "its own" {
+			if key, err := os.ReadFile(a.pg.data().Path("server.key")); string(key) != "its own" {
 				t.Errorf("its key: %q, %v", key, err)
 			}
-			if a.data().Note().Life == life {
+			if a.pg.data().Note().Life == life {
 				t.Error("the data were replaced, and live on")
 			}
-			if a.data().RewindUnfinished() {
+			if a.pg.data().RewindUnfinished() {
 				t.Error("the rewind never ended")
 			}
 			if a.get("SELECT count(*) FROM pg_stat_wal_receiver") != "1" {
@@ -99,7 +99,7 @@ func TestExtra(t *testing.T) {
 			must(a.t, a.Kill(a.ctx()))
 			bin, err := programs()
 			must(a.t, err)
-			cmd := exec.Command("setpriv", "--reuid="+owner(), "--regid="+owner(), "--init-groups", bin+"/postgres", "--single", "-D", a.o.Data, "-c", "synchronous_standby_names=", "postgres")
+			cmd := exec.Command("setpriv", "--reuid="+owner(), "--regid="+owner(), "--init-groups", bin+"/postgres", "--single", "-D", a.pg.o.Data, "-c", "synchronous_standby_names=", "postgres")
 			cmd.Dir, cmd.Stdin = "/", strings.NewReader("INSERT INTO public.orders VALUES (1000077, 'secret')\n")
 			if out, err := cmd.CombinedOutput(); err != nil {
 				a.t.Fatalf("%v: %s", err, out)
@@ -179,15 +179,15 @@ func TestRuined(t *testing.T) {
 	must(t, a.Kill(a.ctx()))
 	waiting.stop()
 	b.takeOver()
-	must(t, a.putAside())
-	must(t, os.Truncate(a.data().Path("global/pg_control"), 0)) // as a rewind may leave it
+	must(t, a.replication.rewinder.saveOwnFiles())
+	must(t, os.Truncate(a.pg.data().Path("global/pg_control"), 0)) // as a rewind may leave it
 	if err := a.Start(a.ctx(), database.Replica); !errors.Is(err, errRuined) {
 		t.Errorf("it starts with %v", err)
 	}
 	if state := a.Look(a.ctx()); state.Up || !strings.Contains(state.Problems[0].Text, "rebuild") {
 		t.Errorf("%+v", state)
 	}
-	if err := b.copyTo(a, 100); err == nil || !a.data().RewindUnfinished() {
+	if err := b.copyTo(a, 100); err == nil || !a.pg.data().RewindUnfinished() {
 		t.Errorf("with a broken copy: %v", err)
 	}
 	must(t, b.copyTo(a, 0))

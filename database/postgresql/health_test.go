@@ -25,7 +25,7 @@ func lone(t *testing.T, more ...string) *node {
 // visitor is a session of the server's own user, and its process.
 func (n *node) visitor(statements ...string) (*session, local.Process) {
 	n.t.Helper()
-	c, err := n.connect(n.ctx(), "postgres")
+	c, err := n.conns.connect(n.ctx(), "postgres")
 	must(n.t, err)
 	n.t.Cleanup(c.Drop)
 	must(n.t, c.Do(n.ctx(), append([]string{"SET application_name = visitor"}, statements...)...))
@@ -36,7 +36,7 @@ func (n *node) visitor(statements ...string) (*session, local.Process) {
 }
 
 func (n *node) checkpointer() local.Process {
-	return n.kernel().Child(n.get("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"))
+	return n.pg.kernel().Child(n.get("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"))
 }
 
 func (n *node) isDown(want database.Process) {
@@ -50,7 +50,7 @@ func TestGoneAsSoonAsThatIsCertain(t *testing.T) {
 	a := lone(t)
 	_, lingers := a.visitor()
 	_, crashes := a.visitor()
-	first := a.postmaster()
+	first := a.pg.postmaster()
 	a.change()
 
 	must(t, first.Signal(syscall.SIGSTOP))
@@ -75,7 +75,7 @@ func TestGoneAsSoonAsThatIsCertain(t *testing.T) {
 
 	_, lingers = a.visitor()
 	must(t, lingers.Signal(syscall.SIGSTOP))
-	must(t, a.postmaster().Kill(a.ctx()))
+	must(t, a.pg.postmaster().Kill(a.ctx()))
 	a.isDown(database.ProcessGone)
 	a.open()
 }

@@ -15,8 +15,8 @@ import (
 )
 
 // heartbeatRow is a sequence in the database postgres. Its value is the heartbeat's number, and its
-// comment names the data. A heartbeat leaves one record of the resource manager Sequence in the log,
-// and a commit that waits like any other.
+// comment names the data. A heartbeat leaves one record of the resource manager Sequence in the
+// WAL, and a commit that waits like any other.
 //
 // A table would do harm. Its old versions pile up behind an old snapshot, and their removal cancels
 // long queries on standbys. A publication FOR ALL TABLES would send it to subscribers that lack it.
@@ -24,36 +24,11 @@ const heartbeatRow = "solevip.heartbeat"
 
 var createHeartbeat = []string{"CREATE SCHEMA IF NOT EXISTS solevip", "CREATE SEQUENCE IF NOT EXISTS " + heartbeatRow + " MINVALUE 0"}
 
-// Expect implements [database.Prover].
-func (s *Server) Expect(e database.Expected) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.expect = e
-}
-
-// expected is what the ledger said last.
-func (s *Server) expected() database.Expected {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.expect
-}
-
-// quietly runs a function on the heartbeats' own connection, whose statements the server doesn't log.
-func (s *Server) quietly(ctx context.Context, do func(*session) error) error {
-	c, err := s.take(ctx, s.beats)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	return do(c)
-}
-
-// CommitHeartbeat implements [database.Prover]. When ctx ends, the wait of this one commit is
-// cancelled.
-func (s *Server) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (position string, err error) {
-	err = s.quietly(ctx, func(c *session) error {
-		s.beating.Store(c.Conn().PID())
-		defer s.beating.Store(0)
+// commitHeartbeat cancels the wait of this one commit when ctx ends.
+func (r *role) commitHeartbeat(ctx context.Context, h database.Heartbeat) (position string, err error) {
+	err = r.conns.withHeartbeat(ctx, func(c *session) error {
+		r.conns.heartbeatPID.Store(c.Conn().PID())
+		defer r.conns.heartbeatPID.Store(0)
 		position, err = c.commitHeartbeat(ctx, h)
 		return err
 	})
@@ -69,8 +44,8 @@ func (c *session) commitHeartbeat(ctx context.Context, h database.Heartbeat) (st
 	if before["standby"] == "t" {
 		return "", errors.New("the server is in recovery")
 	}
-	insists := slices.Contains(replstate.SyncLevels, before["level"])
-	if !insists {
+	synchronous := slices.Contains(replstate.SyncLevels, before["level"])
+	if !synchronous {
 		defer c.Drop() // it would keep a role's setting after that is gone
 	}
 	var statements []string
@@ -78,24 +53,24 @@ func (c *session) commitHeartbeat(ctx context.Context, h database.Heartbeat) (st
 		statements = append(append(statements, createHeartbeat...), "COMMENT ON SEQUENCE "+heartbeatRow+" IS "+pgsql.Quote(h.Data))
 	}
 	statements = append(statements, c.recordBacklog(ctx, false)...)
-	// The place lies between the heartbeat's record and the end of its commit. All statements of one
-	// query are one transaction.
+	// The position lies between the heartbeat's record and the end of its commit. All statements of
+	// one query are one transaction.
 	statements = append(statements, fmt.Sprintf("SELECT setval('%s', %d)", heartbeatRow, h.Number),
 		"SELECT at, left(pg_walfile_name(at), 8) AS timeline FROM pg_current_wal_insert_lsn() AS at")
 	all, err := c.All(ctx, strings.Join(statements, "; "))
 	if err != nil {
 		return "", err
 	}
-	place := all[len(all)-1][0]
-	if insists && before["names"] != "" {
-		if err := c.confirmed(ctx, place["at"]); err != nil {
+	position := all[len(all)-1][0]
+	if synchronous && before["names"] != "" {
+		if err := c.confirmed(ctx, position["at"]); err != nil {
 			return "", err
 		}
 	}
-	return place["timeline"] + ":" + place["at"], nil
+	return position["timeline"] + ":" + position["at"], nil
 }
 
-// confirmed fails unless a standby for which commits wait has the log beyond a place. A commit also
+// confirmed fails unless a synchronous standby has flushed the WAL beyond a position. A commit also
 // succeeds when its wait is cancelled, or switched off.
 func (c *session) confirmed(ctx context.Context, at string) error {
 	r, err := c.Row(ctx, "SELECT pid FROM pg_stat_replication WHERE sync_priority > 0 AND flush_lsn > "+pgsql.Quote(at))
@@ -105,11 +80,10 @@ func (c *session) confirmed(ctx context.Context, at string) error {
 	return err
 }
 
-// LastHeartbeat implements [database.Prover].
-func (s *Server) LastHeartbeat(ctx context.Context) (h database.Heartbeat, err error) {
-	err = s.quietly(ctx, func(c *session) error {
-		s.beating.CompareAndSwap(0, c.Conn().PID()) // a heartbeat begins with this, and may wait here for a lock
-		defer s.beating.CompareAndSwap(c.Conn().PID(), 0)
+func (p *probe) lastHeartbeat(ctx context.Context) (h database.Heartbeat, err error) {
+	err = p.conns.withHeartbeat(ctx, func(c *session) error {
+		p.conns.heartbeatPID.CompareAndSwap(0, c.Conn().PID()) // a heartbeat begins with this, and may wait here for a lock
+		defer p.conns.heartbeatPID.CompareAndSwap(c.Conn().PID(), 0)
 		r, err := c.Row(ctx, "SELECT obj_description(id, 'pg_class') AS data, pg_sequence_last_value(id) AS number FROM to_regclass('"+heartbeatRow+"') AS id")
 		if err != nil || r["number"] == "" {
 			return err
@@ -121,16 +95,16 @@ func (s *Server) LastHeartbeat(ctx context.Context) (h database.Heartbeat, err e
 	return h, err
 }
 
-// HasReceived implements [database.Prover]. A former writer's log may be longer and lack the
-// heartbeat all the same: it is on an older timeline.
-func (s *Server) HasReceived(ctx context.Context, position string) (has bool, err error) {
+// hasReceived also compares timelines. An old primary's WAL may be longer and still lack the
+// heartbeat.
+func (p *probe) hasReceived(ctx context.Context, position string) (has bool, err error) {
 	first, second, _ := strings.Cut(position, ":")
 	timeline, err1 := strconv.ParseUint(first, 16, 32)
 	at, err2 := wal.ParseLSN(second)
 	if err1 != nil || err2 != nil {
 		return false, fmt.Errorf("%q is not a valid heartbeat position", position)
 	}
-	err = s.quietly(ctx, func(c *session) error {
+	err = p.conns.withHeartbeat(ctx, func(c *session) error {
 		r, err := c.Row(ctx, fmt.Sprintf(`SELECT pg_is_in_recovery() AND greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) >= '%s'
 			AND coalesce((SELECT received_tli FROM pg_stat_wal_receiver WHERE status = 'streaming'),
 				(SELECT greatest(min_recovery_end_timeline, timeline_id) FROM pg_control_recovery(), pg_control_checkpoint())) >= %d AS has`, at, timeline))

@@ -3,23 +3,24 @@ package postgresql
 import (
 	"cmp"
 	"context"
+	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
-	"github.com/solevip/solevip/database/postgresql/internal/role"
+	pgrole "github.com/solevip/solevip/database/postgresql/internal/role"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
+	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/internal/problem"
 )
 
-const surveyEvery = 5 * time.Second
-
-// problems are those of this server by itself. With an error some are missing.
-func (s *Server) problems(ctx context.Context, c *session, f replstate.Facts) ([]database.Problem, error) {
+// problems lists the problems that concern this server alone. With an error the list is incomplete.
+func (p *probe) problems(ctx context.Context, c *session, f replstate.Facts) ([]database.Problem, error) {
 	out := settings.Problems(f)
 	if f.Standby() {
 		out = append(out, f.StandbyProblems()...)
@@ -30,51 +31,91 @@ func (s *Server) problems(ctx context.Context, c *session, f replstate.Facts) ([
 			Remedy: "ALTER SYSTEM SET synchronous_standby_names = ''; SELECT pg_reload_conf()", Warns: true,
 		})
 	}
-	out = slices.Concat(out, c.archiveProblems(ctx), s.barProblems())
-	out = append(out, local.LowDisks(s.directories())...)
-	exempt, err1 := s.exemptions.Problems(ctx, c, f)
+	out = slices.Concat(out, p.archive.problems(ctx, c), p.drainProblems())
+	out = append(out, local.LowDisks(p.pg.directories())...)
+	exempt, err1 := p.exemptions.Problems(ctx, c, f)
 	mistakes, err2 := settings.FileProblems(ctx, c, f)
-	return slices.Concat(out, exempt, mistakes, s.programs.Missing(), s.surveyed(ctx, c, f), s.logicalProblems(ctx, c, f)), cmp.Or(err1, err2)
+	return slices.Concat(out, exempt, mistakes, p.pg.programs.Missing(), p.checkRare(ctx, c, f), p.logical.problems(ctx, c, f)), cmp.Or(err1, err2)
 }
 
-// directories are those in which the server writes. The log's may be a link to another disk.
-func (s *Server) directories() []string {
-	return append([]string{s.o.Data, s.data().Path("pg_wal")}, s.exchange().SpaceDirs()...)
-}
+const rareEvery = 5 * time.Second
 
-// TestDisks implements [database.DiskTester].
-func (s *Server) TestDisks(ctx context.Context) error { return local.TestDisks(ctx, s.directories()) }
-
-// KillCommand implements [database.Killable].
-func (s *Server) KillCommand() string { return s.postmaster().KillCommand() }
-
-// survey is what changes seldom.
-type survey struct {
+// rareProblems caches the problems that rarely change.
+type rareProblems struct {
 	at    time.Time
 	found []database.Problem
 }
 
-func (s *Server) surveyed(ctx context.Context, c *session, f replstate.Facts) []database.Problem {
-	s.mu.Lock()
-	old := s.survey
-	s.mu.Unlock()
-	if !old.at.IsZero() && time.Since(old.at) < surveyEvery {
+func (p *probe) checkRare(ctx context.Context, c *session, f replstate.Facts) []database.Problem {
+	p.mu.Lock()
+	old := p.rare
+	p.mu.Unlock()
+	if !old.at.IsZero() && time.Since(old.at) < rareEvery {
 		return old.found
 	}
 	found, err := slots.Problems(ctx, c, f)
-	lacksConnect, err2 := role.LacksConnect(ctx, c)
+	lacksConnect, err2 := pgrole.LacksConnect(ctx, c)
 	if err != nil || err2 != nil {
 		return old.found
 	}
 	if lacksConnect && !f.Standby() {
 		found = append(found, database.Problem{
 			Code:   problem.ReplicationAccount,
-			Text:   "the role " + role.Name + " has no CONNECT privilege on the database postgres, so no standby can rejoin",
+			Text:   "the role " + pgrole.Name + " has no CONNECT privilege on the database postgres, so no standby can rejoin",
 			Remedy: "to grant it (no data is replaced)", Verb: "init", Warns: true,
 		})
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.survey = survey{time.Now(), found}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.rare = rareProblems{time.Now(), found}
 	return found
+}
+
+// drainProblems reports a drain that has outlasted its switchover, on the old primary or after the
+// daemon died.
+func (p *probe) drainProblems() []database.Problem {
+	if !p.pg.autoconf().Draining() {
+		return nil
+	}
+	return []database.Problem{{Code: problem.BeingMended, Text: "default_transaction_read_only is on for a switchover; solevip turns it off afterwards", Mendable: true}}
+}
+
+// unitProblems reports a drop-in that is missing, or of an older release.
+func (p *probe) unitProblems() []database.Problem {
+	if p.pg.o.Control != "" {
+		return nil
+	}
+	u := unit.Named(p.pg.o.Unit)
+	return append(u.Missing(u.DropIn()), u.Outdated(u.DropIn())...)
+}
+
+// nameCheck is the primary's answer about the name of this standby.
+type nameCheck struct {
+	at       time.Time
+	source   netip.AddrPort
+	name     string
+	failed   bool
+	outdated bool
+}
+
+// nameOutdated reports whether this standby must reconnect under another name. It asks the primary
+// at each check, and less often while that fails.
+func (p *probe) nameOutdated(ctx context.Context, f replstate.Facts) bool {
+	source, who := f.Follows(), f.Source["application_name"]
+	check := p.nameCheck.Last()
+	if source.IsValid() && (!check.failed || check.source != source || time.Since(check.at) > standbys.RecheckEvery) {
+		check = p.nameCheck.Get(ctx, p.reads, peerQuery("name"), func(ctx context.Context) (nameCheck, error) {
+			d, err := p.nameUse(ctx, source, f.Note.Life, who)
+			return nameCheck{time.Now(), source, who, err != nil, d.Awaited != "" && d.Awaited != who || d.Awaited == "" && d.Connections > 1}, nil
+		})
+	}
+	return check.outdated && check.source == source && check.name == who
+}
+
+func (p *probe) nameUse(ctx context.Context, source netip.AddrPort, incarnation, who string) (d standbys.NameUse, err error) {
+	err = p.conns.onPrimary(ctx, source, func(there *session) error {
+		d, err = standbys.ReadNameUse(ctx, there, incarnation, who)
+		return err
+	})
+	return d, err
 }

@@ -46,9 +46,9 @@ func TestProblems(t *testing.T) {
 		a.do(append(strings.Split(row.do, "; "), "SELECT pg_reload_conf()")...)
 		var remedy string
 		look := func() bool {
-			a.mu.Lock()
-			a.survey.at = time.Time{} // it is looked for every few seconds
-			a.mu.Unlock()
+			a.probe.mu.Lock()
+			a.probe.rare.at = time.Time{} // it is looked for every few seconds
+			a.probe.mu.Unlock()
 			for _, p := range a.look().Problems {
 				if strings.Contains(p.Text, row.want) {
 					remedy = p.Remedy

@@ -37,7 +37,7 @@ func TestAChangeIsInForceWhenItsStepEnds(t *testing.T) {
 		setting, want string
 	}{
 		{adoption.Steps[0].Do, "TimeZone", "Europe/Oslo"},
-		{a.with((*session).calm), "default_transaction_read_only", "on"},
+		{a.conns.with((*session).drain), "default_transaction_read_only", "on"},
 		{a.Reopen, "default_transaction_read_only", "off"},
 		{a.Unpair, "synchronous_standby_names", ""},
 	} {
@@ -59,7 +59,7 @@ func TestAMistakeInAFileIsNamedFirst(t *testing.T) {
 	a := newNode(t, "a")
 	a.open()
 	a.do("ALTER SYSTEM RESET wal_log_hints") // it waits for a restart, and no file names it
-	path := a.data().Path("postgresql.conf")
+	path := a.pg.data().Path("postgresql.conf")
 	good, err := os.ReadFile(path)
 	must(t, err)
 	for line, want := range map[string]string{
@@ -88,7 +88,7 @@ func (n *node) delaySignals() { n.holdUp(200 * time.Millisecond) }
 // holdUp stops the server's first process for a while.
 func (n *node) holdUp(d time.Duration) {
 	n.t.Helper()
-	first := n.postmaster()
+	first := n.pg.postmaster()
 	must(n.t, first.Signal(syscall.SIGSTOP))
 	time.AfterFunc(d, func() { first.Signal(syscall.SIGCONT) })
 }
@@ -101,10 +101,10 @@ func TestAWrittenSettingIsOnlyReloaded(t *testing.T) {
 	a.open()
 	a.change("ALTER SYSTEM SET synchronous_standby_names = " + standbys.Nobody)
 	a.do("ALTER SYSTEM SET synchronous_standby_names = ''")
-	before, err := os.Stat(a.data().Path(datadir.SettingsFile))
+	before, err := os.Stat(a.pg.data().Path(datadir.SettingsFile))
 	must(t, err)
 	must(t, a.Unpair(a.ctx()))
-	if after, err := os.Stat(a.data().Path(datadir.SettingsFile)); err != nil || !os.SameFile(before, after) {
+	if after, err := os.Stat(a.pg.data().Path(datadir.SettingsFile)); err != nil || !os.SameFile(before, after) {
 		t.Errorf("the file was written again: %v", err)
 	}
 	if names := a.get("current_setting('synchronous_standby_names')"); names != "" {

@@ -1,183 +1,197 @@
 package postgresql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
+	"os/user"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/database/internal/backup"
+	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
-	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
-	"github.com/solevip/solevip/database/postgresql/internal/replstate"
+	"github.com/solevip/solevip/database/postgresql/internal/basebackup"
+	"github.com/solevip/solevip/database/postgresql/internal/restored"
+	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
-	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/proc"
 )
 
-// isolateStart keeps the next start away from the archive, and from timelines that the data can't be
-// on. A backup that came without its log needs the archive.
-func (s *Server) isolateStart(ctx context.Context) error {
-	if err := errors.Join(s.autoconf().BlockArchive(false), s.autoconf().Override(autoconf.NoDelay, false)); err != nil { // a step that failed may have left them
-		return err
-	}
-	c, err := s.programs.Control(ctx)
-	if err != nil || c.Restoring && !s.data().HasBackupWAL(c) {
-		return err
-	}
-	var foreign []wal.Timeline
-	if !c.Restoring {
-		_, foreign, err = s.data().LaterTimelines(c)
-	}
-	for _, id := range foreign {
-		err = errors.Join(err, s.data().Owner().Remove(s.data().WALPath(id.HistoryFile())))
-	}
-	if len(foreign) == 0 && !s.data().ReloadsRestoreCommand() { // only a rewind's restart would unblock the archive
-		return err
-	}
-	command, unknown := s.programs.Setting(ctx, "restore_command")
-	return errors.Join(err, s.autoconf().BlockArchive(unknown != nil || strings.TrimSpace(command) != ""))
+// lineage is what a backup must fit, as the primary describes it.
+type lineage struct {
+	basebackup.Header
+	System   uint64
+	Timeline wal.Timeline
+	History  string
+	Segment  wal.LSN // the size of a WAL segment
+	Oldest   string  // from the file with this number on, the primary has all; older ones may linger
+	// Password lets a backup stream before it is consistent. Only members can ask for it, and they
+	// may take base backups anyway.
+	Password string
 }
 
-// pauseArchive keeps a running server away from the archive, so that its log stays as it is. The line
-// stays until [session.resumeArchive]: each process reads the file for itself, when it gets to it.
-func (c *session) pauseArchive(ctx context.Context) error {
-	r, err := c.Row(ctx, "SELECT current_setting('restore_command') AS now")
-	if err != nil || r["now"] == "" || !c.s.data().ReloadsRestoreCommand() {
-		return err
-	}
-	if err := c.s.autoconf().BlockArchive(true); err != nil {
-		return err
-	}
-	return c.Reload(ctx)
-}
-
-// resumeArchive brings the operator's restore_command back.
-func (c *session) resumeArchive(ctx context.Context) error {
-	if err := c.s.autoconf().BlockArchive(false); err != nil {
-		return err
-	}
-	r, err := c.Row(ctx, "SELECT current_setting('restore_command') AS now")
-	if err != nil || r["now"] != autoconf.NoArchive {
-		return err
-	}
-	return c.Reload(ctx)
-}
-
-// archivePaused reports a server that may read from the archive again, and doesn't yet. A standby
-// that streams right after its start is never compared: it has applied all of its own log by then.
-func (s *Server) archivePaused(f replstate.Facts) []database.Problem {
-	if f.Settings["restore_command"] != autoconf.NoArchive || !s.data().ReloadsRestoreCommand() || f.Standby() && f.Receiver["status"] != "streaming" {
-		return nil
-	}
-	return []database.Problem{{Code: problem.BeingMended, Text: "solevip turned restore_command off while this standby rejoined, and turns it on again", Mendable: true}}
-}
-
-// restoreCommand is the operator's, whether it is in force or not.
-func (c *session) restoreCommand(ctx context.Context) (string, error) {
-	r, err := c.Row(ctx, "SELECT setting FROM pg_file_settings WHERE lower(name) = 'restore_command' AND setting <> "+pgsql.Quote(autoconf.NoArchive)+" ORDER BY seqno DESC LIMIT 1")
-	return r["setting"], err
-}
-
-var errNotArchived = errors.New("restore_command doesn't find the file")
-
-// fetch gets a file from the archive, under a name that the server ignores. The caller removes it.
-func (s *Server) fetch(ctx context.Context, c *session, name string) (path string, err error) {
-	command, err := c.restoreCommand(ctx)
+func (s *seeder) describe(ctx context.Context) (any, error) {
+	c, err := s.conns.connect(ctx, "postgres")
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	return s.fetchBy(ctx, command, name)
+	defer c.Drop()
+	r, err := c.Row(ctx, `SELECT id, convert_from(pg_read_binary_file('pg_wal/' || id || '.history', 0, 1 << 24, true), 'UTF8') AS history,
+		(SELECT system_identifier FROM pg_control_system()) AS system, bytes_per_wal_segment AS segment,
+		(SELECT max(number) FROM (SELECT number, n - lag(n) OVER (ORDER BY n) AS step
+			FROM pg_ls_waldir(), right(name COLLATE "C", 16) AS number,
+			LATERAL (SELECT CASE WHEN name ~ '^[0-9A-F]{24}$' THEN ('x' || left(number, 8))::bit(32)::bigint * (4294967296 / bytes_per_wal_segment)
+				+ ('x' || right(number, 8))::bit(32)::bigint END AS n) AS counted
+			WHERE n IS NOT NULL AND number <= right(newest, 16)) AS files WHERE step IS NULL OR step > 1) AS oldest
+		FROM pg_control_init(), pg_walfile_name(pg_current_wal_lsn()) AS newest, left(newest, 8) AS id`)
+	if err != nil {
+		return nil, err
+	}
+	system, err1 := strconv.ParseInt(r["system"], 10, 64)
+	segment, err2 := strconv.ParseUint(r["segment"], 10, 64)
+	h, err3 := c.header(ctx)
+	password, err4 := s.conns.readPassword(ctx, c)
+	return lineage{h, uint64(system), wal.TimelineOf(r["id"]), r["history"], wal.LSN(segment), r["oldest"], password}, cmp.Or(err1, err2, err3, err4)
 }
 
-func (s *Server) fetchBy(ctx context.Context, command, name string) (path string, err error) {
-	fetched := "pg_wal/solevip-fetched-" + name
-	path = s.data().Path(fetched)
-	if err := s.data().Owner().Remove(path); err != nil {
-		return "", err
+// admits fails unless a backup begins in the primary's timeline history. WAL replay proves the
+// rest.
+func (o lineage) admits(b restored.Backup) error {
+	h, err := wal.ParseHistory(o.Timeline, o.History)
+	begin, unlabelled := wal.ParseLSN(b.Checkpoint)
+	switch {
+	case b.System != o.System:
+		return database.ErrOtherDatabase
+	case err == nil && unlabelled == nil && !h.Reaches(wal.Timeline(b.Timeline), begin+1):
+		return database.ErrNoAncestor
 	}
-	if ok, err := s.runInServer(ctx, command, name, fetched); err != nil {
-		return "", fmt.Errorf("fetch %s from the archive: %w", name, err)
-	} else if _, missing := os.Stat(path); !ok || missing != nil {
-		return "", errNotArchived
-	}
-	return path, nil
+	return err
 }
 
-// factsAtRest asks again while a standby is between two rests. It searches its disk and its archive
-// about twice a second and after each reload, also when it has applied everything.
-func (c *session) factsAtRest(ctx context.Context) (f replstate.Facts, err error) {
-	since := time.Now()
-	err = poll.Until(ctx, func() (bool, error) {
-		f, err = c.facts(ctx)
-		return err != nil || !f.Standby() || f.Settings["restore_command"] == "" && f.Receiver != nil || f.Settled() || time.Since(since) > 3*time.Second, err
-	})
-	return f, err
+// fileOf returns the name of a segment number in the primary's timeline history.
+func (o lineage) fileOf(number string) string {
+	n, _ := strconv.ParseUint(number, 16, 64)
+	h, err := wal.ParseHistory(o.Timeline, o.History)
+	if err != nil {
+		return o.Timeline.String() + number
+	}
+	return h.SegmentFile(wal.LSN(n>>32<<32)+wal.LSN(uint32(n))*o.Segment, o.Segment)
 }
 
-var errRestoreHangs = errors.New("restore_command hangs")
-
-// restartWithoutArchive ends such a run. To kill the command would end the server, too. The standby
-// keeps what it has received, and counts as up meanwhile.
-func (s *Server) restartWithoutArchive(ctx context.Context) error {
-	s.o.Log.Warn("restarting the standby, because its restore_command hangs")
-	s.lowering.Store(true)
-	defer s.lowering.Store(false)
-	stop := s.shutdown()
-	stop.Within = lastCheckpointTime
-	if err := stop.Run(ctx); err != nil {
+func (s *seeder) restore(ctx context.Context, b database.Backup) error {
+	var o lineage
+	var found restored.Backup
+	fill := func() (err error) {
+		if err := b.Describe(ctx, &o); err != nil {
+			return err
+		}
+		if err := o.Fits(s.pg.o.Data); err != nil {
+			return err
+		}
+		if err := backup.Fill(ctx, b, s.pg.exchange(), o.Layout()); err != nil {
+			return err
+		}
+		if err := b.Describe(ctx, &o); err != nil { // the old server runs on if the primary is gone by now
+			return err
+		}
+		_, _ = s.conns.readSettings(ctx) // records the configuration file's path, which the backup lacks
+		found, err = restored.Ready(s.pg.exchange(), o.Version, o.Spaces)
+		if found.System != 0 {
+			return cmp.Or(o.admits(found), err)
+		}
 		return err
 	}
-	return s.Start(ctx, database.Replica)
+	return s.replaceWith(ctx, fill, func(context.Context) error { return s.try(ctx, b, o, found) })
 }
 
-// resumeOnTimeline brings restore_command back when a standby streams the writer's timeline. Before
-// each timeline it would ask the archive first.
-func (c *session) resumeOnTimeline(ctx context.Context, f replstate.Facts, there *session) error {
-	if f.Settings["restore_command"] != autoconf.NoArchive {
-		return nil
+// try starts a backup, and lets it catch up from the archive and from the primary.
+func (s *seeder) try(ctx context.Context, b database.Backup, o lineage, found restored.Backup) error {
+	s.pg.onTrial.Store(true)
+	defer s.pg.onTrial.Store(false)
+	var source string // other data are compared with the primary first: a stream would overwrite their WAL
+	if found.Checkpoint != "" {
+		source = conninfo(b.Writer, standbys.ReplicaPrefix+s.pg.data().Note().Life) + s.conns.tlsParameters()
 	}
-	theirs, err := there.Row(ctx, "SELECT pg_walfile_name(pg_current_wal_lsn()) AS file")
+	err := errors.Join(s.pg.autoconf().BlockArchive(false), s.pg.data().WritePassword(o.Password),
+		s.pg.autoconf().Configure(autoconf.Set("primary_slot_name", ""), autoconf.Set("synchronous_standby_names", ""), autoconf.Set("primary_conninfo", source)))
+	command, unknown := s.pg.programs.Setting(ctx, "restore_command")
+	borrows := unknown == nil && strings.TrimSpace(command) == "" && found.RestoreCommand != ""
+	if borrows {
+		command = found.RestoreCommand
+		err = errors.Join(err, s.pg.autoconf().Configure(autoconf.Set("restore_command", command)))
+	}
 	if err != nil {
 		return err
 	}
-	brief, cancel := context.WithTimeout(ctx, replstate.RestoreTime)
-	defer cancel()
-	_ = poll.Until(brief, func() (bool, error) { // one that is far behind may need the archive
-		r, err := c.Row(ctx, "SELECT received_tli AS id FROM pg_stat_wal_receiver WHERE status = 'streaming'")
-		return err != nil || r["id"] == fmt.Sprint(uint32(wal.TimelineOf(theirs["file"]))), err
-	})
-	return c.resumeArchive(ctx)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	if unknown == nil {
+		defer gauge.Watch(ctx, s.watchAge(ctx, b, strings.TrimSpace(command), cancel))()
+	}
+	if err := s.process.recover(ctx); err != nil {
+		return cmp.Or(context.Cause(ctx), fmt.Errorf("the server doesn't start with the backup: %w", err))
+	}
+	// The control file has identified the database. A backup from before db init gets its heartbeat
+	// from the WAL.
+	if err = b.Identify(ctx); err == nil || errors.Is(err, database.ErrOtherDatabase) {
+		err = s.withoutDelay(ctx, b.CatchUp)
+	}
+	if err == nil && borrows {
+		err = s.conns.with(func(c *session, ctx context.Context) error {
+			return c.Reload(ctx, "ALTER SYSTEM RESET restore_command")
+		})(ctx)
+	}
+	return cmp.Or(context.Cause(ctx), err)
 }
 
-// skipTimelines keeps a promotion from beginning a timeline that the archive has already, as from a
-// restore that somebody tried. The promotion can't ask itself: the command may hang, or end the
-// server. An empty history file takes the number, and leads the standby nowhere. The returned
-// function fills those files, after the promotion.
-func (l logs) skipTimelines(ctx context.Context) (fill func() error, err error) {
-	archive, err := l.here.commands(ctx)
-	found := map[string][]byte{}
-	for id := l.own.History.At(wal.Endless) + 1; err == nil && archive.restore != "" && l.s.data().ReloadsRestoreCommand(); id++ {
-		if _, missing := os.Lstat(l.s.data().WALPath(id.HistoryFile())); missing == nil {
-			continue
-		}
-		brief, cancel := context.WithTimeout(ctx, replstate.RestoreTime)
-		text := archive.Fetch(brief, id.HistoryFile())
-		if text == nil && brief.Err() != nil {
-			l.s.o.Log.Warn("restore_command is too slow; promoting without checking the archive for newer timelines",
-				"next", "if a restored server ever wrote to this archive, check that no other .history file there has the new timeline's number")
-		}
-		if cancel(); len(text) == 0 {
-			break
-		}
-		found["pg_wal/"+id.HistoryFile()], err = text, l.s.data().Write("pg_wal/"+id.HistoryFile(), "")
+// withoutDelay suspends the apply delay, because only catching up completely proves a backup good.
+func (s *seeder) withoutDelay(ctx context.Context, catchUp func(context.Context) error) error {
+	f, err := s.conns.facts(ctx)
+	if err == nil && f.Delayed() {
+		err = s.conns.with((*session).suspendDelay)(ctx)
 	}
-	return func() (err error) {
-		for name, text := range found {
-			err = errors.Join(err, l.s.data().Write(name, string(text)))
+	if err == nil {
+		err = catchUp(ctx)
+	}
+	s.pg.onTrial.Store(false)
+	return cmp.Or(err, s.conns.with((*session).restoreDelay)(ctx))
+}
+
+// lackingTime is how long recovery may wait for one segment before solevip searches for it.
+const lackingTime = 3 * time.Second
+
+// watchAge returns a progress counter for a backup's recovery. It calls fail when recovery waits
+// for a segment that both the primary and the archive lack, because the server would wait forever.
+func (s *seeder) watchAge(ctx context.Context, b database.Backup, command string, fail func(error)) func() uint64 {
+	var number string
+	var since time.Time
+	return func() uint64 {
+		var o lineage
+		if now := restored.WaitsFor(s.pg.processes()); now != number || now == "" {
+			number, since = now, time.Now()
+		} else if time.Since(since) > lackingTime && b.Describe(ctx, &o) == nil && number < o.Oldest {
+			if name := o.fileOf(number); !s.archiveHas(ctx, command, name) && restored.WaitsFor(s.pg.processes()) == number {
+				fail(fmt.Errorf("%w: the primary no longer has the WAL file %s, and no restore_command finds it", database.ErrTooOld, name))
+			}
+			since = time.Now()
 		}
-		return err
-	}, err
+		return s.pg.diskWork()
+	}
+}
+
+// archiveHas runs a restore_command without the server, which may not answer yet.
+func (s *seeder) archiveHas(ctx context.Context, command, name string) bool {
+	const to = "pg_wal/solevip-probed"
+	command = strings.NewReplacer("%%", "%", "%f", name, "%p", to, "%r", strings.Repeat("0", 24)).Replace(command)
+	const script = `cd "$0" && sh -c "$1"; test -s ` + to + ` && rm ` + to
+	env := proc.Env()
+	if u, err := user.Lookup(s.pg.ownerName); err == nil {
+		env = append(env, "HOME="+u.HomeDir)
+	}
+	r, err := proc.Run(ctx, proc.Command{Path: "/bin/sh", Args: []string{"-c", script, s.pg.o.Data, command}, Env: env, User: s.pg.owner, Quiet: true})
+	return err != nil || r.Code == 0
 }

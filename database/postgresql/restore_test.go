@@ -27,10 +27,10 @@ func TestRestore(t *testing.T) {
 	tool := program + " --config=" + store + "/conf --stanza=shop "
 	a, b := newNode(t, "a", "archive_mode = on", "archive_command = '"+tool+"archive-push %p'"), newNode(t, "b")
 	must(t, os.WriteFile(store+"/conf", fmt.Appendf(nil, "[global]\nrepo1-path=%[1]s/data\nrepo1-bundle=y\nlock-path=%[1]s/run\ncompress-type=lz4\nstart-fast=y\nlog-level-file=off\n"+
-		"[shop]\npg1-path=%s\npg1-socket-path=%s\npg1-port=%d\n", store, a.o.Data, a.o.Socket, a.o.Port), 0o644))
+		"[shop]\npg1-path=%s\npg1-socket-path=%s\npg1-port=%d\n", store, a.pg.o.Data, a.pg.o.Socket, a.pg.o.Port), 0o644))
 	run := func(script string) {
 		t.Helper()
-		r, err := proc.Run(a.ctx(), proc.Command{Path: "/bin/sh", Args: []string{"-ec", script}, Env: proc.Env(), User: a.owner})
+		r, err := proc.Run(a.ctx(), proc.Command{Path: "/bin/sh", Args: []string{"-ec", script}, Env: proc.Env(), User: a.pg.owner})
 		if strings.Contains(string(r.Output), "unexpected control version") {
 			tier.Skip(t, tier.Inapplicable, "this pgBackRest is older than this PostgreSQL")
 		} else if err != nil || r.Code != 0 {
@@ -41,7 +41,7 @@ func TestRestore(t *testing.T) {
 	b.open()
 	b.do("INSERT INTO public.orders VALUES (1, 'old')")
 	must(t, b.Close(b.ctx(), false))
-	run("cp -r " + b.o.Data + " " + store + "/run/forked")
+	run("cp -r " + b.pg.o.Data + " " + store + "/run/forked")
 	must(t, b.Start(b.ctx(), database.Replica))
 	a.open()
 	p := drivertest.Pair{T: t, Ctx: b.ctx, Writer: a.Server, To: b.Server, At: a.peer}
@@ -54,7 +54,7 @@ func TestRestore(t *testing.T) {
 			t.Fatalf("rows of %s, want %s", got, want)
 		}
 	}
-	p.Restore(a.programs.Dir()+`/initdb -D "$SOLEVIP_TARGET" --no-sync`, database.ErrOtherDatabase)
+	p.Restore(a.pg.programs.Dir()+`/initdb -D "$SOLEVIP_TARGET" --no-sync`, database.ErrOtherDatabase)
 	p.Restore("cp -r "+store+`/run/forked/. "$SOLEVIP_TARGET"`, database.ErrNoAncestor)
 	has("old")
 
@@ -62,7 +62,7 @@ func TestRestore(t *testing.T) {
 	last := a.get("pg_walfile_name(pg_switch_wal())")
 	a.await("the writer has deleted that log", func() bool {
 		a.do("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active", "SELECT pg_switch_wal()", "CHECKPOINT")
-		_, err := os.Stat(a.data().WALPath(last))
+		_, err := os.Stat(a.pg.data().WALPath(last))
 		return err != nil
 	})
 	restore := tool + `--pg1-path="$SOLEVIP_TARGET" --tablespace-map-all="$SOLEVIP_TABLESPACES" --type=immediate restore`

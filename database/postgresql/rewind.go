@@ -6,13 +6,18 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
+	"github.com/solevip/solevip/database/postgresql/internal/backlog"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/install"
+	"github.com/solevip/solevip/database/postgresql/internal/kept"
+	"github.com/solevip/solevip/database/postgresql/internal/relay"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/database/postgresql/internal/tablespace"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
@@ -20,9 +25,15 @@ import (
 	"github.com/solevip/solevip/proc"
 )
 
-// own are files in the data directory that aren't part of the data. pg_rewind and pg_basebackup
-// bring the writer's.
-var own = []string{"*.conf", "*.crt", "*.key", "*.pem"}
+// rewinder finds a standby's errant transactions, and removes them with pg_rewind if that is safe.
+type rewinder struct {
+	pg        *instance
+	conns     *connections
+	lifecycle *lifecycle
+	replicas  *replicas
+	archive   *archive
+	process   *process
+}
 
 var errRuined = errors.New("pg_rewind was interrupted, so the server needs a rebuild: solevip db rebuild")
 
@@ -33,74 +44,73 @@ var rewinding = database.Problem{
 
 var errNotRewound = errors.New("pg_rewind can't rewind the data, so the server needs a rebuild: solevip db rebuild")
 
-// rewind takes the data back to where their log and the writer's parted, and starts the server with
-// them.
-func (l logs) rewind(ctx context.Context, writer database.Peer) error {
-	s, c, there := l.s, l.here, l.there
+// rewind takes the data back to where their WAL diverged from the primary's, and starts the server.
+func (rw *rewinder) rewind(ctx context.Context, l logs, primary database.Peer) error {
+	c, there := l.here, l.there
 	if err := l.mayRewind(ctx); err != nil {
 		return err
 	}
-	password := c.passwordAt(ctx, there)
+	password := rw.conns.passwordAt(ctx, c, there)
 	ctx, release := gauge.Patient(ctx) // checkpoints take minutes
 	defer release()
-	if err := there.notedItsTimeline(ctx, writer); err != nil {
+	if err := there.awaitFirstCheckpoint(ctx, primary); err != nil {
 		return err
 	}
-	if _, err := s.Settings(ctx); err != nil { // it notes where the settings are, which the data won't say afterwards
-		s.o.Log.Debug("settings not read before the rewind", "err", err)
+	if _, err := rw.conns.readSettings(ctx); err != nil { // records the configuration file's path, which the rewind erases
+		rw.pg.o.Log.Debug("settings not read before the rewind", "err", err)
 	}
 	options, err := c.archiveOptions(ctx)
 	if err != nil {
 		return err
 	}
-	via, err := s.relay(ctx, password, writer)
+	via, err := rw.relay(ctx, password, primary)
 	if err != nil {
 		return err
 	}
 	defer via.Close()
-	if err := c.stopAtItsEnd(ctx); err != nil {
+	if err := rw.stopAtWALEnd(ctx, c); err != nil {
 		return err
 	}
-	s.rewinds.Store(true)
-	defer s.rewinds.Store(false)
-	command := s.programs.Command("pg_rewind", nil, append(options, "--target-pgdata="+s.o.Data, "--source-server="+via.Source())...)
-	if err := l.rehearse(ctx, command, password); err != nil { // the data are as they were
-		return errors.Join(fmt.Errorf("%w: %w", errNotRewound, err), s.bringBack(), s.Start(ctx, database.Writer))
+	rw.lifecycle.rewinds.Store(true)
+	defer rw.lifecycle.rewinds.Store(false)
+	command := rw.pg.programs.Command("pg_rewind", nil, append(options, "--target-pgdata="+rw.pg.o.Data, "--source-server="+via.Source())...)
+	if err := rw.dryRun(ctx, l, command, password); err != nil { // the data are as they were
+		return errors.Join(fmt.Errorf("%w: %w", errNotRewound, err), rw.restoreOwnFiles(), rw.process.start(ctx, database.Writer))
 	}
-	if err := s.putAside(); err != nil {
-		return errors.Join(err, s.bringBack(), s.Start(ctx, database.Writer))
+	if err := rw.saveOwnFiles(); err != nil {
+		return errors.Join(err, rw.restoreOwnFiles(), rw.process.start(ctx, database.Writer))
 	}
-	long, cancel := gauge.Guarded(context.WithoutCancel(ctx)) // whoever waits: half of a rewind ruins the data
+	long, cancel := gauge.Guarded(context.WithoutCancel(ctx)) // an interrupted rewind corrupts the data
 	defer cancel()
 	if err := install.RunRewind(long, command, password, "--progress"); err != nil {
 		return fmt.Errorf("%w: %w", errRuined, err)
 	}
-	if c, err := s.programs.Control(long); err == nil && !c.Restoring { // it saw no difference, and changed nothing
-		return errors.Join(errNotRewound, s.bringBack(), s.Start(ctx, database.Writer))
+	if c, err := rw.pg.programs.Control(long); err == nil && !c.Restoring { // it saw no difference, and changed nothing
+		return errors.Join(errNotRewound, rw.restoreOwnFiles(), rw.process.start(ctx, database.Writer))
 	}
-	// The writer archives its files itself. A second attempt from here would fail for good.
-	if err := errors.Join(s.data().Write(datadir.StandbyFile, ""), s.data().NewIncarnation(), s.markArchived(s.readyFiles()...)); err != nil {
+	// The primary archives its files itself. A second attempt from here would fail for good.
+	if err := errors.Join(rw.pg.data().Write(datadir.StandbyFile, ""), rw.pg.data().NewIncarnation(), backlog.Log{Data: rw.pg.o.Data}.MarkDone(rw.pg.readyFiles()...)); err != nil {
 		return err
 	}
-	if err := s.bringBack(); err != nil {
+	if err := rw.restoreOwnFiles(); err != nil {
 		return err
 	}
-	// Pages came while the writer went on. Until the server has the log of that time, it answers
-	// nobody.
-	source := conninfo(writer, standbys.ReplicaPrefix+s.data().Note().Life) + s.tlsWords()
-	if err := errors.Join(s.data().WritePassword(password), s.autoconf().Configure(autoconf.Set("primary_conninfo", source), autoconf.Set("primary_slot_name", ""), autoconf.Set("synchronous_standby_names", ""))); err != nil {
+	// The primary kept writing while pages were copied. The server accepts no connections until it
+	// has replayed that WAL.
+	source := conninfo(primary, standbys.ReplicaPrefix+rw.pg.data().Note().Life) + rw.conns.tlsParameters()
+	if err := errors.Join(rw.pg.data().WritePassword(password), rw.pg.autoconf().Configure(autoconf.Set("primary_conninfo", source), autoconf.Set("primary_slot_name", ""), autoconf.Set("synchronous_standby_names", ""))); err != nil {
 		return err
 	}
-	// An idle writer sends the last of that only with its next commit.
+	// An idle primary sends the last of that only with its next commit.
 	if err := there.Do(ctx, "SET LOCAL synchronous_commit = local; SELECT pg_logical_emit_message(true, 'solevip', 'rewound')"); err != nil {
-		s.o.Log.Debug("no commit on the primary after the rewind", "err", err)
+		rw.pg.o.Log.Debug("no commit on the primary after the rewind", "err", err)
 	}
-	return s.recover(ctx)
+	return rw.process.recover(ctx)
 }
 
-// mayRewind removes what pg_rewind would fail at half-way, or delete because the writer lacks it.
+// mayRewind removes what pg_rewind would fail at half-way, or delete because the primary lacks it.
 func (l logs) mayRewind(ctx context.Context) error {
-	swap := l.s.exchange()
+	swap := l.pg.exchange()
 	if swap.OnTrial { // the old data are still inside
 		return &database.Extra{Positions: l.own.End.String(), Detail: "the backup has left the primary's timeline"}
 	}
@@ -109,24 +119,71 @@ func (l logs) mayRewind(ctx context.Context) error {
 	return cmp.Or(err, tablespace.Lacking(swap, spacesIn(rows)), swap.MoveKeptOut())
 }
 
-// rehearse makes sure that pg_rewind can do its work on the stopped server. That program goes by the
-// timeline of the last checkpoint. It does nothing if the writer's has the same number, and before
-// version 16 it misreads a server that has left that timeline. A new timeline mends both.
-func (l logs) rehearse(ctx context.Context, command proc.Command, password string) error {
+// checkpointTime limits the waits for a checkpoint before a rewind, whose progress can't be
+// observed.
+const checkpointTime = time.Hour
+
+// awaitFirstCheckpoint waits for the primary's first checkpoint on its timeline. Until then
+// pg_rewind before version 16 sees no divergence.
+func (c *session) awaitFirstCheckpoint(ctx context.Context, primary database.Peer) error {
+	ctx, cancel := context.WithTimeout(ctx, checkpointTime)
+	defer cancel()
+	gauge.Wait(ctx, "the rewind waits for a checkpoint on "+primary.Node)
+	defer gauge.Work(ctx, "preparing for pg_rewind")
+	return poll.Until(ctx, func() (bool, error) {
+		r, err := c.Row(ctx, `SELECT CASE WHEN current_setting('server_version_num')::int >= 160000 THEN true ELSE
+			left(pg_walfile_name(pg_current_wal_lsn()), 8) = (SELECT lpad(upper(to_hex(timeline_id)), 8, '0') FROM pg_control_checkpoint()) END AS noted`)
+		if err != nil || r["noted"] == "t" {
+			return true, err
+		}
+		return false, fmt.Errorf("%s has not completed a checkpoint since its promotion", primary.Node)
+	})
+}
+
+// stopAtWALEnd stops a standby. pg_rewind takes the end of the WAL from the control file, and a
+// shutdown records the true end only if no restartpoint is left to make.
+func (rw *rewinder) stopAtWALEnd(ctx context.Context, c *session) error {
+	ctx, cancel := context.WithTimeout(ctx, checkpointTime)
+	defer cancel()
+	gauge.Wait(ctx, "running a checkpoint before pg_rewind")
+	defer gauge.Work(ctx, "preparing for pg_rewind")
+	if err := c.Do(ctx, "CHECKPOINT"); err != nil {
+		return err
+	}
+	return rw.process.stop(ctx)
+}
+
+// relay opens pg_rewind's connection to the primary.
+func (rw *rewinder) relay(ctx context.Context, password string, primary database.Peer) (*relay.Relay, error) {
+	return relay.Open(ctx, rw.pg.uid, func(ctx context.Context) (*kept.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, kept.LoginTime)
+		defer cancel()
+		there, err := rw.conns.login(ctx, password, primary)
+		if err != nil {
+			return nil, fmt.Errorf("the database server on %s (%s): %w", primary.Node, primary.Address, err)
+		}
+		return there.Conn(), nil
+	})
+}
+
+// dryRun makes sure that pg_rewind can work on the stopped server. It uses the timeline of the last
+// checkpoint. It does nothing if the primary's has the same number, and before version 16 it
+// misreads a server that has left that timeline. A new timeline fixes both.
+func (rw *rewinder) dryRun(ctx context.Context, l logs, command proc.Command, password string) error {
 	gauge.Work(ctx, "preparing for pg_rewind")
-	defer gauge.Watch(ctx, l.s.diskWork)()
-	c, err := l.s.programs.Control(ctx)
+	defer gauge.Watch(ctx, rw.pg.diskWork)()
+	c, err := rw.pg.programs.Control(ctx)
 	if err != nil {
 		return err
 	}
 	own, theirs := l.own.History.At(wal.Endless), l.theirs.At(wal.Endless)
 	for misread := c.Checkpoint.Timeline != own; misread || own == theirs; misread = false {
-		if own, err = l.s.beginTimeline(ctx, own); err != nil {
+		if own, err = rw.beginTimeline(ctx, own); err != nil {
 			return err
 		}
 	}
-	if len(l.s.exchange().OwnLinks()) > 0 { // it fails at them, too
-		if err := l.s.putAside(); err != nil {
+	if len(rw.pg.exchange().OwnLinks()) > 0 { // the dry run fails on links, too
+		if err := rw.saveOwnFiles(); err != nil {
 			return err
 		}
 	}
@@ -135,30 +192,30 @@ func (l logs) rehearse(ctx context.Context, command proc.Command, password strin
 
 // beginTimeline ends a stopped standby's recovery in single-user mode, which no client can reach.
 // The archive learns nothing of that timeline.
-func (s *Server) beginTimeline(ctx context.Context, from wal.Timeline) (wal.Timeline, error) {
+func (rw *rewinder) beginTimeline(ctx context.Context, from wal.Timeline) (wal.Timeline, error) {
 	const recoveryFile = "recovery.signal" // standby.signal outranks it, so a crash leaves a standby
-	if err := errors.Join(s.isolateStart(ctx), s.autoconf().BlockArchive(false), s.data().Write(recoveryFile, ""), os.RemoveAll(s.data().Path(datadir.StandbyFile))); err != nil {
+	if err := errors.Join(rw.process.isolateStart(ctx), rw.pg.autoconf().BlockArchive(false), rw.pg.data().Write(recoveryFile, ""), os.RemoveAll(rw.pg.data().Path(datadir.StandbyFile))); err != nil {
 		return 0, err
 	}
-	args := append([]string{"--single"}, s.programs.ServerArgs()...)
+	args := append([]string{"--single"}, rw.pg.programs.ServerArgs()...)
 	for _, set := range []string{"restore_command=" + autoconf.NoArchive, "recovery_end_command=", "recovery_min_apply_delay=0", "archive_mode=off", "hot_standby=off"} {
 		args = append(args, "-c", set)
 	}
-	_, err := s.programs.Output(ctx, "postgres", append(args, "postgres")...)
-	if err := errors.Join(err, s.data().Write(datadir.StandbyFile, ""), os.RemoveAll(s.data().Path(recoveryFile))); err != nil {
+	_, err := rw.pg.programs.Output(ctx, "postgres", append(args, "postgres")...)
+	if err := errors.Join(err, rw.pg.data().Write(datadir.StandbyFile, ""), os.RemoveAll(rw.pg.data().Path(recoveryFile))); err != nil {
 		return 0, err
 	}
-	c, err := s.programs.Control(ctx)
+	c, err := rw.pg.programs.Control(ctx)
 	if err == nil && c.Timeline() <= from {
 		err = fmt.Errorf("the server stays on timeline %d", from)
 	}
 	return c.Timeline(), err
 }
 
-// archiveOptions let pg_rewind fetch the files of this server's log that only the archive still has.
-// Before version 15 it finds restore_command only if the settings are in the data directory.
+// archiveOptions let pg_rewind fetch the files of this server's WAL that only the archive still
+// has. Before version 15 it finds restore_command only if the settings are in the data directory.
 func (c *session) archiveOptions(ctx context.Context) ([]string, error) {
-	if err := c.s.autoconf().BlockArchive(false); err != nil {
+	if err := c.pg.autoconf().BlockArchive(false); err != nil {
 		return nil, err
 	}
 	command, err := c.restoreCommand(ctx)
@@ -176,17 +233,17 @@ func (c *session) archiveOptions(ctx context.Context) ([]string, error) {
 	return nil, err
 }
 
-// putAside copies the server's own files to where a rewind doesn't reach. Files take the place of
-// links meanwhile: pg_rewind refuses a link where the writer has a file.
-func (s *Server) putAside() error {
-	if s.data().RewindUnfinished() {
+// saveOwnFiles copies the server's own files to where a rewind doesn't reach. Files take the place
+// of links meanwhile: pg_rewind refuses a link where the primary has a file.
+func (rw *rewinder) saveOwnFiles() error {
+	if rw.pg.data().RewindUnfinished() {
 		return nil
 	}
-	if err := s.exchange().SaveOwn(s.data().RewindDir()); err != nil {
+	if err := rw.pg.exchange().SaveOwn(rw.pg.data().RewindDir()); err != nil {
 		return err
 	}
-	owner := local.OwnerOf(s.o.Data)
-	for _, link := range s.exchange().OwnLinks() {
+	owner := local.OwnerOf(rw.pg.o.Data)
+	for _, link := range rw.pg.exchange().OwnLinks() {
 		text, _ := owner.ReadFile(link) // the server can't use one that leads nowhere
 		if err := owner.WriteFile(link, text); err != nil {
 			return err
@@ -195,13 +252,13 @@ func (s *Server) putAside() error {
 	return nil
 }
 
-// bringBack ends a rewind, if one has begun.
-func (s *Server) bringBack() error {
-	if !s.data().RewindUnfinished() {
+// restoreOwnFiles ends a rewind, if one has begun.
+func (rw *rewinder) restoreOwnFiles() error {
+	if !rw.pg.data().RewindUnfinished() {
 		return nil
 	}
-	if err := s.exchange().RestoreOwn(s.data().RewindDir()); err != nil {
+	if err := rw.pg.exchange().RestoreOwn(rw.pg.data().RewindDir()); err != nil {
 		return err
 	}
-	return os.RemoveAll(s.data().RewindDir())
+	return os.RemoveAll(rw.pg.data().RewindDir())
 }

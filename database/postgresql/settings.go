@@ -2,28 +2,83 @@ package postgresql
 
 import (
 	"context"
+	"errors"
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/setup"
+	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/database/postgresql/internal/access"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
+	"github.com/solevip/solevip/database/postgresql/internal/slots"
 )
 
-// Settings implements [database.Configurable].
-func (s *Server) Settings(ctx context.Context) ([]database.Setting, error) {
-	c, err := s.connect(ctx, "postgres") // a new one: an old session remembers what was pending
-	if err != nil {
-		return nil, err
-	}
-	defer c.Drop()
-	return settings.Read(ctx, c, s.access(), s.programs)
+func (in *installer) settings(ctx context.Context) ([]database.Setting, error) {
+	return in.conns.readSettings(ctx)
 }
 
-// PlanAdoption implements [database.Configurable]. A copy and a rewind keep this server's own
-// postgresql.auto.conf, so what ALTER SYSTEM writes lasts.
-func (s *Server) PlanAdoption(ctx context.Context, wanted []database.Setting) (database.Adoption, error) {
+// settingSteps applies the settings that a lossless failover needs, with a restart only if
+// necessary.
+func (in *installer) settingSteps(ctx context.Context, p database.Plan, f replstate.Facts) []database.Step {
+	change, restart := settings.Required(f, func() uint64 { return slots.Limit(in.pg.data()) })
+	if len(change) == 0 {
+		return nil
+	}
+	steps := []database.Step{{
+		Text: strings.Join(change, "; "),
+		Do: in.conns.with(func(c *session, ctx context.Context) error {
+			return c.Reload(ctx, change...)
+		}),
+	}}
+	if len(restart) == 0 {
+		return steps
+	}
+	steps[0].Undo = in.pg.autoconf().Snapshot(restart)
+	return in.restart(ctx, p, f, restart).After(p, steps)
+}
+
+// restart plans the restart during a setup. A server that the daemon manages starts as a standby.
+func (in *installer) restart(ctx context.Context, p database.Plan, f replstate.Facts, names []string) setup.Restart {
+	r := setup.Restart{For: names, Stop: in.process.stop, Look: in.probe.observe, Runs: in.pg.runs, Start: in.startAsPrimary}
+	if p.Managed || f.Standby() {
+		r.Start = func(ctx context.Context) error { return in.process.start(ctx, database.Replica) }
+	} else if in.pg.o.Control == "" && in.process.unitState(ctx) == "active" { // else it was started outside its unit
+		r.Unit = unit.Named(in.pg.o.Unit)
+	}
+	return r
+}
+
+// startAsPrimary avoids a start as a standby, which would empty the unlogged tables. If the unit
+// starts a standby anyway, that is promoted.
+func (in *installer) startAsPrimary(ctx context.Context) error {
+	if !in.pg.postmaster().Runs() {
+		if err := in.process.isolateStart(ctx); err != nil { // a standby would wait for restore_command
+			in.pg.o.Log.Warn("the server may wait for its archive while it starts", "err", err)
+		}
+		if err := in.process.launch(ctx); err != nil {
+			return errors.Join(err, in.pg.autoconf().BlockArchive(false))
+		}
+	}
+	if err := in.process.awaitReady(ctx); err != nil {
+		return errors.Join(err, in.pg.autoconf().BlockArchive(false))
+	}
+	if f, err := in.conns.facts(ctx); err != nil {
+		return err
+	} else if !f.Standby() {
+		return in.conns.with((*session).resumeArchive)(ctx)
+	}
+	if _, err := in.role.catchUp(ctx); err != nil {
+		return err
+	}
+	return in.role.promote(ctx, false)
+}
+
+// planAdoption uses ALTER SYSTEM. Its changes last, because a rebuild and a rewind keep this
+// server's postgresql.auto.conf.
+func (in *installer) planAdoption(ctx context.Context, wanted []database.Setting) (database.Adoption, error) {
 	out := database.Adoption{Manual: map[string]string{}}
-	c, err := s.session(ctx)
+	c, err := in.conns.session(ctx)
 	if err != nil {
 		return out, err
 	}
@@ -39,8 +94,8 @@ func (s *Server) PlanAdoption(ctx context.Context, wanted []database.Setting) (d
 		switch why := settings.Obstacle(ctx, c, set, paths["libraries"]); {
 		case why != "":
 			out.Manual[set.Name] = why
-		case set.Name == access.HBAName: // the writer's may have rules for the account that only fit there
-			files = append(files, access.File{Path: paths[set.Name], Text: s.access().WithOwnLines(set.File)})
+		case set.Name == access.HBAName: // the primary's may have rules for the account that only fit there
+			files = append(files, access.File{Path: paths[set.Name], Text: in.conns.access().WithOwnLines(set.File)})
 		case set.Name == access.IdentName:
 			files = append(files, access.File{Path: paths[set.Name], Text: set.File})
 		default:
@@ -48,16 +103,16 @@ func (s *Server) PlanAdoption(ctx context.Context, wanted []database.Setting) (d
 		}
 	}
 	if len(files) > 0 {
-		text, replace := s.access().Replace(files)
-		out.Steps = append(out.Steps, database.Step{Text: text, Do: s.with(func(c *session, ctx context.Context) error { return replace(ctx, c) })})
+		text, replace := in.conns.access().Replace(files)
+		out.Steps = append(out.Steps, database.Step{Text: text, Do: in.conns.with(func(c *session, ctx context.Context) error { return replace(ctx, c) })})
 	}
 	if len(change) > 0 {
 		out.Steps = append(out.Steps, database.Step{
 			Text: strings.Join(change, "; "),
-			Do: s.with(func(c *session, ctx context.Context) error {
+			Do: in.conns.with(func(c *session, ctx context.Context) error {
 				return c.Reload(ctx, change...)
 			}),
-			Undo: s.ifItStaysDown(s.autoconf().Snapshot(changed)),
+			Undo: in.ifItStaysDown(in.pg.autoconf().Snapshot(changed)),
 		})
 	}
 	return out, ctx.Err()
@@ -65,9 +120,9 @@ func (s *Server) PlanAdoption(ctx context.Context, wanted []database.Setting) (d
 
 // ifItStaysDown takes settings back when the server started neither with a copy nor with its old
 // data. They may be the cause, and the daemon could never start it.
-func (s *Server) ifItStaysDown(restore func(context.Context) error) func(context.Context) error {
+func (in *installer) ifItStaysDown(restore func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
-		if s.exchange().Pending() || s.runs() && database.AwaitAnswer(ctx, s).Up {
+		if in.pg.exchange().Pending() || in.pg.runs() && in.probe.awaitUp(ctx).Up {
 			return database.ErrStays
 		}
 		return restore(ctx)

@@ -31,7 +31,7 @@ func (n *node) setting(name string) database.Setting {
 
 func (n *node) restartClosed() {
 	n.t.Helper()
-	must(n.t, n.stop(n.ctx()))
+	must(n.t, n.process.stop(n.ctx()))
 	must(n.t, n.Start(n.ctx(), database.Replica))
 }
 
@@ -40,7 +40,7 @@ func TestTheWritersSettingsAreTakenOver(t *testing.T) {
 	t.Parallel()
 	a := newNode(t, "a", "max_connections = 120", "timezone = 'Asia/Tokyo'", "shared_preload_libraries = 'pg_stat_statements, auto_explain'")
 	b := newNode(t, "b")
-	rules := a.data().Path("pg_hba.conf")
+	rules := a.pg.data().Path("pg_hba.conf")
 	text, err := os.ReadFile(rules)
 	must(t, err)
 	must(t, os.WriteFile(rules, append(text, "host shop app 10.0.0.0/24 ldap ldapserver=none.invalid ldapbasedn=o ldapbinddn=me ldapbindpasswd=hush\n"...), 0o600))
@@ -71,7 +71,7 @@ func TestTheWritersSettingsAreTakenOver(t *testing.T) {
 			t.Errorf("%s: %+v, want %+v", name, here, there)
 		}
 	}
-	if backups, _ := filepath.Glob(b.data().Path("pg_hba.before-solevip-*.conf")); len(backups) != 1 {
+	if backups, _ := filepath.Glob(b.pg.data().Path("pg_hba.before-solevip-*.conf")); len(backups) != 1 {
 		t.Errorf("backups: %v", backups)
 	}
 }
@@ -128,9 +128,9 @@ func TestAStartThatFailsForALimitNamesIt(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	n := newNode(t, "a", "max_connections = 50")
-	control, err := os.ReadFile(n.o.Control)
+	control, err := os.ReadFile(n.pg.o.Control)
 	must(t, err)
-	must(t, writeProgram(n.o.Control, strings.Replace(string(control), " -D ", " -c max_connections=50 -D ", 1)))
+	must(t, writeProgram(n.pg.o.Control, strings.Replace(string(control), " -D ", " -c max_connections=50 -D ", 1)))
 	if err := n.Start(n.ctx(), database.Replica); err == nil || !strings.Contains(err.Error(), "max_connections is 50, and these data need at least 100") {
 		t.Errorf("with a value on the command line, which no file overrides: %v", err)
 	}
@@ -140,10 +140,10 @@ func TestWhatClientsWouldMissIsReported(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	n := newNode(t, "a", "search_path = 'shop, public'", "ssl_ca_file = 'ca.crt'", "max_files_per_process = 100")
-	control, err := os.ReadFile(n.o.Control)
+	control, err := os.ReadFile(n.pg.o.Control)
 	must(t, err)
-	must(t, writeProgram(n.o.Control, strings.Replace(string(control), " -D ", " -c max_files_per_process=200 -D ", 1)))
-	must(t, n.autoconf().Configure(autoconf.Set("hba_file", n.o.Data+"//pg_hba.conf")))
+	must(t, writeProgram(n.pg.o.Control, strings.Replace(string(control), " -D ", " -c max_files_per_process=200 -D ", 1)))
+	must(t, n.pg.autoconf().Configure(autoconf.Set("hba_file", n.pg.o.Data+"//pg_hba.conf")))
 	n.open()
 	all, err := n.Settings(n.ctx())
 	must(t, err)
@@ -157,7 +157,7 @@ func TestWhatClientsWouldMissIsReported(t *testing.T) {
 		}
 	}
 	n.do("UPDATE pg_database SET datctype = 'no_such' WHERE datname = 'postgres'", "ALTER SYSTEM SET listen_addresses = '127.0.0.1'")
-	must(t, n.stop(n.ctx()))
+	must(t, n.process.stop(n.ctx()))
 	ctx := n.ctx()
 	if err := n.Start(ctx, database.Replica); err == nil || ctx.Err() != nil || !strings.Contains(err.Error(), "install the locales") {
 		t.Errorf("a start without the locale: %v", err)
@@ -169,13 +169,13 @@ func TestRulesKeepTheirLinkAndLetTheAccountIn(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "a")
 	const local = "local all,replication all peer\r\n"
-	link, file := n.data().Path("pg_hba.conf"), n.dir+"/run/rules"
+	link, file := n.pg.data().Path("pg_hba.conf"), n.dir+"/run/rules"
 	must(t, errors.Join(os.WriteFile(file, []byte(local), 0o644), os.Remove(link), os.Symlink(file, link)))
 	n.open()
-	c, err := n.session(n.ctx())
+	c, err := n.conns.session(n.ctx())
 	must(t, err)
 	defer c.Close()
-	own, err := n.accessSteps(n.ctx(), c, true)
+	own, err := n.installer.accessSteps(n.ctx(), c, true)
 	must(t, err)
 	must(t, own[0].Do(n.ctx()))
 	writers := local + "host replication solevip_replica 192.0.2.2/32 scram-sha-256\r\nhost all app all radius radiusservers=127.0.0.1 radiussecrets=hush\r\n"
@@ -203,11 +203,11 @@ func TestAValueThatStopsTheServerIsTakenBack(t *testing.T) {
 	plan, err := n.PlanAdoption(n.ctx(), []database.Setting{{Name: "shared_preload_libraries", Value: n.dir + "/broken"}})
 	must(t, err)
 	must(t, plan.Steps[0].Do(n.ctx()))
-	n.holdUp(2 * lookTime)
+	n.holdUp(2 * checkTime)
 	if err := plan.Steps[0].Undo(n.ctx()); !errors.Is(err, database.ErrStays) {
 		t.Errorf("while the server runs, and misses a look: %v", err)
 	}
-	must(t, n.stop(n.ctx()))
+	must(t, n.process.stop(n.ctx()))
 	if err := n.Start(n.ctx(), database.Replica); err == nil {
 		t.Fatal("the server starts with an empty library")
 	}

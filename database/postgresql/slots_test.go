@@ -44,7 +44,7 @@ func TestASlotKeepsTheLogUpToItsLimit(t *testing.T) {
 	must(t, a.copyTo(b, 0))
 	must(t, b.Follow(b.ctx(), a.peer, true))
 	must(t, a.Pair(a.ctx(), b.peer))
-	if got, want := a.slots(), slots.NameFor(b.data().Note().Life); got != want {
+	if got, want := a.slots(), slots.NameFor(b.pg.data().Note().Life); got != want {
 		t.Errorf("the writer has the slots %q, want %q", got, want)
 	}
 }
@@ -58,7 +58,7 @@ func TestANewWriterKeepsTheLogForTheOldOne(t *testing.T) {
 	must(t, a.Start(a.ctx(), database.Replica))
 	must(t, a.Follow(a.ctx(), b.peer, true))
 	must(t, b.Pair(b.ctx(), a.peer))
-	if old, now := a.slots(), b.slots(); old != "" || now != slots.NameFor(a.data().Note().Life) {
+	if old, now := a.slots(), b.slots(); old != "" || now != slots.NameFor(a.pg.data().Note().Life) {
 		t.Errorf("the standby has the slots %q, and the writer %q", old, now)
 	}
 }
@@ -67,7 +67,7 @@ func TestNoSlotWithoutALimit(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	a, b := newNode(t, "a"), newNode(t, "b")
-	must(t, a.autoconf().Configure(autoconf.Set("max_slot_wal_keep_size", "-1")))
+	must(t, a.pg.autoconf().Configure(autoconf.Set("max_slot_wal_keep_size", "-1")))
 	a.open()
 	must(t, b.Start(b.ctx(), database.Replica))
 	must(t, b.Follow(b.ctx(), a.peer, true))

@@ -5,10 +5,10 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -86,9 +86,7 @@ func (a Connected) Problems() (out []database.Problem) {
 	for _, one := range a.Impostors {
 		out = append(out, database.Problem{
 			Code: problem.Stranger,
-			Text: fmt.Sprintf("%v acknowledges commits under the synchronous standby's name, but is not a member", one), Remedy: outsiderRemedy,
-			// A partner that streams gets those commits a moment later.
-			Breaks: one.streaming && len(a.Addresses()) == 0, Warns: true, Mendable: true,
+			Text: fmt.Sprintf("%v acknowledges commits under the synchronous standby's name, but is not a member", one), Remedy: outsiderRemedy, Warns: true,
 		})
 	}
 	for _, one := range a.outsiders {
@@ -100,23 +98,18 @@ func (a Connected) Problems() (out []database.Problem) {
 	return out
 }
 
-// Doubt remembers whether a member has confirmed the WAL that an impostor may have acknowledged.
-// The zero value is ready.
-type Doubt struct{ dispelled atomic.Uint64 }
+// Acks reports who acknowledges commits besides the members.
+func (a Connected) Acks() dbstate.Acks {
+	acks := dbstate.Acks{Unidentified: len(a.undecided) > 0}
+	if len(a.Impostors) > 0 {
+		acks.Foreign = a.Impostors[0].String()
+		// A member that streams receives those commits a moment later.
+		acks.Impersonates = len(a.Addresses()) == 0 && slices.ContainsFunc(a.Impostors, func(one Sender) bool { return one.streaming })
+	}
+	return acks
+}
 
-// Reason says why a commit may have ended that the partner lacks, or returns "". An impostor may
-// have acknowledged commits up to the position doubt.
-func (d *Doubt) Reason(a Connected, doubt wal.LSN) string {
-	if slices.ContainsFunc(a.members, func(m memberSender) bool { return m.flushed >= doubt }) {
-		d.dispelled.Store(uint64(doubt))
-	}
-	switch {
-	case len(a.Impostors) > 0:
-		return fmt.Sprintf("%v acknowledges commits under the synchronous standby's name", a.Impostors[0])
-	case len(a.undecided) > 0:
-		return fmt.Sprintf("%v acknowledges commits, and isn't known to be the synchronous standby yet", a.undecided[0])
-	case doubt != 0 && d.dispelled.Load() != uint64(doubt):
-		return "another standby may have acknowledged commits that the synchronous standby hasn't confirmed yet"
-	}
-	return ""
+// MemberHasFlushed reports whether a member has flushed the WAL up to a position.
+func (a Connected) MemberHasFlushed(at wal.LSN) bool {
+	return slices.ContainsFunc(a.members, func(m memberSender) bool { return m.flushed >= at })
 }

@@ -1,0 +1,166 @@
+//go:build linux
+
+package postgresql
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/test/tier"
+)
+
+// TestClose: a closed server acknowledges nothing, and comes back as a standby with all that it
+// acknowledged, whoever starts it.
+func TestClose(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	a := newNode(t, "a")
+	a.open()
+	orders := a.shop(3)
+	orders.more(10)
+	busy := make(chan error, 1)
+	go func() {
+		c, err := a.client(a.ctx())
+		if err == nil {
+			_, err = c.Exec(a.ctx(), "INSERT INTO orders SELECT 1000000, 'late' FROM pg_sleep(1000)").ReadAll()
+		}
+		busy <- err
+	}()
+	a.await("a client is busy", func() bool {
+		return a.get("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'") == "1"
+	})
+	must(t, a.Close(a.ctx(), false))
+	if err := <-busy; err == nil {
+		t.Error("a write goes on")
+	}
+	if a.pg.runs() {
+		t.Error("the server runs")
+	}
+	last := lastOrder.Load()         // the answer to an earlier order may not be counted yet
+	must(t, a.Close(a.ctx(), false)) // again
+	if err := a.Reopen(a.ctx()); err == nil {
+		t.Error("a server that was stopped is open again")
+	}
+	must(t, a.Start(a.ctx(), database.Writer))
+	c, err := a.client(a.ctx())
+	must(t, err)
+	for _, insist := range []string{"", "SET default_transaction_read_only = off; SET transaction_read_only = off; "} {
+		if _, err := c.Exec(a.ctx(), insist+"INSERT INTO orders VALUES (7000000, 'late')").ReadAll(); err == nil {
+			t.Errorf("a closed server takes a write after %q", insist)
+		}
+	}
+	life := a.pg.postmaster()
+	must(t, a.Close(a.ctx(), false))
+	if a.pg.postmaster() != life {
+		t.Error("a standby is closed already, and need not be stopped")
+	}
+	a.has(orders)
+	if slices.Max(orders.acked) > last {
+		t.Error("a closed server has acknowledged an order")
+	}
+}
+
+// TestPatientClose: a planned move waits for a long write, or ends with everything as it was.
+func TestPatientClose(t *testing.T) {
+	tier.Lab(t)
+	a, b := newPair(t)
+	c, err := a.client(a.ctx())
+	must(t, err)
+	_, err = c.Exec(a.ctx(), "BEGIN; INSERT INTO orders VALUES (1000000, 'long')").ReadAll()
+	must(t, err)
+	ended := make(chan error, 1)
+	// The write lasts until the first attempt has failed and other clients write again.
+	const long = `DO $$ BEGIN
+		WHILE (SELECT count(*) FROM orders) < 10 LOOP PERFORM pg_sleep(0.1); END LOOP;
+	END $$; SELECT pg_sleep(3); COMMIT`
+	go func() { _, err := c.Exec(a.ctx(), long).ReadAll(); ended <- err }()
+	a.await("a write has begun", func() bool {
+		return a.get("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'") == "1"
+	})
+	ctx, cancel := context.WithTimeout(a.ctx(), 3*time.Second)
+	defer cancel()
+	if err := a.Close(ctx, true); err == nil || !strings.Contains(err.Error(), "is still open") {
+		t.Errorf("closed, though a write goes on: %v", err)
+	}
+	must(t, a.Reopen(a.ctx()))
+	orders := a.shop(2)
+	orders.more(10)
+	must(t, a.Close(a.ctx(), true))
+	if err := <-ended; err != nil {
+		t.Errorf("a write that had begun ends with %v", err)
+	}
+	b.takeOver()
+	b.has(orders)
+	if b.get("SELECT who FROM public.orders WHERE id = 1000000") != "long" {
+		t.Error("the long write is lost")
+	}
+	// The stopped server has nothing that the other lacks.
+	life := a.pg.data().Note().Life
+	must(t, a.Start(a.ctx(), database.Replica))
+	must(t, a.Follow(a.ctx(), b.peer, true))
+	if a.pg.data().Note().Life != life {
+		t.Error("it was rewound for nothing")
+	}
+}
+
+// TestKillEndsAll: a process that works on could acknowledge a commit after the first one died.
+func TestKillEndsAll(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	a := newNode(t, "a")
+	a.open()
+	c, err := a.client(a.ctx())
+	must(t, err)
+	go c.Exec(a.ctx(), "DO 'BEGIN LOOP END LOOP; END'").ReadAll()
+	a.await("a client is busy", func() bool {
+		return a.get("SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND usename = 'app'") == "1"
+	})
+	must(t, a.pg.postmaster().Signal(syscall.SIGKILL))
+	a.await("the first process is gone", func() bool { return !a.pg.postmaster().Runs() })
+	if !a.pg.runs() {
+		t.Error("the others are gone, too: this test shows nothing")
+	}
+	must(t, a.Kill(a.ctx()))
+	if a.pg.runs() {
+		t.Error("some are left")
+	}
+	must(t, a.Start(a.ctx(), database.Writer))
+}
+
+// TestAMoveWaitsForAllButThePostmaster: that one takes long to free a large shared memory.
+func TestAMoveWaitsForAllButThePostmaster(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	a := newNode(t, "a", "logging_collector = on")
+	a.open()
+	a.awaitBackground()
+	first, checkpointer, logger := a.pg.postmaster(), a.child("checkpointer"), a.child("logger")
+	must(t, checkpointer.Signal(syscall.SIGSTOP))
+	closed := make(chan error, 1)
+	go func() { closed <- a.Close(a.ctx(), true) }()
+	a.await("it shuts down", func() bool { return a.pg.kernel().Stopping() || !first.Runs() })
+	must(t, first.Signal(syscall.SIGSTOP))
+	if a.pg.kernel().Emptied(postmaster.Life{First: first}) && checkpointer.Runs() {
+		t.Error("a server with a child counts as empty")
+	}
+	for _, p := range a.pg.processes() {
+		if p != first && p != logger {
+			must(t, p.Kill(a.ctx()))
+		}
+	}
+	must(t, <-closed)
+	if s := a.Look(a.ctx()); s.Up || s.Process != database.ProcessGone {
+		t.Errorf("%+v", s)
+	}
+	time.AfterFunc(10*pause, func() { first.Signal(syscall.SIGCONT) })
+	must(t, a.Start(a.ctx(), database.Replica))
+	if a.pg.postmaster() == first || a.look().Writable {
+		t.Error("the old server goes on")
+	}
+}

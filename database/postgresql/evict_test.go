@@ -1,0 +1,94 @@
+//go:build linux
+
+package postgresql
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/test/tier"
+)
+
+// withForeignReplica returns a primary whose standby is down, while a copy of it acknowledges.
+func withForeignReplica(t *testing.T) (a, b *node) {
+	a, b = newPair(t)
+	a.Expect(database.Expected{Partner: b.peer, Members: []database.Peer{b.peer}})
+	x := b.backup("x")
+	password, err := a.conns.password(a.ctx())
+	must(t, err)
+	must(t, x.pg.data().WritePassword(password))
+	must(t, x.pg.autoconf().Configure(autoconf.Set("primary_conninfo", conninfo(a.peer, b.ownName()))))
+	must(t, b.process.stop(b.ctx()))
+	must(t, x.Start(x.ctx(), database.Replica))
+	a.await("the copy is found", func() bool { return a.acks().Impersonates })
+	return a, b
+}
+
+// acks checks the server without starting a task.
+func (n *node) acks() dbstate.Acks {
+	var s database.State
+	n.await("it responds", func() bool { s = n.Server.Look(n.ctx()); return s.Acks != nil && s.Unsure == "" })
+	return *s.Acks
+}
+
+func TestOnlyTheTaskEvicts(t *testing.T) {
+	tier.Lab(t)
+	a, b := withForeignReplica(t)
+	orders, before := a.shop(2), a.probe.stamp()
+	for range 5 {
+		orders.more(5)
+		if acks := a.acks(); acks.Foreign == "" || acks.Evicted != 0 || a.probe.stamp() != before {
+			t.Fatalf("a check has changed something: %+v", acks)
+		}
+	}
+
+	t.Log("an eviction needs neither the connection for steps nor a login")
+	step, err := a.conns.session(a.ctx())
+	must(t, err)
+	must(t, step.Reload(a.ctx(), "ALTER SYSTEM SET pre_auth_delay = 60"))
+	quick, cancel := context.WithTimeout(a.ctx(), 45*time.Second)
+	defer cancel()
+	must(t, a.Upkeep(quick, dbstate.Evict))
+	must(t, step.Reload(a.ctx(), "ALTER SYSTEM RESET pre_auth_delay"))
+	step.Close()
+	if acks := a.acks(); acks.Foreign != "" || acks.Evicted == 0 {
+		t.Fatalf("after the eviction: %+v", acks)
+	}
+
+	brief, cancel := context.WithTimeout(a.ctx(), 10*pause)
+	defer cancel()
+	if a.Upkeep(brief, dbstate.Confirm) == nil {
+		t.Error("a standby that is down has confirmed")
+	}
+	must(t, b.Start(b.ctx(), database.Replica))
+	must(t, b.Follow(b.ctx(), a.peer, true))
+	must(t, a.Upkeep(a.ctx(), dbstate.Confirm))
+	if err := a.Upkeep(a.ctx(), dbstate.RecordEvents); !errors.Is(err, errors.ErrUnsupported) {
+		t.Errorf("a task of another kind: %v", err)
+	}
+}
+
+func TestALateEvictionLeavesReplicationAsynchronous(t *testing.T) {
+	tier.Lab(t)
+	a, _ := withForeignReplica(t)
+	_, seen, err := a.replication.replicas.current(a.ctx())
+	must(t, err)
+	for _, unpair := range []func(){
+		func() { // it has ended before its reload
+			a.replication.sync.requested = namesSetting(nil)
+			a.do("ALTER SYSTEM SET synchronous_standby_names = ''")
+		},
+		func() { must(t, a.Unpair(a.ctx())) },
+	} {
+		unpair()
+		note := a.pg.data().Note()
+		if err := a.replication.rename(a.ctx(), nil, seen); !errors.Is(err, errNamesChanged) || a.awaited() != "" || a.pg.data().Note() != note {
+			t.Errorf("commits wait for %q, and the note is %+v: %v", a.awaited(), a.pg.data().Note(), err)
+		}
+	}
+}

@@ -1,0 +1,330 @@
+package postgresql
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/database/internal/runner"
+	"github.com/solevip/solevip/database/internal/unit"
+	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/commits"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/database/postgresql/internal/kept"
+	"github.com/solevip/solevip/database/postgresql/internal/logins"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/database/postgresql/internal/settings"
+	"github.com/solevip/solevip/database/postgresql/internal/slots"
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// probe reads the server's state. It changes neither the server nor its files.
+type probe struct {
+	pg        *instance
+	conns     *connections
+	lifecycle *lifecycle
+	replicas  *replicas
+	archive   *archive
+	logical   *logicalSlots
+	account   *account
+	reads     *runner.Lane
+
+	logins     logins.Probe
+	meter      meter
+	nameCheck  runner.Cache[nameCheck]
+	exemptions settings.Exemptions
+	commits    commits.Watch
+	ran        atomic.Bool // the last check found a postmaster
+
+	mu   sync.Mutex
+	last answer
+	rare rareProblems
+}
+
+// answer is the result of the examinations so far.
+type answer struct {
+	err   error          // of the newest
+	state database.State // from the newest that succeeded
+	stamp string         // from before that one
+	at    time.Time      // when the server last responded
+}
+
+const (
+	checkTime   = 900 * time.Millisecond // limits the whole of [Server.Look]
+	examineTime = 5 * time.Second        // limits one examination of the local server
+	answerLasts = 3 * time.Second        // is how long an answer is used while the next one is late
+	errLocked   = "55P03"
+)
+
+func (p *probe) observe(ctx context.Context) database.State {
+	restarting := p.lifecycle.restarting.Load()
+	state := p.check(ctx)
+	if !state.Up && (restarting || p.lifecycle.restarting.Load()) {
+		// A step restarts the server. If it counted as down, the node would give up the group.
+		state = database.State{Up: true, Life: p.pg.data().Note().Life, Lag: -1}
+	}
+	if !state.Up {
+		state.Problems = p.lifecycle.spaces.Explain(p.pg.exchange(), state.Problems)
+	}
+	state.FullDisk = local.FullDisk(p.pg.directories())
+	state.Copy = local.CopyID(p.pg.data().Path(datadir.ControlFile)) // the server and pg_rewind write it in place
+	return state
+}
+
+// check asks the kernel first, because sessions keep working while the postmaster accepts no
+// logins.
+func (p *probe) check(ctx context.Context) database.State {
+	if p.lifecycle.lingers() || p.ended(ctx) {
+		switch {
+		case p.lifecycle.rewinds.Load():
+			return database.State{Lag: -1, Process: p.lifecycle.processState(), Problems: []database.Problem{rewinding}}
+		case p.pg.data().RewindUnfinished():
+			return p.down(errRuined)
+		}
+		return p.unavailable("PostgreSQL is not running")
+	}
+	p.reads.Start(context.Background(), "login", func(ctx context.Context) {
+		if p.logins.Due() {
+			p.logins.Run(ctx)
+		}
+	})
+	ctx, cancel := context.WithTimeoutCause(ctx, checkTime, errors.New("no response within a second"))
+	defer cancel()
+	switch {
+	case p.lifecycle.crashed():
+		return p.down(errors.New("a server process has crashed"))
+	case p.pg.kernel().Stopped():
+		return p.hangs("the postmaster is suspended (kill -CONT resumes it)")
+	case p.logins.Hangs():
+		return p.hangs("the postmaster accepts no connections")
+	case p.pg.kernel().Stopping():
+		state := p.hangs("the server is shutting down")
+		state.Due = []dbstate.Task{dbstate.EndOwnSessions}
+		return state
+	}
+	p.conns.warm()
+	state, err := p.next(ctx)
+	if err == nil {
+		return state
+	}
+	if state = p.down(err); state.Process == database.ProcessRuns && p.conns.checks.LockedOut() && !p.logins.Overdue() {
+		rejected, _ := errors.AsType[*database.LoginError](err)
+		if rejected = cmp.Or(rejected, p.logins.Rejection()); rejected != nil { // this login may only be slow
+			return rejected.State()
+		}
+		state.Process, state.Problems = database.ProcessUnknown, append(state.Problems, p.logins.Problems(kept.Full(err))...)
+	}
+	return state
+}
+
+// ended reports whether no postmaster runs or listens. A child forked just before the postmaster
+// died still has its socket, so the first check afterwards waits for it to close.
+func (p *probe) ended(ctx context.Context) bool {
+	runs := p.pg.postmaster().Runs()
+	if ran := p.ran.Swap(runs); ran && !runs {
+		poll.Briefly(ctx, orphanTime, func() (bool, error) { return !pgsql.Listens(p.pg.endpoint().Socket()) || p.pg.postmaster().Runs(), nil })
+	}
+	return !runs && !pgsql.Listens(p.pg.endpoint().Socket())
+}
+
+// next returns the result of an examination that began after the call, if that comes in time. Only
+// one runs at a time, and it continues after its caller has given up.
+func (p *probe) next(ctx context.Context) (database.State, error) {
+	const name = "examine"
+	if !p.reads.Running(name).Wait(ctx) {
+		return p.late(context.Cause(ctx))
+	}
+	switch job, _ := p.reads.Start(context.Background(), name, p.refresh); {
+	case job == nil: // the driver was stopped
+		return database.State{}, context.Canceled
+	case !job.Wait(ctx):
+		return p.late(context.Cause(ctx))
+	}
+	last := p.lastAnswer()
+	if pgsql.HasCode(last.err, errLocked) {
+		return p.late(last.err)
+	}
+	return last.state, last.err
+}
+
+func (p *probe) refresh(ctx context.Context) {
+	ctx, cancel := context.WithTimeoutCause(ctx, examineTime, errors.New("no response in time"))
+	defer cancel()
+	stamp := p.stamp()
+	state, err := p.examine(ctx)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch p.last.err = err; {
+	case err == nil:
+		p.last = answer{state: state, stamp: stamp, at: time.Now()}
+	case pgsql.HasCode(err, errLocked): // that is a response, too
+		p.last.at, p.last.state.Stall = time.Now(), database.Stall{On: database.OnLock, Detail: "a session has locked a system catalog"}
+	}
+}
+
+func (p *probe) lastAnswer() answer {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	last := p.last
+	last.state.Problems = slices.Clone(last.state.Problems)
+	return last
+}
+
+// late returns the last answer, marked as unsure, so that a slow server counts as up. It returns
+// err if that answer is no longer valid.
+func (p *probe) late(err error) (database.State, error) {
+	stamp, standby, last := p.stamp(), p.pg.data().StartsAsStandby(), p.lastAnswer()
+	if promoting := standby == last.state.Writable; promoting || time.Since(last.at) > answerLasts || stamp != last.stamp {
+		return database.State{}, err
+	}
+	last.state.Unsure, last.state.Log = "the database server responds slowly", nil
+	return last.state, nil
+}
+
+// stamp changes with every step that makes an answer wrong.
+func (p *probe) stamp() string {
+	settings, _ := p.pg.data().Read(datadir.SettingsFile)
+	return fmt.Sprint(p.pg.postmaster(), p.pg.data().StartsAsStandby(), p.pg.data().Note(), string(settings))
+}
+
+// examine queries the server's state.
+func (p *probe) examine(ctx context.Context) (database.State, error) {
+	first := p.pg.postmaster()
+	c, err := p.conns.take(ctx, p.conns.checks)
+	if err != nil {
+		return database.State{}, err
+	}
+	f, err := c.facts(ctx)
+	if err != nil {
+		c.Close()
+		return database.State{}, err
+	}
+	if !f.Standby() && f.Activity["full"] != "t" { // the progress poll must not take one of the last connections
+		p.conns.polls.Warm()
+	}
+	var life *postmaster.Life
+	if f.Settings["restart_after_crash"] == "off" {
+		life = &postmaster.Life{First: first, Checkpointer: p.pg.kernel().Child(f.Activity["checkpointer"])}
+	}
+	p.lifecycle.endsAtCrash.Store(life)
+	state := f.State()
+	if f.Server["paused"] == "t" && !p.pg.limits().Suffice(ctx, f.Settings) {
+		state.Replay.Blocked = ""
+	}
+	state.Problems, err = p.problems(ctx, c, f)
+	state.Problems = append(state.Problems, p.account.problems(ctx, c, f)...)
+	if !f.Standby() {
+		if r, _ := c.Row(ctx, p.commits.Question(p.conns.heartbeatPID.Load())); r != nil {
+			state.Commits, state.Stall = p.commits.Read(r)
+		}
+	}
+	c.Close() // the queries of other nodes need it
+	if f.Standby() {
+		state.Acknowledges = state.Acknowledges && !p.nameOutdated(ctx, f)
+	} else {
+		a := p.replicas.identify(ctx, f)
+		acks := a.Acks()
+		acks.Process, acks.Evicted, acks.StillWaiting = fmt.Sprint(first), uint64(f.Note.Doubt), f.WaitProblems() != nil
+		state.Answering, state.Acks = a.Addresses(), &acks
+		state.Problems = append(state.Problems, a.Problems()...)
+		for _, slot := range slots.Abandoned(f, a) {
+			state.Problems = append(state.Problems, database.Problem{Code: problem.SlotKeepsLog, Text: "the standby's previous slot " + slot + " is unused and retains WAL", Mendable: true})
+		}
+	}
+	if err != nil {
+		state.Unsure = "PostgreSQL's settings could not be read: " + err.Error()
+	}
+	state.Problems = slices.Concat(state.Problems, p.unitProblems(), p.pg.exchange().Kept(), p.archive.paused(f),
+		p.logins.Problems(f.Activity["full"] == "t"), f.WaitProblems())
+	return state, nil
+}
+
+func (p *probe) hangs(why string) database.State {
+	state := p.down(errors.New(why + ", so no client can log in"))
+	state.Hangs = state.Process == database.ProcessRuns
+	return state
+}
+
+func (p *probe) down(err error) database.State {
+	return p.unavailable("PostgreSQL is not responding: " + err.Error())
+}
+
+func (p *probe) unavailable(text string) database.State {
+	down := database.Problem{Code: problem.ServerDown, Text: text, Warns: true}
+	return database.State{Lag: -1, Process: p.lifecycle.processState(), Problems: []database.Problem{down}}
+}
+
+// awaitUp repeats the check like [database.AwaitAnswer], because a silent server may only be busy.
+func (p *probe) awaitUp(ctx context.Context) database.State {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	for {
+		if state := p.observe(ctx); state.Up || !poll.Sleep(ctx, 100*time.Millisecond) {
+			return state
+		}
+	}
+}
+
+func (p *probe) stopped() database.Stop { return unit.Named(p.pg.o.Unit).Stopped() }
+
+func (p *probe) awaitExit(ctx context.Context) error {
+	return local.ProcessOf(p.pg.postmaster().ID).AwaitExit(ctx)
+}
+
+// meter is what [Server.Progress] found at its last poll.
+type meter struct {
+	mu                 sync.Mutex
+	written, confirmed wal.LSN
+}
+
+// The views over these functions would copy the state of every session for each poll.
+const (
+	progressQuery = `SELECT current_setting('synchronous_standby_names') <> '' AS waits,
+	CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END AS written,
+	COALESCE((SELECT max(flush_lsn) FROM pg_stat_get_wal_senders() WHERE sync_state IN ('sync', 'quorum')), '0/0') AS confirmed`
+	clientsQuery = `SELECT 1 FROM pg_stat_get_activity(NULL)
+	WHERE wait_event = 'SyncRep' AND (application_name NOT LIKE 'solevip%' OR client_addr IS NOT NULL) LIMIT 1`
+)
+
+// progress measures in WAL positions.
+func (p *probe) progress(ctx context.Context) (database.Progress, error) {
+	m := &p.meter
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c, err := p.conns.takeIdle(ctx, p.conns.polls)
+	if err != nil {
+		return database.Progress{}, err
+	}
+	defer c.Close()
+	r, err := c.Row(ctx, "EXECUTE progress")
+	if err != nil {
+		return database.Progress{}, err
+	}
+	written, err := wal.ParseLSN(r["written"])
+	if err != nil {
+		return database.Progress{}, err
+	}
+	confirmed, err := wal.ParseLSN(r["confirmed"])
+	if err != nil {
+		return database.Progress{}, err
+	}
+	out := database.Progress{Waits: r["waits"] == "t", Written: uint64(written), Confirmed: uint64(confirmed)}
+	out.Waiting = out.Waits && confirmed < written
+	behind := confirmed < m.written || confirmed == m.confirmed
+	m.written, m.confirmed = written, confirmed
+	if out.Waiting && behind {
+		client, err := c.Row(ctx, clientsQuery)
+		out.Client = client != nil || err != nil
+	}
+	return out, nil
+}

@@ -1,0 +1,159 @@
+//go:build linux
+
+package postgresql
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/test/tier"
+)
+
+// TestOnlyItsLogHasIt: the partner acknowledged writes that it hasn't applied, and restarts before
+// it takes over. It has them, and its life goes on.
+func TestOnlyItsLogHasIt(t *testing.T) {
+	tier.Lab(t)
+	a, b := newPair(t)
+	life := b.look().Life
+	b.do("SELECT pg_wal_replay_pause()")
+	a.do("SELECT pg_logical_emit_message(true, 'test', '')") // version 13 pauses at the next record
+	b.await("nothing is applied", func() bool {
+		return b.get("SELECT wait_event FROM pg_stat_activity WHERE backend_type = 'startup'") == "RecoveryPause"
+	})
+	orders := a.shop(3)
+	orders.more(50)
+	must(t, a.Kill(a.ctx()))
+	if n := b.get("SELECT count(*) FROM public.orders"); n != "0" {
+		t.Fatalf("%s orders are applied already", n)
+	}
+	must(t, b.Kill(b.ctx()))
+	must(t, b.Start(b.ctx(), database.Replica))
+	state, err := b.Complete(b.ctx())
+	must(t, err)
+	if state.Life != life {
+		t.Errorf("the life was %s and is %s", life, state.Life)
+	}
+	must(t, b.Open(b.ctx(), false))
+	b.has(orders)
+	if _, err := os.Stat(b.pg.data().Path(datadir.StandbyFile)); err == nil {
+		t.Error("an open server has standby.signal: it would stop writing when one of its processes crashes")
+	}
+}
+
+// child finds one of the server's by what it does.
+func (n *node) child(what string) local.Process {
+	for _, p := range n.pg.processes() {
+		if text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", p.ID)); strings.Contains(string(text), what) {
+			return p
+		}
+	}
+	n.t.Fatalf("%s has no %s", n.name, what)
+	return local.Process{}
+}
+
+// TestPairIsInForce: one process tells all others to wait, and until it has read the setting they
+// don't. A pair isn't proved before.
+func TestPairIsInForce(t *testing.T) {
+	tier.Lab(t)
+	a, b := newServers(t)
+	checkpointer := a.child("checkpointer")
+	must(t, checkpointer.Signal(syscall.SIGSTOP))
+	ctx, cancel := context.WithTimeout(a.ctx(), 2*time.Second)
+	defer cancel()
+	if err := a.Pair(ctx, b.peer); err == nil {
+		t.Error("paired, though nobody waits yet")
+	}
+	must(t, checkpointer.Signal(syscall.SIGCONT))
+	must(t, a.Pair(a.ctx(), b.peer))
+	if state := a.look(); !state.Waits || len(state.Answering) != 1 || a.pg.data().Note().With != b.pg.data().Note().Life {
+		t.Errorf("%+v", state)
+	}
+	a.do("ALTER SYSTEM SET synchronous_commit = local", "SELECT pg_reload_conf()")
+	a.await("it is seen that commits don't wait", func() bool { state := a.Look(a.ctx()); return state.Up && !state.Waits })
+	must(t, a.Pair(a.ctx(), b.peer))
+	a.await("they do again", func() bool { return a.Look(a.ctx()).Waits })
+}
+
+// TestFailedOpen: a promotion goes on when nobody waits for it any more, so the server is killed.
+func TestFailedOpen(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	a := newNode(t, "a")
+	must(t, a.Start(a.ctx(), database.Writer))
+	_, err := a.Complete(a.ctx())
+	must(t, err)
+	startup := a.child("startup")
+	must(t, startup.Signal(syscall.SIGSTOP))
+	ctx, cancel := context.WithCancel(a.ctx())
+	defer cancel()
+	opened := make(chan error, 1)
+	go func() { opened <- a.Open(ctx, false) }()
+	a.awaitFile(a.pg.data().Path("promote"))
+	time.AfterFunc(time.Second, cancel)
+	if err := <-opened; err == nil {
+		t.Error("it opened without its startup process")
+	}
+	if a.pg.runs() {
+		t.Error("it may open at any moment")
+	}
+	must(t, a.Start(a.ctx(), database.Writer))
+	if a.look().Writable {
+		t.Error("it opened by itself")
+	}
+}
+
+// TestOpenThatWaits: a server that must not go on alone acknowledges nothing before it has a
+// partner.
+func TestOpenThatWaits(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	a, b := newNode(t, "a"), newNode(t, "b")
+	must(t, a.Start(a.ctx(), database.Writer))
+	_, err := a.Complete(a.ctx())
+	must(t, err)
+	must(t, a.Open(a.ctx(), true))
+	orders := a.shop(2)
+	a.await("commits wait", func() bool { return a.Look(a.ctx()).Waiting == 2 })
+	if orders.count() > 0 {
+		t.Errorf("%d orders are acknowledged", orders.count())
+	}
+	must(t, b.Start(b.ctx(), database.Replica))
+	must(t, b.Follow(b.ctx(), a.peer, true))
+	must(t, a.Pair(a.ctx(), b.peer))
+	orders.more(10)
+}
+
+// TestALogThatEndsInsideARecord: the writer flushes whole pages of a long record, and dies before
+// the rest. The partner can never apply all that it has received, and opens all the same.
+func TestALogThatEndsInsideARecord(t *testing.T) {
+	tier.Lab(t)
+	a, b := newPair(t)
+	b.change("ALTER SYSTEM SET wal_retrieve_retry_interval = '1h'") // the take-over doesn't wait for that
+	orders := a.shop(1)
+	orders.more(5)
+	orders.stop()
+	c, err := a.conns.session(a.ctx())
+	must(t, err)
+	defer c.Drop()
+	must(t, c.Do(a.ctx(), "BEGIN")) // the end of a transaction would have the rest flushed
+	a.await("the partner has part of a record", func() bool {
+		must(t, c.Do(a.ctx(), "SELECT pg_logical_emit_message(false, 'test', repeat('x', 100000))"))
+		time.Sleep(300 * time.Millisecond) // the WAL writer's turn
+		return b.get("SELECT (pg_last_wal_receive_lsn() - '0/0') % 8192 = 0 AND pg_last_wal_receive_lsn() > pg_last_wal_replay_lsn()") == "true"
+	})
+	must(t, a.Kill(a.ctx()))
+	ctx, cancel := context.WithTimeout(b.ctx(), time.Minute)
+	defer cancel()
+	_, err = b.Complete(ctx)
+	must(t, err)
+	must(t, b.Open(ctx, false))
+	b.has(orders)
+}

@@ -1,0 +1,82 @@
+package postgresql
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+
+	"github.com/solevip/solevip/database"
+	accounts "github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
+	"github.com/solevip/solevip/database/postgresql/internal/slots"
+	"github.com/solevip/solevip/internal/db/dbstate"
+)
+
+// replication connects a standby to its primary, and controls for which standby a primary waits.
+type replication struct {
+	pg       *instance
+	conns    *connections
+	replicas *replicas
+	sync     *syncConfig
+	archive  *archive
+	logical  *logicalSlots
+	account  *account
+	role     *role
+	rewinder *rewinder
+	accounts *accounts.Store
+}
+
+func (r *replication) expect(e database.Expected) { r.replicas.setExpected(e) }
+
+func (r *replication) upkeep(ctx context.Context, task dbstate.Task) error {
+	switch task {
+	case dbstate.Evict:
+		return r.evict(ctx)
+	case dbstate.Confirm:
+		return r.confirm(ctx)
+	case dbstate.CancelWaits:
+		return r.sync.cancelWaits(ctx)
+	case dbstate.EndOwnSessions:
+		r.conns.endOwnSessions(ctx)
+		return nil
+	}
+	return errors.ErrUnsupported
+}
+
+func (r *replication) admit(ctx context.Context, node string, seen netip.Addr, m accounts.Message) (accounts.Message, error) {
+	return r.accounts.Admit(node, seen, m, func() {
+		if err := r.conns.with(func(c *session, ctx context.Context) error { return r.account.accept(ctx, c) })(ctx); err != nil {
+			r.pg.o.Log.Debug("member not admitted yet", "node", node, "err", err)
+		}
+	})
+}
+
+// fix evicts foreign replicas first.
+func (r *replication) fix(ctx context.Context) error {
+	return r.conns.withFacts(ctx, func(c *session, f replstate.Facts) (err error) {
+		if f.WaitProblems() != nil {
+			err = r.pg.exclusively(ctx, func() error { r.sync.startRelease(); return nil })
+		}
+		if !f.Standby() {
+			a := r.replicas.identify(ctx, f)
+			err = errors.Join(err, r.rename(ctx, c, a), slots.Drop(ctx, c, slots.Abandoned(f, a)))
+		}
+		if r.archive.paused(f) != nil {
+			err = errors.Join(err, c.resumeArchive(ctx))
+		}
+		if r.pg.autoconf().Draining() {
+			err = errors.Join(err, c.endDrain(ctx))
+		}
+		return errors.Join(err, c.requireSyncCommit(ctx), r.logical.fix(ctx, c, f), r.archive.retry(ctx, c), r.fixAccount(ctx, c, f))
+	})
+}
+
+// dropIdleSlots drops solevip's slots that no standby uses. A returning standby creates its own
+// again.
+func (r *replication) dropIdleSlots(ctx context.Context, c *session) {
+	err := c.Do(ctx, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active AND starts_with(slot_name, "+pgsql.Quote(slots.Prefix)+")")
+	if err != nil {
+		r.pg.o.Log.Warn("unused replication slots not dropped; they keep WAL up to max_slot_wal_keep_size", "err", err)
+	}
+}

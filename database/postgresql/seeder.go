@@ -1,0 +1,230 @@
+package postgresql
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/database/internal/unit"
+	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
+	"github.com/solevip/solevip/database/postgresql/internal/basebackup"
+	"github.com/solevip/solevip/database/postgresql/internal/install"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/internal/text/mask"
+	"github.com/solevip/solevip/proc"
+)
+
+// seeder sends base backups, and replaces the data with one or with the operator's backup.
+type seeder struct {
+	pg      *instance
+	conns   *connections
+	probe   *probe
+	process *process
+}
+
+func (s *seeder) send(ctx context.Context, to io.Writer) error {
+	c, err := s.conns.connect(ctx, "postgres")
+	if err != nil {
+		return err
+	}
+	defer c.Drop()
+	h, err := c.header(ctx)
+	if err != nil {
+		return err
+	}
+	// The WAL that is written during the backup is sent last. This slot retains it while the
+	// connection lasts.
+	slot := "solevip_copy_" + strconv.Itoa(int(c.Conn().PID()))
+	if err := c.Do(ctx, "SELECT pg_create_physical_replication_slot("+pgsql.Quote(slot)+", true, true)"); err != nil {
+		return err
+	}
+	s.pg.exchange().ShareLostAndFound()
+	if err := h.Write(to); err != nil {
+		return err
+	}
+	if len(h.Spaces) > 0 {
+		return s.sendSpaces(ctx, h.Version, to)
+	}
+	out := &local.Framed{To: to}
+	command := s.pg.programs.Command("pg_basebackup", out, "--pgdata=-", "--format=tar", "--wal-method=fetch", "--checkpoint=fast", "--no-password",
+		"--host="+s.pg.o.Socket, fmt.Sprintf("--port=%d", s.pg.o.Port), "--username="+s.pg.o.User)
+	if s.pg.o.Password != "" {
+		command.Env = append(command.Env, "PGPASSWORD="+s.pg.o.Password)
+	}
+	result, err := proc.Run(ctx, command)
+	switch {
+	case out.Err != nil:
+		return fmt.Errorf("send the base backup: %w", out.Err)
+	case err != nil:
+		return fmt.Errorf("take the base backup: %w", err)
+	case result.Code != 0:
+		return fmt.Errorf("take the base backup: pg_basebackup ended with status %d: %s", result.Code, mask.Secrets(result.LastLine(), []string{s.pg.o.Password}))
+	}
+	return out.Close()
+}
+
+func (s *seeder) sendSpaces(ctx context.Context, version string, to io.Writer) error {
+	config, err := s.pg.endpoint().ReplicationConfig()
+	if err != nil {
+		return err
+	}
+	conn, err := pgconn.ConnectConfig(ctx, config)
+	if err == nil {
+		defer conn.Conn().Close()
+		err = basebackup.Send(ctx, conn, version, to)
+	}
+	if err != nil {
+		return fmt.Errorf("take the base backup: %w", err)
+	}
+	return nil
+}
+
+// header says how large the server's data are, and where.
+func (c *session) header(ctx context.Context) (h basebackup.Header, err error) {
+	all, err := c.All(ctx, `SELECT current_setting('server_version_num')::int / 10000 AS version, (SELECT sum(pg_database_size(oid)) FROM pg_database) AS bytes;
+		SELECT oid, spcname, pg_tablespace_location(oid) AS dir, pg_tablespace_size(oid) AS bytes FROM pg_tablespace WHERE spcname NOT IN ('pg_default', 'pg_global')`)
+	if err != nil {
+		return h, err
+	}
+	h.Version, h.Spaces = all[0][0]["version"], spacesIn(all[1])
+	h.Bytes, _ = strconv.ParseUint(all[0][0]["bytes"], 10, 64)
+	return h, nil
+}
+
+func spacesIn(rows []pgsql.Row) (all []local.Space) {
+	for _, r := range rows {
+		bytes, _ := strconv.ParseUint(r["bytes"], 10, 64)
+		all = append(all, local.Space{ID: r["oid"], Name: r["spcname"], Dir: r["dir"], Bytes: bytes})
+	}
+	return all
+}
+
+func (s *seeder) checkReplace(context.Context) (string, error) { return s.pg.o.Data, nil }
+
+func (s *seeder) received() uint64 { return s.pg.exchange().Received() }
+
+func (s *seeder) replace(ctx context.Context, from io.Reader) error {
+	return s.replaceWith(ctx, func() error { return basebackup.Unpack(ctx, s.pg.exchange(), from) }, func(ctx context.Context) error {
+		err := s.pg.autoconf().Configure(autoconf.Set("primary_conninfo", ""))
+		if err == nil {
+			err = s.process.recover(ctx)
+		}
+		if err != nil {
+			return fmt.Errorf("the server doesn't start with the base backup, so the old data were restored: %w", err)
+		}
+		return nil
+	})
+}
+
+// replaceWith replaces the data with what fill has received. The old data come back if start fails.
+func (s *seeder) replaceWith(ctx context.Context, fill func() error, start func(context.Context) error) error {
+	swap := s.pg.exchange()
+	if s.pg.runs() && s.probe.awaitUp(ctx).Writable {
+		return errors.New("this server is writable, so its data aren't replaced")
+	}
+	if err := swap.Begin(); err != nil {
+		return err
+	}
+	if err := fill(); err != nil {
+		return errors.Join(err, swap.Discard())
+	}
+	ctx, finished := local.Finishing(ctx)
+	defer finished()
+	if err := s.prepareExchange(ctx, swap); err != nil {
+		return errors.Join(err, swap.Discard())
+	}
+	if err := swap.Do(); err != nil {
+		return errors.Join(err, swap.Undo())
+	}
+	ruined := s.pg.data().RewindUnfinished()
+	err := errors.Join(os.RemoveAll(s.pg.data().RewindDir()), s.pg.data().NewIncarnation())
+	if err == nil {
+		err = start(ctx)
+	}
+	if err == nil {
+		gauge.Wait(ctx, "moving the old data aside")
+		if err := cmp.Or(swap.Forget(), swap.MoveKeptOut()); err != nil {
+			s.pg.o.Log.Warn("the old data stay inside the data directory", "err", err)
+		}
+		return nil
+	}
+	gauge.Wait(ctx, "the rebuild did not finish; putting the previous data directory back")
+	return errors.Join(err, s.rollBack(context.WithoutCancel(ctx), swap, ruined))
+}
+
+// prepareExchange stops the server, and copies its configuration files to the new data.
+func (s *seeder) prepareExchange(ctx context.Context, swap local.Exchange) error {
+	gauge.Wait(ctx, "syncing the base backup to disk")
+	if err := swap.Claim(); err != nil {
+		return err
+	}
+	gauge.Wait(ctx, "stopping the server and replacing its data directory")
+	if !s.isEmpty(ctx) {
+		if err := swap.KeepOld(); err != nil {
+			return err
+		}
+	}
+	if s.pg.runs() {
+		if err := s.process.stop(ctx); err != nil {
+			return err
+		}
+	}
+	if s.pg.data().RewindUnfinished() { // an interrupted rewind left the server's own settings beside the data
+		if err := swap.RestoreOwn(s.pg.data().RewindDir()); err != nil {
+			return err
+		}
+	}
+	if err := unit.Named(s.pg.o.Unit).ForgetStop(); err != nil { // a requested rebuild starts a stopped server
+		return err
+	}
+	return swap.Adopt()
+}
+
+// rollBack brings the old data back. The keeper waits for a start that takes longer.
+func (s *seeder) rollBack(ctx context.Context, swap local.Exchange, ruined bool) error {
+	const within = 30 * time.Second
+	killing, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	if err := s.process.kill(killing); err != nil {
+		return err
+	}
+	if err := swap.Undo(); err != nil {
+		return err
+	} else if ruined {
+		return swap.SaveOwn(s.pg.data().RewindDir())
+	} else if !install.HasData(s.pg.o.Data) {
+		return nil
+	}
+	ctx, cancel = context.WithTimeout(ctx, within)
+	defer cancel()
+	return s.process.start(ctx, database.Replica) // without its source a delayed standby would apply all at once
+}
+
+// countUserObjects counts what users made: other databases, and objects in this one. The server
+// gives those the numbers from 16384 on.
+const countUserObjects = `SELECT (SELECT count(*) FROM pg_database WHERE datname NOT IN ('postgres', 'template0', 'template1'))
+	+ (SELECT count(*) FROM pg_class WHERE oid >= 16384 AND relnamespace::regnamespace::text NOT IN ('solevip', 'pg_toast'))
+	+ (SELECT count(*) FROM pg_proc WHERE oid >= 16384)
+	+ (SELECT count(*) FROM pg_largeobject_metadata) AS n`
+
+// isEmpty reports whether the server says that it has no data of users.
+func (s *seeder) isEmpty(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	for _, name := range []string{"postgres", "template1"} {
+		if rows, err := s.conns.rowsIn(ctx, name, countUserObjects); err != nil || len(rows) != 1 || rows[0]["n"] != "0" {
+			return false
+		}
+	}
+	return true
+}
