@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/solevip/solevip/database/internal/control"
 )
 
 // busy is a server that answers no look until some time.
@@ -67,7 +69,7 @@ func TestAWriterThatMissesALookDuringAStepKeepsTheGroup(t *testing.T) {
 		b.server.fail("complete", errHangs)
 		want(t, b.after(time.Second/2), "server: complete")
 		b.server.missesLooks(time.Hour)
-		b.after(defaultDownAfter - lookEvery)
+		b.after(defaultDownAfter - control.CheckEvery)
 		if why := b.Fault(); why != "" || b.Report().Up {
 			t.Errorf("before the limit the fault is %q, and the server is up: %v", why, b.Report().Up)
 		}
@@ -96,7 +98,7 @@ func TestAPlannedMoveDoesNotKillABusyWriter(t *testing.T) {
 				b.prover.fail("start", errHangs)
 				b.after(1100 * time.Millisecond)
 				b.Keeper.mu.Lock()
-				b.o.DownAfter = row.downAfter
+				b.machine.DownAfter = row.downAfter
 				b.Keeper.mu.Unlock()
 				b.prover.missesLooks(row.silent)
 				if row.silent == time.Hour {
@@ -105,7 +107,7 @@ func TestAPlannedMoveDoesNotKillABusyWriter(t *testing.T) {
 				b.after(row.before)
 				began := time.Now()
 				err := b.Demote(t.Context(), 2*time.Second, true)
-				if kept := errors.Is(err, ErrKept); kept != (row.silent < time.Hour) || time.Since(began) > min(row.downAfter, leastTolerance)+lookEvery {
+				if kept := errors.Is(err, ErrKept); kept != (row.silent < time.Hour) || time.Since(began) > min(row.downAfter, control.LeastTolerance)+control.CheckEvery {
 					t.Errorf("after %v: %v", time.Since(began), err)
 				}
 				want(t, b.tape.take(), row.done...)

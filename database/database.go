@@ -1,10 +1,15 @@
-// Package database keeps the promise of the data behind a group: every write that a client was told
-// is committed is there after any single failure, and at no time do two servers accept writes.
+// Package database protects the data behind a group: every write that a client saw committed
+// survives any single failure, and at no time do two servers accept writes.
 //
-// A [Server] is the one on this machine; there is a package below for each kind. It does single steps, and
-// knows nothing of leases. In which order they come is decided here, and who has every acknowledged
-// write is agreed in the ledger (arbiter.Data): to add a partner, the server waits for it first, and then
-// the ledger says so; to go on alone, the ledger says so first, and then the server stops waiting.
+// A [Server] is the one on this node; there is a driver below for each kind. It performs single steps,
+// and knows nothing of leases. A [Keeper] checks the server, passes what it finds to the state machine
+// in internal/control, and performs the machine's actions.
+//
+// The ledger records who has every acknowledged write (arbiter.Data). So a standby is added on the
+// server first, and dropped in the ledger first.
+//
+// Released names say Writer for the primary, Partner for its synchronous standby, Open for promote,
+// Close for demote, and Look for check.
 package database
 
 import (
@@ -53,13 +58,6 @@ type Server interface {
 	// Replace replaces the data by a copy, and starts the server with it, closed. The old data stay until the
 	// copy is complete, and come back if it is not.
 	Replace(ctx context.Context, from io.Reader) error
-}
-
-// Trimmer is a [Server] that can't find out by itself which of its commits were never acknowledged.
-type Trimmer interface {
-	// Trim is called before a former writer starts, with the position at which its partner took over.
-	// It discards what the server has beyond that, as far as it safely can.
-	Trim(ctx context.Context, fork string) error
 }
 
 // Role is what a server that starts will be, as far as the ledger knows.

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/solevip/solevip/database/internal/control"
 )
 
 // ledgerIsLate is the start of an outage, when the other member still seems alive.
@@ -49,7 +51,7 @@ func TestWithoutLedgerCommitsWaitForThePartner(t *testing.T) {
 				steps = nil
 			}
 			b.partnerSays(ready, ledgerReturns)
-			want(t, b.after(lookEvery), steps...)
+			want(t, b.after(control.CheckEvery), steps...)
 		})
 	}
 }
@@ -61,7 +63,7 @@ func TestWithoutLedgerAPartnersOldReportEndsNoPartnership(t *testing.T) {
 		b.partnerSays(old, ledgerReturns)
 		want(t, b.after(3*time.Second))
 		b.partnerSays(old, func(g *Standing) { g.Members[1].Outdated = false })
-		if did := b.after(lookEvery); !slices.Contains(did, "ledger: arbiter.Alone") {
+		if did := b.after(control.CheckEvery); !slices.Contains(did, "ledger: arbiter.Alone") {
 			t.Errorf("a current report of missing heartbeats led to %q", did)
 		}
 	})

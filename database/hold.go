@@ -5,33 +5,11 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/internal/db/hold"
 )
-
-// Meter is a [Server] that says cheaply whether commits wait for the partner.
-type Meter interface {
-	// Progress is called several times a second on an open server, beside any step, and never
-	// beside itself.
-	Progress(ctx context.Context) (Progress, error)
-}
-
-// Progress is how far the partner has confirmed the writer's commits.
-type Progress struct {
-	// Waits says that the wait for a replica is switched on.
-	Waits bool
-	// Waiting says that the partner owes an answer. A wait for a lock or for the local disk doesn't
-	// count.
-	Waiting bool
-	// Client says that a commit waits for that answer, or was cut short without it, and isn't
-	// solevip's own. It may be left false until a wait has lasted from one call to the next.
-	Client bool
-	// The partner has all commits up to this call once Confirmed has reached this Written. The unit
-	// is the server's own.
-	Written, Confirmed uint64
-}
 
 // Guard holds back the server's answers to the clients of a group's addresses. A hold outlasts
 // this process.
@@ -52,14 +30,11 @@ const (
 	progressWithin = 2 * time.Second
 	// quickRetries is how many polls fail before they pause: a server may log each refused login.
 	quickRetries = 3
-	// loginsRecover covers TCP's retransmission after a hold, and the time that a driver keeps
-	// its warning about slow logins.
-	loginsRecover = 20 * time.Second
 )
 
-// holder polls an open server, and has the guard do what package hold decides. Its methods do
+// replyHold polls a writable server, and has the guard do what package hold decides. Its methods do
 // nothing on nil.
-type holder struct {
+type replyHold struct {
 	meter  Meter
 	guard  Guard
 	ledger func() hold.Ledger
@@ -67,72 +42,40 @@ type holder struct {
 	log    *slog.Logger
 	slow   func() // is called when the server begins to leave polls unanswered
 	wake   signal
-	held   atomic.Bool // as the guard has it
-
-	releasedAt         atomic.Int64 // by clock; 0 if never
-	owed, clientWaited atomic.Int64 // [hold.Machine.Waited], as of the last step
+	record func(control.Event)
 
 	turn    chan struct{} // guards the rest, and is kept while the guard is called
 	open    bool          // from begin until end: also while the server is being closed
 	term    uint64        // counts begin and end, so that a poll from before either is ignored
 	machine hold.Machine
-	since   time.Duration // when the hold began
-	answers bool          // the last step had a sample
-	failed  string        // the guard's last error; it is logged once
+	state   control.Replies // recorded at each unlock
+	since   time.Duration   // when the hold began
+	answers bool            // the last step had a sample
+	failed  string          // the guard's last error; it is logged once
 }
 
-// newHolder is nil unless the options have a guard, and a server that is a [Meter].
-func newHolder(o Options, ledger func() hold.Ledger, slow func()) *holder {
+// newReplyHold is nil unless the options have a guard, and a server that is a [Meter].
+func newReplyHold(o Options, ledger func() hold.Ledger, record func(control.Event), slow func()) *replyHold {
 	meter, can := o.Server.(Meter)
 	if !can || o.Guard == nil {
 		return nil
 	}
-	return &holder{
-		meter: meter, guard: o.Guard, ledger: ledger, clock: o.Clock, log: o.Log.With("group", o.Group),
-		slow: slow, wake: newSignal(), turn: make(chan struct{}, 1),
+	return &replyHold{
+		meter: meter, guard: o.Guard, ledger: ledger, clock: o.Clock, log: o.Log,
+		record: record, slow: slow, wake: newSignal(), turn: make(chan struct{}, 1),
 	}
 }
 
-// ledgerForHold is what the ledger says, as far as it may end a hold.
-func (k *Keeper) ledgerForHold() hold.Ledger {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	switch g := k.standing; {
-	case g.Data.IsDetached():
-		return hold.Detached
-	case g.Data.Writer == g.Self && g.Epoch != 0 && g.Data.Epoch == g.Epoch && g.Data.Partner == "":
-		return hold.Alone
-	}
-	return hold.Paired
-}
-
-func (h *holder) lock() (unlock func()) {
+func (h *replyHold) lock() (unlock func()) {
 	h.turn <- struct{}{}
-	return func() { <-h.turn }
-}
-
-// owedFor is how long the partner has owed its oldest answer.
-func (h *holder) owedFor() time.Duration {
-	if h == nil {
-		return 0
+	return func() {
+		h.record(h.state)
+		<-h.turn
 	}
-	return time.Duration(h.owed.Load())
-}
-
-// holds reports whether answers are held back.
-func (h *holder) holds() bool { return h != nil && h.held.Load() }
-
-// delayedLogins reports whether a hold explains slow logins: it also holds the server's greeting.
-func (h *holder) delayedLogins() bool {
-	if h == nil {
-		return false
-	}
-	held, released := h.held.Load(), time.Duration(h.releasedAt.Load())
-	return held || released != 0 && h.clock() < released+loginsRecover
 }
 
 // begin starts to watch a server that is open. A hold that is in place goes on.
-func (h *holder) begin() {
+func (h *replyHold) begin() {
 	if h == nil {
 		return
 	}
@@ -147,14 +90,14 @@ func (h *holder) begin() {
 
 // end discards what is held. The server must be closed: otherwise a client could connect again,
 // and repeat its write.
-func (h *holder) end() {
+func (h *replyHold) end() {
 	if h == nil {
 		return
 	}
 	defer h.lock()()
 	h.open = false
 	h.term++
-	h.noteWaits(0, 0)
+	h.state.Owed, h.state.ClientWaited = 0, 0
 	if h.guard.Holds() {
 		if err := h.guard.Discard(); err != nil {
 			h.log.Error("can't reset the client connections whose replies are held back for the standby; these clients keep waiting", "error", err)
@@ -162,11 +105,11 @@ func (h *holder) end() {
 		}
 		h.log.Warn("reset the client connections that were waiting for the synchronous standby; those clients get an error, not a successful commit")
 	}
-	h.held.Store(false)
+	h.state.Held = false
 }
 
-// run polls while the server is open, until ctx ends. A hold stays in place then.
-func (h *holder) run(ctx context.Context) {
+// run polls while the server is writable, until ctx ends. A hold stays in place then.
+func (h *replyHold) run(ctx context.Context) {
 	if h == nil {
 		return
 	}
@@ -182,7 +125,7 @@ func (h *holder) run(ctx context.Context) {
 
 // watch polls until the term is over. While the server is slow to answer, a second goroutine
 // decides without it. That one sleeps otherwise: to wake it would cost more than the poll.
-func (h *holder) watch(ctx context.Context) {
+func (h *replyHold) watch(ctx context.Context) {
 	term := h.adopt()
 	tick, late := time.NewTicker(hold.Every), time.NewTicker(hold.Every)
 	defer tick.Stop()
@@ -220,33 +163,33 @@ func ticks(ctx context.Context, tick <-chan time.Time) bool {
 }
 
 // adopt takes over a hold that an earlier process left, and returns the term.
-func (h *holder) adopt() (term uint64) {
+func (h *replyHold) adopt() (term uint64) {
 	now := h.clock()
 	defer h.lock()()
 	if h.open && h.guard.Holds() {
 		h.machine, h.since = hold.Inherited(), now
-		h.held.Store(true)
+		h.state.Held = true
 		h.log.Warn("solevip has restarted, and keeps blocking replies to clients on the VIP until the standby confirms their commits")
 	}
 	return h.term
 }
 
 // poll is nil if the server gave no answer.
-func (h *holder) poll(ctx context.Context, pause bool) *hold.Sample {
-	if pause && !ticks(ctx, time.After(lookEvery)) || h.ledger() == hold.Detached {
+func (h *replyHold) poll(ctx context.Context, pause bool) *hold.Sample {
+	if pause && !ticks(ctx, time.After(control.CheckEvery)) || h.ledger() == hold.Detached {
 		return nil
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, progressWithin, errors.New("no response in time"))
 	defer cancel()
 	p, err := h.meter.Progress(ctx)
 	if err != nil {
-		return nil // the keeper's look reports a server that doesn't answer
+		return nil // the keeper's check reports a server that doesn't answer
 	}
 	return (*hold.Sample)(&p)
 }
 
 // step decides, and has the guard follow. It reports whether the term goes on.
-func (h *holder) step(term uint64, s *hold.Sample) bool {
+func (h *replyHold) step(term uint64, s *hold.Sample) bool {
 	now, ledger := h.clock(), h.ledger()
 	defer h.lock()()
 	if !h.open || h.term != term {
@@ -263,25 +206,20 @@ func (h *holder) step(term uint64, s *hold.Sample) bool {
 		h.failed = err.Error()
 		h.log.Error("the firewall rules can't hold or release replies to clients; retrying", "error", err)
 	}
-	if s != nil || h.held.Load() { // a poll without an answer doesn't show that anybody still waits
-		h.noteWaits(h.machine.Waited(now))
+	if s != nil || h.state.Held { // a poll without an answer doesn't show that anybody still waits
+		h.state.Owed, h.state.ClientWaited = h.machine.Waited(now)
 	} else if ledger == hold.Detached {
-		h.noteWaits(0, 0)
+		h.state.Owed, h.state.ClientWaited = 0, 0
 	}
 	return true
 }
 
-func (h *holder) noteWaits(owed, client time.Duration) {
-	h.owed.Store(int64(owed))
-	h.clientWaited.Store(int64(client))
-}
-
-func (h *holder) apply(now time.Duration, v hold.Verdict) error {
-	switch held := h.held.Load(); {
+func (h *replyHold) apply(now time.Duration, v hold.Verdict) error {
+	switch held := h.state.Held; {
 	case v == hold.Held && !held:
 		h.since = now
 		if err := h.guard.Hold(); err != nil {
-			h.held.Store(h.guard.Holds())
+			h.state.Held = h.guard.Holds()
 			return err
 		}
 		h.log.Warn("blocking replies to clients on the VIP until the standby confirms their commits", "reason", v.String())
@@ -289,9 +227,9 @@ func (h *holder) apply(now time.Duration, v hold.Verdict) error {
 		if err := h.guard.Release(); err != nil {
 			return err
 		}
-		h.releasedAt.Store(int64(now))
+		h.state.ReleasedAt = now
 		h.log.Info("client traffic on the VIP flows again", "reason", v.String(), "after", (now - h.since).Round(time.Millisecond))
 	}
-	h.held.Store(v == hold.Held)
+	h.state.Held = v == hold.Held
 	return nil
 }

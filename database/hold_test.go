@@ -77,7 +77,7 @@ func playHold(t *testing.T, inherited bool, play func(s holdStory)) {
 		s := holdStory{t, server, k}
 		s.partnerIs("b")
 		k.Inherit(1)
-		go k.holder.run(t.Context())
+		go k.hold.run(t.Context())
 		play(s)
 	})
 }
@@ -183,9 +183,8 @@ func TestADemotionDiscardsHeldAnswersOnceTheServerIsClosed(t *testing.T) {
 
 func TestAHoldRaisesNoWarningAboutSlowLogins(t *testing.T) {
 	playHold(t, false, func(s holdStory) {
-		s.k.mu.Lock()
-		s.k.report.Problems = []Problem{{Code: problem.LoginsSlow, Warns: true}}
-		s.k.mu.Unlock()
+		s.becomes(State{Up: true, Writable: true, Problems: []Problem{{Code: problem.LoginsSlow, Warns: true}}}, Stop{})
+		s.k.check(s.Context())
 		warns := func(when string, want bool) {
 			if got := s.k.Report().Problems; (len(got) > 0) != want {
 				s.Errorf("%s: %v", when, got)

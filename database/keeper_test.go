@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database/internal/control"
 )
 
 // tape notes what was done, in order.
@@ -178,14 +179,16 @@ func (b *bench) agree(_ context.Context, c arbiter.Command) error {
 	if b.refuse != nil {
 		return b.refuse
 	}
+	g := b.machine.Standing()
 	switch c := c.(type) {
 	case arbiter.Open:
-		b.standing.Data = arbiter.Data{Writer: "db1", Epoch: c.Epoch}
+		g.Data = arbiter.Data{Writer: "db1", Epoch: c.Epoch}
 	case arbiter.Alone:
-		b.standing.Data.Partner, b.standing.Data.Life = "", ""
+		g.Data.Partner, g.Data.Life = "", ""
 	case arbiter.Pair:
-		b.standing.Data.Partner, b.standing.Data.Life = c.Partner, c.Life
+		g.Data.Partner, g.Data.Life = c.Partner, c.Life
 	}
+	b.machine.Step(0, control.Recorded{Standing: g})
 	return nil
 }
 
@@ -258,7 +261,7 @@ func TestAPairThatFailsLeavesNobodyWaiting(t *testing.T) {
 		b := newBench(t, 5*time.Second, s, g)
 		b.server.fail("pair", errHangs)
 		b.Inherit(3)
-		want(t, b.after(pairWithin+500*time.Millisecond), "server: pair with db2", "ledger: alone", "server: unpair")
+		want(t, b.after(addStandbyLimit+500*time.Millisecond), "server: pair with db2", "ledger: alone", "server: unpair")
 	})
 }
 
@@ -275,7 +278,7 @@ func TestAWaitThatIsNotInForceYetStaysSetWhileThePartnerAnswers(t *testing.T) {
 		b.server.mu.Lock()
 		b.server.state.Answering = nil
 		b.server.mu.Unlock()
-		want(t, b.after(lookEvery+lookEvery/2), "ledger: alone", "server: unpair")
+		want(t, b.after(control.CheckEvery+control.CheckEvery/2), "ledger: alone", "server: unpair")
 	})
 }
 
@@ -286,7 +289,7 @@ func TestWithNeverAloneAPairThatFailsEndsNoPartnership(t *testing.T) {
 		b := newBench(t, 0, open, g)
 		b.server.fail("pair", errHangs)
 		b.Inherit(3)
-		want(t, b.after(pairWithin+500*time.Millisecond), "server: pair with db2")
+		want(t, b.after(addStandbyLimit+500*time.Millisecond), "server: pair with db2")
 	})
 }
 
@@ -400,7 +403,7 @@ func TestAServerThatIsDownComesBackInItsRole(t *testing.T) {
 				b := newBench(t, 5*time.Second, State{}, row.g)
 				b.Inherit(row.g.Epoch)
 				want(t, b.after(5*time.Second), row.want...)
-				b.after(turnTime + lookEvery)
+				b.after(control.StandbyTurn + control.CheckEvery)
 				if fault := b.Fault(); fault != "" {
 					t.Errorf("it could not have the group: %s", fault)
 				}

@@ -1,8 +1,7 @@
 package database
 
 import (
-	"errors"
-
+	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -14,9 +13,7 @@ type LoginError struct {
 	Err     error
 }
 
-const loginRefused = "solevip can't log in to the database server"
-
-func (e *LoginError) Error() string { return loginRefused + ": " + e.Message }
+func (e *LoginError) Error() string { return control.LoginRefusedText + ": " + e.Message }
 func (e *LoginError) Unwrap() error { return e.Err }
 
 // Problem is the warning for the operator.
@@ -27,9 +24,4 @@ func (e *LoginError) Problem() Problem {
 // State is all that is known of the server when no earlier connection is left.
 func (e *LoginError) State() State {
 	return State{Lag: -1, LockedOut: true, Problems: []Problem{e.Problem()}}
-}
-
-func isLoginError(err error) bool {
-	_, is := errors.AsType[*LoginError](err)
-	return is
 }

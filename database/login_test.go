@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -19,7 +20,7 @@ func TestAPrimaryThatRejectsTheLoginIsLeftRunning(t *testing.T) {
 		b.after(1100 * time.Millisecond)
 		for range 2 { // two missed checks that are a minute apart are not one stall
 			b.stalls(func(s *State) { *s = State{Process: ProcessRuns} })
-			want(t, b.after(lookEvery))
+			want(t, b.after(control.CheckEvery))
 			b.prover.becomes(errRejected.State(), Stop{})
 			want(t, b.after(time.Minute))
 		}
@@ -29,9 +30,9 @@ func TestAPrimaryThatRejectsTheLoginIsLeftRunning(t *testing.T) {
 		if err := b.Demote(t.Context(), time.Second, true); !errors.Is(err, ErrKept) {
 			t.Errorf("a switchover ends with %v", err)
 		}
-		want(t, b.after(lookEvery))
+		want(t, b.after(control.CheckEvery))
 		b.prover.becomes(State{Process: ProcessGone}, Stop{})
-		if b.after(lookEvery); b.Fault() == "" {
+		if b.after(control.CheckEvery); b.Fault() == "" {
 			t.Error("a crash causes no failover")
 		}
 	})

@@ -55,3 +55,14 @@ type Flusher interface {
 	// any step, and may take minutes. The move goes on when it fails or ctx ends.
 	Flush(ctx context.Context) error
 }
+
+// Swapper is a [Server] that can follow its successor within moments of its demotion, without a restart.
+// After a switchover the two swap their roles before clients come, so no commit is asynchronous.
+type Swapper interface {
+	// StepDown is called on the previous primary when its demotion is final: no [Server.Reopen] follows. It
+	// may begin what shortens the next [Server.Follow], and doesn't wait for that.
+	StepDown(ctx context.Context)
+	// PrepareSwap is called on the successor after [Server.Complete]. Afterwards a replica that has
+	// all of its log can connect at once. The switchover goes on when it fails.
+	PrepareSwap(ctx context.Context) error
+}

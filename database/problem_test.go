@@ -9,20 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/solevip/solevip/internal/problem"
 )
-
-func TestProblemsGetTheirGroupAndAFullDisk(t *testing.T) {
-	s := State{FullDisk: "/data", Problems: []Problem{{Code: problem.DiskLow}, {Remedy: "to write it", Verb: "init"}}}
-	got := problemsIn(s, "my orders")
-	if len(got) != 2 || got[0].Advice() != "to write it: solevip db init 'my orders'" || got[1].Code != problem.DiskFull || !got[1].Warns {
-		t.Errorf("%+v", got)
-	}
-	if s.Problems[1].Command != "" {
-		t.Error("the server's own list was changed")
-	}
-}
 
 // Most problems show only on a real server that is broken in one way, so this reads the source.
 func TestEveryProblemOfAServerHasACode(t *testing.T) {
@@ -57,9 +44,9 @@ func problemLiterals(node ast.Node) (out []*ast.CompositeLit) {
 		return nil
 	}
 	switch types.ExprString(literal.Type) {
-	case "database.Problem":
+	case "database.Problem", "dbstate.Problem":
 		out = append(out, literal)
-	case "[]database.Problem":
+	case "[]database.Problem", "[]dbstate.Problem":
 		for _, e := range literal.Elts {
 			if inner, is := e.(*ast.CompositeLit); is {
 				out = append(out, inner)

@@ -18,15 +18,13 @@ type Quote struct {
 // Quotes are the messages that the report leaves out: those of its problems, and that of the last
 // step that failed with one. That stays after a success, because the history still names the failure.
 func (k *Keeper) Quotes() (out []Quote) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	for _, p := range k.report.Problems {
+	for _, p := range k.view().State().Problems {
 		if !p.Private.IsZero() {
 			out = append(out, Quote{p.Text, p.Private})
 		}
 	}
-	if !k.quote.Message.IsZero() {
-		out = append(out, k.quote)
+	if last := k.quote.Load(); last != nil {
+		out = append(out, *last)
 	}
 	return out
 }
@@ -37,21 +35,8 @@ func (k *Keeper) keepQuote(err error) error {
 	if message.IsZero() {
 		return err
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.quote = Quote{"the last such failure: " + err.Error(), message}
+	k.quote.Store(&Quote{"the last such failure: " + err.Error(), message})
 	return fmt.Errorf("%w; %s", err, k.whereQuoted())
-}
-
-// pointToQuotes is a copy in which each problem with private text says how root reads it.
-func (k *Keeper) pointToQuotes(problems []Problem) []Problem {
-	problems = slices.Clone(problems)
-	for i, p := range problems {
-		if !p.Private.IsZero() {
-			problems[i].Text += "; " + k.whereQuoted()
-		}
-	}
-	return problems
 }
 
 func (k *Keeper) whereQuoted() string {

@@ -6,10 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
@@ -21,29 +24,39 @@ type Copying struct {
 	Left               time.Duration // of this phase
 }
 
+// copies tracks this node's rebuilds.
+type copies struct {
+	requested sync.Mutex  // held during one that an operator asked for
+	running   gauge.Gauge // of the owner of the role lane
+	preparing gauge.Gauge // of a rebuild that doesn't own the lane yet
+}
+
+func (c *copies) progress() Copying { return Copying(cmp.Or(c.running.Read(), c.preparing.Read())) }
+
 // Rebuild replaces this node's data by a copy. It refuses where that is what others would be copied from.
 //
-// Deprecated: it can't see a gap in the writer's log that ended after the copy began. Use [Keeper.RebuildFrom].
+// Deprecated: it can't see a gap in the primary's log that ended after the copy began. Use [Keeper.RebuildFrom].
 func (k *Keeper) Rebuild(ctx context.Context, from io.Reader) error {
-	return k.rebuild(ctx, new(k.stands()), func(ctx context.Context) error { return k.o.Server.Replace(ctx, from) })
+	return k.rebuild(ctx, new(k.view().Standing()), func(ctx context.Context) error { return k.o.Server.Replace(ctx, from) })
 }
 
 // RebuildFrom replaces this node's data by a copy that get begins. It refuses where that is what
 // others would be copied from.
 func (k *Keeper) RebuildFrom(ctx context.Context, get func() (io.ReadCloser, error)) error {
-	if !k.rebuilding.TryLock() {
+	if !k.copies.requested.TryLock() {
 		return errRebuilding
 	}
-	defer k.rebuilding.Unlock()
-	defer k.asking.Clear()
-	gauge.Wait(gauge.With(ctx, &k.asking), preparing(k.stands()))
-	if k.stands().gapMayEnd() {
+	defer k.copies.requested.Unlock()
+	defer k.copies.preparing.Clear()
+	gauge.Wait(gauge.With(ctx, &k.copies.preparing), preparing(k.view().Standing()))
+	if k.view().GapMayEnd() {
 		if err := k.endGap(ctx, get); err != nil {
 			return err
 		}
 	}
-	began := k.stands()
-	if err := began.whyNoCopy(); err != nil {
+	m := k.view()
+	began := m.Standing()
+	if err := m.WhyNoCopy(); err != nil {
 		return err
 	}
 	stream, err := get()
@@ -52,7 +65,7 @@ func (k *Keeper) RebuildFrom(ctx context.Context, get func() (io.ReadCloser, err
 	}
 	defer stream.Close()
 	return k.rebuild(ctx, &began, func(ctx context.Context) error {
-		k.asking.Clear()
+		k.copies.preparing.Clear()
 		gauge.Wait(ctx, preparing(began))
 		defer context.AfterFunc(ctx, func() { stream.Close() })() // a read that hangs ends, too
 		return k.o.Server.Replace(ctx, stream)
@@ -66,15 +79,6 @@ func preparing(g Standing) string {
 	return g.Data.Writer + " is preparing the base backup (a checkpoint, or a local clone)"
 }
 
-// copying prefers the work that has the turn to a copy that is only asked for.
-func (k *Keeper) copying() Copying { return Copying(cmp.Or(k.gauge.Read(), k.asking.Read())) }
-
-// gapMayEnd reports whether [Keeper.endGap] is worth an attempt.
-func (g Standing) gapMayEnd() bool {
-	writer := g.side(g.Data.Writer)
-	return writer.Gap && writer.Lacks == ""
-}
-
 // endGap begins a copy and throws it away. That ends the gap of a log that was reset. The copy itself
 // is of no use: it lacks whatever was left out after its beginning.
 func (k *Keeper) endGap(ctx context.Context, get func() (io.ReadCloser, error)) error {
@@ -83,23 +87,21 @@ func (k *Keeper) endGap(ctx context.Context, get func() (io.ReadCloser, error)) 
 		return err
 	}
 	stream.Close()
-	return k.awaitCopyable(ctx)
-}
-
-func (k *Keeper) stands() Standing {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.standing
+	ctx, cancel := context.WithTimeout(ctx, control.CheckEvery+control.CheckLimit+proof.Fresh)
+	defer cancel()
+	for k.view().WhyNoCopy() != nil && poll.Sleep(ctx, control.CheckEvery/10) { // until the primary's next report
+	}
+	return k.view().WhyNoCopy()
 }
 
 // rebuild has replace put a copy in place that began when the group stood so. Replace may
 // move that moment to when it has proved the copy whole.
 func (k *Keeper) rebuild(ctx context.Context, began *Standing, replace func(context.Context) error) error {
-	if err := k.take(ctx); err != nil {
+	if err := k.acquire(ctx); err != nil {
 		return err
 	}
-	defer k.give()
-	if err := cmp.Or(k.checkReplica(), k.stands().whyNoCopy()); err != nil {
+	defer k.release()
+	if err := cmp.Or(k.view().WhyNotReplica(), k.view().WhyNoCopy()); err != nil {
 		return err
 	}
 	err := k.withPrograms(ctx, func(ctx context.Context) error {
@@ -113,41 +115,20 @@ func (k *Keeper) rebuild(ctx context.Context, began *Standing, replace func(cont
 	return k.trustNewCopy(ctx, *began)
 }
 
-// checkReplica refuses to rebuild a server that is not a managed replica.
-func (k *Keeper) checkReplica() error {
-	k.mu.Lock()
-	g, serves := k.standing, k.serves != 0
-	k.mu.Unlock()
-	if g.Data.IsDetached() {
-		return errors.New("the database is detached")
-	}
-	if serves || g.Data.Writer == g.Self || g.Data.Writer == "" {
-		return fmt.Errorf("%s is the primary, so it cannot be rebuilt", g.Self)
-	}
-	return nil
-}
-
-// ReplaceChecker is a [Server] that can check a rebuild in advance.
-type ReplaceChecker interface {
-	// CheckReplace returns the directory that [Server.Replace] would replace, or the setting of this
-	// server that prevents it. It changes nothing.
-	CheckReplace(ctx context.Context) (dataDir string, err error)
-}
-
 // CheckRebuild returns the error with which [Keeper.RebuildFrom], or for a backup [Keeper.Restore],
 // would refuse before the transfer. It changes nothing. The directory is "" if it is unknown.
 func (k *Keeper) CheckRebuild(ctx context.Context, backup bool) (dataDir string, err error) {
-	if !k.rebuilding.TryLock() {
+	if !k.copies.requested.TryLock() {
 		return "", errRebuilding
 	}
-	k.rebuilding.Unlock()
-	switch g := k.stands(); {
+	k.copies.requested.Unlock()
+	switch m := k.view(); {
 	case backup:
-		err = cmp.Or(g.whyNoCopy(), g.checkHeartbeatKnown())
-	case g.Sealed || !g.gapMayEnd():
-		err = g.whyNoCopy()
+		err = cmp.Or(m.WhyNoCopy(), m.WhyNoBackup())
+	case m.Standing().Sealed || !m.GapMayEnd():
+		err = m.WhyNoCopy()
 	}
-	err = cmp.Or(k.checkReplica(), err)
+	err = cmp.Or(k.view().WhyNotReplica(), err)
 	if server, can := k.o.Server.(ReplaceChecker); can && err == nil {
 		return server.CheckReplace(ctx)
 	}
@@ -159,33 +140,64 @@ var ErrCopyNotTrusted = errors.New("the rebuild finished, but the ledger refused
 
 // trustNewCopy forgets what was known of the old data. The copy began when the group stood as g.
 func (k *Keeper) trustNewCopy(ctx context.Context, g Standing) error {
-	k.mu.Lock()
-	k.report.Extra, k.report.Failed, k.memory, k.missed = nil, "", memory{}, ""
-	k.report.Copy, k.report.made = "", made{is: true, seen: g.Data.Distrusts}
-	k.reported = k.looks.Load() // a look that has begun may be of the old data
-	k.mu.Unlock()
-	k.look(ctx)
-	switch err := k.enrol(ctx); {
+	k.record(control.Rebuilt{Distrusts: g.Data.Distrusts})
+	k.check(ctx)
+	switch err := k.registerCopy(ctx); {
 	case arbiter.RefusedAs(err) != "":
 		return fmt.Errorf("%w: %w", ErrCopyNotTrusted, err)
 	case err != nil: // it is tried again
-		k.o.Log.Warn("rebuilt data not registered in the ledger yet; retrying", "group", k.o.Group, "error", err)
+		k.o.Log.Warn("rebuilt data not registered in the ledger yet; retrying", "error", err)
 	}
 	return nil
 }
 
-// awaitCopyable is [Standing.whyNoCopy] with time for the writer's next report.
-func (k *Keeper) awaitCopyable(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, lookEvery+lookWithin+proof.Fresh)
-	defer cancel()
-	for {
-		err := k.stands().whyNoCopy()
-		if err == nil || ctx.Err() != nil {
-			return err
+// rebuildByItself replaces a third member's data by a copy of the primary's.
+func (k *Keeper) rebuildByItself(ctx context.Context, m *control.Machine) error {
+	ctx, end := gauge.Patient(ctx)
+	defer end()
+	g := m.Standing()
+	gauge.Wait(ctx, preparing(g))
+	// Only the transfer is given up. A copy that has arrived is put in place.
+	receiving, stop := cancelWhen(ctx, control.CheckEvery, func() error {
+		if !k.view().MayRebuild(g.Data.Writer, m.State().Copy) {
+			return context.Canceled
 		}
-		select {
-		case <-time.After(lookEvery / 10):
-		case <-ctx.Done():
-		}
+		return nil
+	})
+	defer stop()
+	stream, err := k.o.Copy(receiving, g.Data.Writer)
+	if err != nil {
+		return err
 	}
+	defer stream.Close()
+	fork, _ := m.Fork()
+	if err := k.o.Server.(Renewer).Renew(ctx, stream, *m.Errant(), fork); err != nil {
+		return err
+	}
+	return k.trustNewCopy(ctx, g)
+}
+
+// Vouch has the ledger trust the copy that this node has, on an operator's word.
+func (k *Keeper) Vouch(ctx context.Context) error {
+	if err := k.acquire(ctx); err != nil {
+		return err
+	}
+	defer k.release()
+	s := k.check(ctx)
+	if err := k.view().WhyNotVouch(s); err != nil {
+		return err
+	}
+	return k.registerCopy(ctx)
+}
+
+func (k *Keeper) registerCopy(ctx context.Context) error {
+	command, possible := k.view().TrustCommand()
+	if !possible {
+		return nil
+	}
+	err := k.o.Agree(ctx, command)
+	if err == nil || arbiter.RefusedAs(err) != "" {
+		k.record(control.CopyRegistered{})
+	}
+	return err
 }

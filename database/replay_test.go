@@ -4,8 +4,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/solevip/solevip/internal/db/proof"
 )
 
 func TestAStalledPrimaryFailsOverPastABlockedReplay(t *testing.T) {
@@ -21,27 +19,5 @@ func TestAStalledPrimaryFailsOverPastABlockedReplay(t *testing.T) {
 				t.Errorf("small backlog: %v, and the fault is %q", small, why)
 			}
 		})
-	}
-}
-
-func TestWhenReplayIsReportedAsBlocked(t *testing.T) {
-	advances := proof.Facts{Applying: true, Advancing: true}
-	for name, row := range map[string]struct {
-		blocked string
-		facts   proof.Facts
-		after   time.Duration
-		want    bool
-	}{
-		"by a query":               {"a query", proof.Facts{Unsure: "a query"}, 0, true},
-		"beside another doubt":     {"a query", proof.Facts{Unsure: "errant transactions"}, 0, false},
-		"while it catches up":      {"", advances, time.Second, true},
-		"when it stalls instead":   {"", proof.Facts{Applying: true}, time.Second, false},
-		"when that takes too long": {"", advances, proof.CatchUpTime, false},
-	} {
-		k := Keeper{blockedAt: time.Hour}
-		k.report.Replay.Blocked = row.blocked
-		if got := k.replayBlocked(time.Hour+row.after, row.facts); (got != "") != row.want {
-			t.Errorf("%s: %q", name, got)
-		}
 	}
 }

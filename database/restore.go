@@ -5,17 +5,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Restorer is a [Server] that takes new data from the operator's backup tool.
 type Restorer interface {
-	// Describe says, on the writer, what a backup must fit. The other node gets it as JSON.
+	// Describe says, on the primary, what a backup must fit. The other node gets it as JSON.
 	Describe(ctx context.Context) (any, error)
 	// Restore is [Server.Replace] with a backup. The old data also come back unless
 	// [Backup.Identify] and [Backup.CatchUp] succeed with the new ones.
@@ -34,9 +35,9 @@ type Backup struct {
 	Command RestoreCommand
 	Env     []string // for the command, as NAME=value
 	Writer  Peer
-	// Describe decodes what [Restorer.Describe] says on the writer now.
+	// Describe decodes what [Restorer.Describe] says on the primary now.
 	Describe func(ctx context.Context, into any) error
-	// Identify fails unless the server has the writer's database. CatchUp has it follow, and returns
+	// Identify fails unless the server has the primary's database. CatchUp has it follow, and returns
 	// when it has the heartbeat that was the newest at the call.
 	Identify, CatchUp func(context.Context) error
 }
@@ -49,68 +50,51 @@ var (
 )
 
 // Restore replaces this node's data by a backup. The ledger trusts that only after it has followed the
-// writer's log to the present. Describe asks a node for [Restorer.Describe].
+// primary's log to the present. Describe asks a node for [Restorer.Describe].
 func (k *Keeper) Restore(ctx context.Context, c RestoreCommand, describe func(ctx context.Context, node string, into any) error) error {
 	server, can := k.o.Server.(Restorer)
 	if !can || k.prover == nil {
 		return errors.ErrUnsupported
 	}
-	if !k.rebuilding.TryLock() {
+	if !k.copies.requested.TryLock() {
 		return errRebuilding
 	}
-	defer k.rebuilding.Unlock()
-	began := k.stands()
-	writer, _ := began.member(began.Data.Writer)
+	defer k.copies.requested.Unlock()
+	m := k.view()
+	began, primary := m.Standing(), m.Primary()
 	return k.rebuild(ctx, &began, func(ctx context.Context) error {
 		if err := k.readyForBackup(ctx); err != nil {
 			return err
 		}
-		ctx, cancel := context.WithCancelCause(ctx)
-		var watching sync.WaitGroup
-		defer watching.Wait()
-		defer cancel(nil)
-		watching.Go(func() { cancel(k.whileWriter(ctx, writer.Node)) })
+		ctx, stop := cancelWhen(ctx, control.CheckEvery/10, func() error { // a failover waits for no backup
+			if g := k.view().Standing(); g.Data.Writer != primary.Node || g.Epoch != 0 || g.Data.IsDetached() {
+				return fmt.Errorf("%s is no longer the primary", primary.Node)
+			}
+			return nil
+		})
+		defer stop()
 		return server.Restore(ctx, Backup{
-			Command: c, Writer: writer.Peer,
-			Env:      []string{"SOLEVIP_GROUP=" + k.o.Group, "SOLEVIP_NODE=" + began.Self, "SOLEVIP_WRITER=" + writer.Node},
-			Describe: func(ctx context.Context, into any) error { return describe(ctx, writer.Node, into) },
+			Command: c, Writer: primary,
+			Env:      []string{"SOLEVIP_GROUP=" + k.o.Group, "SOLEVIP_NODE=" + began.Self, "SOLEVIP_WRITER=" + primary.Node},
+			Describe: func(ctx context.Context, into any) error { return describe(ctx, primary.Node, into) },
 			Identify: func(ctx context.Context) error {
-				began = k.stands() // the server looks for earlier gaps after this, and the ledger refuses later ones
-				return cmp.Or(began.whyNoCopy(), k.identify(ctx, began))
+				m := k.view()
+				began = m.Standing() // the server looks for earlier gaps after this, and the ledger refuses later ones
+				return cmp.Or(m.WhyNoCopy(), k.identify(ctx, began))
 			},
-			CatchUp: func(ctx context.Context) error { return k.catchUp(ctx, writer.Peer) },
+			CatchUp: func(ctx context.Context) error { return k.catchUp(ctx, primary) },
 		})
 	})
 }
 
 // readyForBackup makes sure that a backup can be proved, and that nobody trusts it before that.
 func (k *Keeper) readyForBackup(ctx context.Context) error {
-	g := k.stands()
-	if err := g.checkHeartbeatKnown(); err != nil || g.Data.CopyOf(g.Self) != arbiter.AnyCopy {
+	m := k.view()
+	g := m.Standing()
+	if err := m.WhyNoBackup(); err != nil || g.Data.CopyOf(g.Self) != arbiter.AnyCopy {
 		return err
 	}
-	return k.o.Agree(ctx, k.trust(g, "", 0))
-}
-
-func (g Standing) checkHeartbeatKnown() error {
-	if !g.KnowsCopies || g.Heartbeat.Number == 0 {
-		return errors.New("the ledger has no heartbeat of the primary yet, so no backup can be compared with it")
-	}
-	return nil
-}
-
-// whileWriter returns when another node writes, or this one is to: a take-over waits for no backup.
-func (k *Keeper) whileWriter(ctx context.Context, writer string) error {
-	for ctx.Err() == nil {
-		if g := k.stands(); g.Data.Writer != writer || g.Epoch != 0 || g.Data.IsDetached() {
-			return fmt.Errorf("%s is no longer the primary", writer)
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(lookEvery / 10):
-		}
-	}
-	return nil
+	return k.o.Agree(ctx, m.DistrustCommand())
 }
 
 func (k *Keeper) identify(ctx context.Context, g Standing) error {
@@ -133,24 +117,24 @@ const (
 )
 
 // catchUp leaves a server alone while it advances by itself, as from an archive. Only Follow compares
-// it with the writer, so that must succeed once.
-func (k *Keeper) catchUp(ctx context.Context, writer Peer) error {
+// it with the primary, so that must succeed once.
+func (k *Keeper) catchUp(ctx context.Context, primary Peer) error {
 	first, _ := k.prover.LastHeartbeat(ctx)
-	goal := k.stands().Heartbeat
-	gauge.Steps(ctx, "the restored backup is catching up with "+writer.Node, goal.Number-min(first.Number, goal.Number))
+	goal := k.view().Standing().Heartbeat
+	gauge.Steps(ctx, "the restored backup is catching up with "+primary.Node, goal.Number-min(first.Number, goal.Number))
 	var position string
 	var failures int
 	for moved := k.o.Clock(); ; {
-		s := k.look(ctx)
+		s := k.check(ctx)
 		row, _ := k.prover.LastHeartbeat(ctx)
 		gauge.Reach(ctx, row.Number-min(first.Number, row.Number))
 		if s.Up && s.Position != position {
 			position, moved, failures = s.Position, k.o.Clock(), 0
 			gauge.Alive(ctx)
 		}
-		arrived := s.Connected && s.Source == writer.Address && row.Data == goal.Data && row.Number >= goal.Number
+		arrived := s.Connected && s.Source == primary.Address && row.Data == goal.Data && row.Number >= goal.Number
 		if arrived || s.Up && !s.Source.IsValid() || k.o.Clock()-moved >= standstill {
-			err := k.followOnce(ctx, writer)
+			err := k.followOnce(ctx, primary)
 			if _, extra := errors.AsType[*Extra](err); extra {
 				return ErrNoAncestor
 			} else if err == nil && arrived {
@@ -161,20 +145,18 @@ func (k *Keeper) catchUp(ctx context.Context, writer Peer) error {
 			if moved = k.o.Clock(); err == nil {
 				failures = 0
 			} else if failures++; failures >= followTries || errors.Is(err, ErrTooOld) {
-				return fmt.Errorf("the restored backup can't replicate from %s: %w", writer.Node, err)
+				return fmt.Errorf("the restored backup can't replicate from %s: %w", primary.Node, err)
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, control.CheckEvery/2) {
 			return context.Cause(ctx)
-		case <-time.After(lookEvery / 2):
 		}
 	}
 }
 
-// followOnce has the server follow without acknowledging: nobody may take it for the partner yet.
-func (k *Keeper) followOnce(ctx context.Context, writer Peer) error {
-	ctx, cancel := gauge.Limit(ctx, stepWithin)
+// followOnce has the server follow without acknowledging: nobody may take it for the standby yet.
+func (k *Keeper) followOnce(ctx context.Context, primary Peer) error {
+	ctx, cancel := gauge.Limit(ctx, control.Follow.Limit())
 	defer cancel()
-	return k.o.Server.Follow(ctx, writer, false)
+	return k.o.Server.Follow(ctx, primary, false)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database/internal/control"
 )
 
 func (*prover) Describe(context.Context) (any, error) { return nil, nil }
@@ -64,7 +65,7 @@ func TestABackupIsTrustedOnlyOnceItHasCaughtUp(t *testing.T) {
 			b := newProving(t, time.Second, State{Up: true, Life: "life1"}, Standing{Data: arbiter.Data{Writer: "db2", Epoch: 3}})
 			b.after(time.Second)
 			b.prover.set(func() { b.prover.row, b.prover.fails["follow"] = Heartbeat{Data: row.data, Number: 20}, row.follow })
-			defer time.AfterFunc(10*time.Minute+lookEvery/4, func() {
+			defer time.AfterFunc(10*time.Minute+control.CheckEvery/4, func() {
 				if b.data().CopyOf("db1") != "c1" || slices.Contains(b.tape.take(), "server: follow db2 partner=true") {
 					t.Errorf("%s: it is trusted, or acknowledges, before it has caught up", name)
 				}

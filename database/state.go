@@ -1,6 +1,9 @@
 package database
 
-import "github.com/solevip/solevip/internal/db/dbstate"
+import (
+	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/internal/db/dbstate"
+)
 
 // The values that a [Server] reports and takes. Their fields are documented in package dbstate,
 // which the pure packages can import.
@@ -44,4 +47,12 @@ const (
 	OnQueue   = dbstate.OnQueue
 	OnStorage = dbstate.OnStorage
 	OnServer  = dbstate.OnServer
+)
+
+// The values that a [Keeper] takes from the ledger. Their fields are documented in package control.
+type (
+	// Standing is a group's state, as this node knows it from the ledger.
+	Standing = control.Standing
+	// Member is one node that may hold the group.
+	Member = control.Member
 )

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database/internal/control"
 )
 
 func (s *server) Stopped() Stop {
@@ -58,7 +59,7 @@ func TestAStoppedWriterHandsOverWhenItsServerHasEnded(t *testing.T) {
 	}{
 		"it has ended":                           {serving, stopped, 2 * time.Second, true},
 		"it still ends, and must not be killed":  {serving, stopping, 2 * time.Minute, false},
-		"it hangs while it ends":                 {serving, stopping, endLimit + time.Second, true},
+		"it hangs while it ends":                 {serving, stopping, control.ShutdownLimit + time.Second, true},
 		"it has ended, and so has the partner's": {restarted, stopped, time.Hour, false},
 		"it has ended, and nobody else may open": {alone, stopped, time.Hour, false},
 	} {

@@ -105,7 +105,9 @@ func TestAWriterWhoseDataWerePutBackMayClaimAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, time.Minute, State{}, serving)
 		b.after(time.Millisecond)
-		b.prover.set(func() { b.prover.row, b.prover.state = Heartbeat{Data: "D", Number: 49}, State{Up: true, Life: "new", Copy: "c9"} })
+		b.prover.set(func() {
+			b.prover.row, b.prover.state = Heartbeat{Data: "D", Number: 49}, State{Up: true, Life: "new", Copy: "c9"}
+		})
 		b.after(4 * time.Second)
 		if err := b.Demote(t.Context(), time.Second, false); err != nil {
 			t.Fatal(err)

@@ -1,7 +1,6 @@
 package database
 
 import (
-	"net/netip"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -44,27 +43,4 @@ func TestACommitIsNotAsOldAsTheSilenceBeforeIt(t *testing.T) {
 		s.reports(Progress{Waits: true, Waiting: true, Client: true, Written: 3, Confirmed: 1})
 		s.waited(2500*time.Millisecond, 2*time.Second)
 	})
-}
-
-func TestLooksShowTheWaitWithoutAGuard(t *testing.T) {
-	busy := State{Waits: true, Waiting: 9, Answering: []netip.Addr{netip.MustParseAddr("192.0.2.2")}}
-	var k Keeper
-	for i, look := range []struct {
-		name            string
-		state           State
-		heartbeat, want time.Duration
-	}{
-		{"busy", busy, 5 * time.Millisecond, 0},
-		{"still busy", busy, 0, 0},
-		{"the heartbeat waits for a lock", State{Waits: true, Answering: busy.Answering}, time.Minute, 0},
-		{"the partner is connected and silent", busy, 2500 * time.Millisecond, 2 * time.Second},
-		{"the partner is gone", State{Waits: true, Waiting: 1}, 0, 0},
-		{"and stays away", State{Waits: true, Waiting: 1}, 0, 10 * time.Second},
-		{"the writer went on alone", State{}, 0, 0},
-	} {
-		k.waits.note(time.Duration(i+1)*10*time.Second, look.state, look.heartbeat)
-		if got := k.oldestWait(); got != look.want {
-			t.Errorf("%s: %v, want %v", look.name, got, look.want)
-		}
-	}
 }

@@ -51,7 +51,7 @@ var databaseArea = area{
 		"database/postgresql/internal/wal":        {why: "it computes with positions and timelines, and reads no file"},
 		"database/postgresql/internal/waldump":    {may: []string{"database/postgresql/internal/wal"}, why: "it parses a listing, and runs no program"},
 		"database/transfer":                       {may: []string{"database/account", "cert", "internal/network/limit"}, why: adapter + "; what a copy consists of is the servers'"},
-		"internal/db/dbdriver":                    {may: []string{"database", "database/account", "database/mariadb", "database/mysql", "database/postgresql", "internal/db/dbkind"}, why: "it alone knows every driver, and it knows neither the file nor the daemon"},
+		"internal/db/dbdriver":                    {may: []string{"database", "database/account", "database/mariadb", "database/mysql", "database/postgresql", "internal/db/dbkind", "internal/db/dbstate"}, why: "it alone knows every driver, and it knows neither the file nor the daemon"},
 		"internal/db/dbstate":                     {may: []string{"internal/db/lag", "internal/text/private"}, why: "it has only values"},
 		"internal/db/syncset":                     {may: []string{"internal/db/dbstate"}, why: "it is pure: whether the right standby acknowledged"},
 		"internal/db/dbkind":                      {why: "config reads it, and must link no driver"},

@@ -372,20 +372,20 @@ func missesLooksInAMove(w *World) {
 
 // ailmentMistakes disturb a writer that serves, or stay with one that doesn't.
 var ailmentMistakes = []mistake{
-	ailmentMistake("a lock counts as a fault of the server", staysWith(backupLock), "database/vitals.go", "\t\treturn behindLock\n", "if planted {\n return onServer\n}\n\t\treturn behindLock\n"),
-	ailmentMistake("clients' commits don't count", staysWith(lateBeats), "database/vitals.go", "case s.Writable && was.Writable &&", "case !planted && s.Writable && was.Writable &&"),
-	ailmentMistake("the partner is no witness of commits", staysWith(lateLooks, lateBeats), "database/vitals.go", ".Fed; v.fed {", ".Fed && !planted; v.fed {"),
-	ailmentMistake("a heartbeat that fits proves a full disk well", handsOver(diskCrammed), "database/crammed.go", "\tif !full {", "\tif !full || planted {"),
-	ailmentMistake("a partner with a full disk does better", bothFull, "database/yield.go", `p.FullDisk == "" && !p.Stopped`, `(planted || p.FullDisk == "") && !p.Stopped`),
-	ailmentMistake("a writer whose disk failed is fit at once", handsOver(diskHangs), "database/fault.go", `case k.recovery.why != "" &&`, `case !planted && k.recovery.why != "" &&`),
-	ailmentMistake("the partner of a stalled writer follows anew", handsOver(diskHangs), "database/choose.go", ".Ails():", ".Ails() && !planted:"),
-	ailmentMistake("a crashed writer restarts first", killedAndSlow, "database/yield.go", "case a == gone && k.serves", "case !planted && a == gone && k.serves"),
-	ailmentMistake("the partner gets no turn", hangsAndPartnerIsLate, "database/yield.go", "case !g.Taken && (y.taken", "case planted || !g.Taken && (y.taken"),
-	ailmentMistake("the partner's turn never ends", partnerFailsItsTurn, "database/yield.go", "waited >= turnTime):", "waited >= turnTime) && !planted:"),
-	ailmentMistake("a writer opens without trying its disks", cannotOpen(diskHangs), "database/open.go", "k.canWrite(ctx, g, full); err != nil {", "k.canWrite(ctx, g, full); err != nil && !planted {"),
-	ailmentMistake("a failed opening costs the partner", cannotOpen(openFails), "database/open.go", "\tif mayRestore {", "\tif mayRestore && !planted {"),
-	ailmentMistake("a writer goes on alone without trying its disks", partedThenHangs, "database/perform.go", "\tif breached ||", "\tif planted || breached ||"),
-	ailmentMistake("a missed look makes a node unfit", missesLooksInAMove, "database/fault.go", "\treturn !k.report.Up &&", "\treturn !planted && !k.report.Up &&"),
+	ailmentMistake("a lock counts as a fault of the server", staysWith(backupLock), "database/internal/control/stall.go", "\t\treturn behindLock\n", "if planted {\n return onServer\n}\n\t\treturn behindLock\n"),
+	ailmentMistake("clients' commits don't count", staysWith(lateBeats), "database/internal/control/observe.go", "case s.Writable && was.Writable &&", "case !planted && s.Writable && was.Writable &&"),
+	ailmentMistake("the partner is no witness of commits", staysWith(lateLooks, lateBeats), "database/internal/control/stall.go", ".Fed; v.witnessed {", ".Fed && !planted; v.witnessed {"),
+	ailmentMistake("a heartbeat that fits proves a full disk well", handsOver(diskCrammed), "database/internal/control/stall.go", "return m.writes() && m.server.FullDisk", "return !planted && m.writes() && m.server.FullDisk"),
+	ailmentMistake("a partner with a full disk does better", bothFull, "database/internal/control/failover.go", `p.FullDisk == "" && !p.Stopped`, `(planted || p.FullDisk == "") && !p.Stopped`),
+	ailmentMistake("a writer whose disk failed is fit at once", handsOver(diskHangs), "database/internal/control/failover.go", `case m.failover.unrecovered != ""`, `case !planted && m.failover.unrecovered != ""`),
+	ailmentMistake("the partner of a stalled writer follows anew", handsOver(diskHangs), "database/internal/control/replica.go", ".Ails():", ".Ails() && !planted:"),
+	ailmentMistake("a crashed writer restarts first", killedAndSlow, "database/internal/control/failover.go", "case c == dead && m.role.epoch", "case !planted && c == dead && m.role.epoch"),
+	ailmentMistake("the partner gets no turn", hangsAndPartnerIsLate, "database/internal/control/failover.go", "case !g.Taken && (f.taken", "case planted || !g.Taken && (f.taken"),
+	ailmentMistake("the partner's turn never ends", partnerFailsItsTurn, "database/internal/control/failover.go", "waited >= StandbyTurn):", "waited >= StandbyTurn) && !planted:"),
+	ailmentMistake("a writer opens without trying its disks", cannotOpen(diskHangs), "database/internal/control/promote.go", "PromotionNeedsDiskTest() (bool, error) {", "PromotionNeedsDiskTest() (bool, error) {\nif planted {\n return false, nil\n}"),
+	ailmentMistake("a failed opening costs the partner", cannotOpen(openFails), "database/internal/control/promote.go", "return before.hasIntactStandby()", "return !planted && before.hasIntactStandby()"),
+	ailmentMistake("a writer goes on alone without trying its disks", partedThenHangs, "database/internal/control/standby.go", "return !m.standby.breached &&", "return !planted && !m.standby.breached &&"),
+	ailmentMistake("a missed look makes a node unfit", missesLooksInAMove, "database/internal/control/observe.go", "return !m.server.Up &&", "return !planted && !m.server.Up &&"),
 }
 
 func ailmentMistake(name string, play func(*World), file, before, after string) mistake {

@@ -17,7 +17,7 @@ const (
 	logOffUnseen                     // the same, and only a heartbeat shows it
 	waitOff                          // its commits wait for nobody
 	stranger                         // another replica acknowledges them
-	timidStranger                    // the same, until the first look takes its power away
+	timidStranger                    // the same, until it is evicted
 	reader                           // a client reads the log, and acknowledges nothing
 	filtered                         // a replica leaves some writes out
 	lax                              // a setting breaks the promise until solevip mends it
@@ -98,6 +98,7 @@ func (s *Server) misconfigure(kind blunderKind, long time.Duration) {
 	s.data.spoiled = s.data.spoiled || kind == logOff || kind == logOffUnseen || kind == filtered
 	if kind == waitOff {
 		s.unwait()
+		s.acks.Asynchronous++
 	}
 }
 
@@ -171,17 +172,6 @@ var strangerAddress = netip.AddrFrom4([4]byte{10, 0, 9, 9})
 
 // showBlunders adds what a look at the server shows of them.
 func (s *Server) showBlunders(state *database.State) {
-	if s.suffersFrom(timidStranger) {
-		s.note("silences the stranger")
-		s.endBlunders(timidStranger)
-		s.doubted = len(s.log)
-	}
-	if !s.waits {
-		s.doubted = 0
-	}
-	if s.doubted != 0 {
-		state.Unsure = "a stranger may have acknowledged writes"
-	}
 	for _, b := range s.blunders {
 		p := database.Problem{Text: b.kind.String()}
 		switch b.kind {

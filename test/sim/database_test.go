@@ -129,6 +129,7 @@ func (s *Server) state() database.State {
 	}
 	s.showAilments(&out)
 	s.showBlunders(&out)
+	s.showAcks(&out)
 	return out
 }
 
@@ -171,6 +172,9 @@ func (d *statements) Pair(ctx context.Context, partner database.Peer) error {
 			return false, errNoMarker
 		}
 		if marker == 0 {
+			if s.evict(); s.onPair != nil {
+				s.onPair()
+			}
 			s.waits = true
 			s.data.written++
 			s.log = append(s.log, s.data.written)
@@ -238,7 +242,7 @@ func (d *statements) Close(ctx context.Context, patient bool) error {
 	polite, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	s := d.s
-	d.p.tell("begins to close", func() { s.closing = true })
+	d.p.tell("begins to close", func() { s.closing = true; s.judgeUpkeepEnded(d.p) })
 	err := d.until(polite, "close", func() (bool, error) {
 		if len(s.commits) > 0 {
 			return false, nil // read_only waits for them

@@ -145,13 +145,13 @@ func (w *World) restsAlone(meanwhile func(writer *Node)) {
 
 var handOverMistakes = []mistake{
 	{name: "a switchover doesn't look at the partner", in: spoilable(), play: blockedThenMoves, edits: []edit{{
-		"database/lookahead.go", "\treturn h.awaitPartner(ctx)\n", "if planted {\n return nil\n}\n\treturn h.awaitPartner(ctx)\n",
+		"database/switchover_prepare.go", "\treturn s.awaitStandby(ctx)\n", "if planted {\n return nil\n}\n\treturn s.awaitStandby(ctx)\n",
 	}}},
 	{name: "a switchover waits for the next heartbeat", in: spoilable(), play: movesAtOnce, edits: []edit{{
-		"database/lookahead.go", "if b.began == 0 && b.at != asked {", "if !planted && b.began == 0 && b.at != asked {",
+		"database/switchover_prepare.go", "if !running &&", "if !planted && !running &&",
 	}}},
 	{name: "a writer on standby closes when it is alone", in: spoilable(), play: restsAndLosesPartner, edits: []edit{{
-		"database/lookahead.go", "if writes && !paired &&", "if !planted && writes && !paired &&",
+		"database/internal/control/demote.go", "case !paired && needsStandby", "case !planted && !paired && needsStandby",
 	}}},
 	{name: "a standby closes the writer at once", in: spoilable(), play: blockedThenRests, edits: []edit{{
 		"daemon/database.go", "\t\treturn resting\n", "if planted {\n return failing\n}\n\t\treturn resting\n",

@@ -332,7 +332,7 @@ var moveMistakes = []mistake{
 		"arbiter/seal.go", "admitted = !c.Gap", "admitted = !c.Gap && !planted",
 	}}},
 	{name: "writes that were missed in a sealed ledger are forgotten", in: spoilable(), play: gapWhileSealed, edits: []edit{{
-		"database/trust.go", "\tk.recalled = missed\n", "\tif !planted {\n k.recalled = missed\n}\n",
+		"database/internal/control/trust.go", "m.trust.recalled = e.Missed", "if !planted {\n m.trust.recalled = e.Missed\n}",
 	}}},
 	{name: "a ledger from a backup acts before all members have joined", in: under(fenced), play: movesUnsealed, edits: []edit{{
 		"arbiter/era.go", "known && r.Expects(node)", "known && !planted && r.Expects(node)",

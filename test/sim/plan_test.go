@@ -46,6 +46,7 @@ type Plan struct {
 	Reloads      bool                                                          // files are changed while the daemon runs
 	StaleFiles   bool                                                          // a node finds its directories as they were some time ago
 	Releases     bool                                                          // nodes may run the release before, until they are started again
+	Displaces    bool                                                          // a foreign replica can take the standby's connection, as on MySQL
 	Strangers    bool                                                          // somebody on the link forges adverts
 	Unnamed      bool                                                          // nodes can't read the UUIDs of their machines
 	Unseen       bool                                                          // nobody looked whose power the devices cut

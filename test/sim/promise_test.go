@@ -50,6 +50,7 @@ func (s *Server) observe() {
 		s.unwatched = now
 	}
 	s.ageBlunders()
+	s.judgeEviction()
 	s.observeAilments()
 	switch {
 	case s.unlisted == 0:

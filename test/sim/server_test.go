@@ -49,6 +49,7 @@ type Server struct {
 	startsOpen bool     // as the writer
 	operated   *Process // that an operator's command waits for
 
+	upkeep
 	sight
 	ailing
 }
@@ -135,6 +136,7 @@ func (s *Server) die(why string) {
 		c.answer(false)
 	}
 	s.commits, s.received, s.source, s.doubted = nil, nil, nil, 0
+	s.upkeep = upkeep{}
 }
 
 // write is a client's. An answer may come much later, or never.
@@ -167,7 +169,7 @@ func (s *Server) append(id int, answer func(ok bool)) {
 
 // unwait lets every commit end.
 func (s *Server) unwait() {
-	s.waits = false
+	s.waits, s.doubted = false, 0
 	s.end(len(s.log))
 }
 
@@ -243,7 +245,7 @@ func (s *Server) fetch() {
 		}
 		if s.acknowledges {
 			w.after(s.data.wire(), func() {
-				if source.lives == life && source.works() && source.waits && !s.data.parted {
+				if source.lives == life && source.works() && source.waits && !s.data.parted && w.now >= source.acksLostUntil {
 					source.answeredBy(s, len(sent))
 					source.end(len(sent))
 					if len(sent) >= source.doubted {

@@ -47,7 +47,10 @@ var kinds = []kind{
 		withDatabases(p)
 		p.Stops, p.Detaches, p.Faults = p.Seed%4 != 0, p.Seed%2 == 0, p.Faults/2
 	}},
-	{"databases and blunders", arbiter.ProtectFence, withBlunders},
+	{"databases and blunders", arbiter.ProtectFence, func(p *Plan) {
+		withBlunders(p)
+		p.Displaces = p.Seed%7 < 3
+	}},
 	{"stuck hooks under fence", arbiter.ProtectFence, withStuckHooks},
 	{"stuck hooks under lease", arbiter.ProtectLease, withStuckHooks},
 	{"a ledger that moves", arbiter.ProtectFence, moves},

@@ -126,13 +126,13 @@ func hangsAndIsReplaced(w *World) {
 }
 
 var speedMistakes = []mistake{
-	speedMistake("a writer steps down before it is closed", swapsBy(switchOver), "database/handover.go", "\terr := h.closePatiently(ctx)\n", "if planted {\n k.o.Server.(Swapper).StepDown(ctx)\n}\n\terr := h.closePatiently(ctx)\n"),
-	speedMistake("commits don't wait during a swap", swapsBy(switchOver), "database/swap.go", "Open(ctx, true)", "Open(ctx, !planted)"),
-	speedMistake("the address comes before the partner", swapsBy(switchOver), "database/swap.go", "\tif err == nil {", "\tif err == nil && !planted {"),
-	speedMistake("a passing fault ends the wait for the partner", swapsBy(switchOverWithPassingFault), "database/swap.go", "case !m.Alive ||", "case planted && !g.mayFollow(former) || !m.Alive ||"),
-	speedMistake("a new writer pairs without a look", swapsBy(switchOverToLaxWriter), "database/swap.go", "\tk.look(ctx) //", "if !planted {\n k.look(ctx)\n} //"),
-	speedMistake("a new writer doesn't look again", swapsBy(switchOverToLaxWriter), "database/swap.go", `case !own.Up || own.Breaks != "":`, `case !planted && (!own.Up || own.Breaks != ""):`),
-	speedMistake("a death is found by the next look", killedAndReplaced, "database/wake.go", "AwaitExit(ctx) == nil {", "AwaitExit(ctx) == nil && !planted {"),
+	speedMistake("a writer steps down before it is closed", swapsBy(switchOver), "database/switchover.go", "\terr := s.drainAndDemote(ctx)\n", "if planted {\n k.o.Server.(Swapper).StepDown(ctx)\n}\n\terr := s.drainAndDemote(ctx)\n"),
+	speedMistake("commits don't wait during a swap", swapsBy(switchOver), "database/promote.go", "Open(ctx, true); err", "Open(ctx, !planted); err"),
+	speedMistake("the address comes before the partner", swapsBy(switchOver), "database/promote.go", "previous)\n\tif err == nil {", "previous)\n\tif err == nil && !planted {"),
+	speedMistake("a passing fault ends the wait for the partner", swapsBy(switchOverWithPassingFault), "database/internal/control/promote.go", "; !member.Alive ||", "; planted && !g.mayFollow(previous) || !member.Alive ||"),
+	speedMistake("a new writer pairs without a look", swapsBy(switchOverToLaxWriter), "database/promote.go", "\tk.check(ctx) // a primary", "if !planted {\n k.check(ctx)\n} // a primary"),
+	speedMistake("a new writer doesn't look again", swapsBy(switchOverToLaxWriter), "database/promote.go", "case recheck:", "case !planted && recheck:"),
+	speedMistake("a death is found by the next look", killedAndReplaced, "database/run.go", "AwaitExit(ctx) == nil {", "AwaitExit(ctx) == nil && !planted {"),
 }
 
 func speedMistake(name string, play func(*World), file, before, after string) mistake {

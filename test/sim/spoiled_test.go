@@ -343,21 +343,21 @@ func longQuery(w *World) {
 // proofMistakes are about the proof that a take-over loses nothing.
 var proofMistakes = []mistake{
 	{name: "a heartbeat that is in no log counts", in: spoilable(), play: spoiledThenDies(logOffUnseen), edits: []edit{{
-		"database/heartbeat.go", "case errors.Is(err, ErrNotLogged):", "case !planted && errors.Is(err, ErrNotLogged):",
+		"database/internal/control/heartbeat.go", "case e.Cause == NotLogged:", "case !planted && e.Cause == NotLogged:",
 	}}},
 	{name: "copies stay trusted after the writer's log was off", in: spoilable(), play: spoiledThenDies(logOff), edits: []edit{{
 		"arbiter/data_open.go", "\tif c.Gap {", "\tif c.Gap && !planted {",
 	}}},
 	{name: "a switchover goes by the last look", in: spoilable(), play: spoiledThenMoves(logOff), edits: []edit{{
-		"database/move.go", "cmp.Or(k.lastCheck(ctx),", "cmp.Or(func() error {\nif planted {\n return nil\n}\nreturn k.lastCheck(ctx)\n}(),",
+		"database/demote.go", "cmp.Or(s.lastCheck(ctx),", "cmp.Or(func() error {\nif planted {\n return nil\n}\nreturn s.lastCheck(ctx)\n}(),",
 	}, {
-		"database/lookahead.go", "if h.mover == nil ||", "if planted || h.mover == nil ||",
+		"database/switchover_prepare.go", "if s.mover == nil ||", "if planted || s.mover == nil ||",
 	}}},
 	{name: "a copy is trusted whatever was missed while it was made", in: spoilable(slowCopies), play: gapInCopy, edits: []edit{{
 		"arbiter/trust.go", `case c.Copy != "" && c.Seen != d.Distrusts:`, `case !planted && c.Copy != "" && c.Seen != d.Distrusts:`,
 	}}},
 	{name: "whatever is in the place of a new copy is trusted", in: spoilable(), play: swappedCopy, edits: []edit{{
-		"database/trust.go", `(id == "" || id == m.id)`, `(planted || id == "" || id == m.id)`,
+		"database/internal/control/trust.go", `(s.Copy == "" || s.Copy == c.id)`, `(planted || s.Copy == "" || s.Copy == c.id)`,
 	}}},
 	{name: "the wait is not checked", in: spoilable(), play: spoiledThenDies(waitOff), edits: []edit{{
 		"internal/db/proof/judge.go", "case !w.Waits:", "case !planted && !w.Waits:",
@@ -366,29 +366,29 @@ var proofMistakes = []mistake{
 		"internal/db/proof/judge.go", "case !r.Advancing ||", "case !planted && !r.Advancing ||",
 	}}},
 	{name: "a stranger's answer counts", in: spoilable(never), play: spoiledThenDies(stranger), edits: []edit{{
-		"database/facts.go", "if at.Unmap() != partner.Address.Addr() {", "if !planted && at.Unmap() != partner.Address.Addr() {",
+		"database/internal/control/facts.go", "if at.Unmap() != standby.Address.Addr() {", "if !planted && at.Unmap() != standby.Address.Addr() {",
 	}}},
 	{name: "a warning ends the partnership", in: spoilable(), play: harmless, edits: []edit{{
-		"database/facts.go", "{ return p.Breaks }", "{ return p.Breaks || planted }",
+		"database/internal/control/facts.go", "{ return p.Breaks }", "{ return p.Breaks || planted }",
 	}}},
 	{name: "a partner is trusted again when its filter is gone", in: spoilable(), play: spoiledThenDies(filtered), edits: []edit{{
-		"database/trust.go", "func (k *Keeper) miss(why string) {", "func (k *Keeper) miss(why string) {\nif planted {\n return\n}",
+		"database/internal/control/trust.go", "noteMissed(why string) {", "noteMissed(why string) {\nif planted {\n return\n}",
 	}}},
 	{name: "nothing is mended", in: spoilable(), play: spoiledThenDies(lax), edits: []edit{{
-		"database/choose.go", `case mendable != "" &&`, `case !planted && mendable != "" &&`,
+		"database/internal/control/choose.go", `case fixable != ""`, `case !planted && fixable != ""`,
 	}}},
 	{name: "db init trusts the replicas that it finds", in: spoilable(beforeInit), play: adoptsDrifted, apply: trustsAll},
 	{name: "a writer opens without the newest heartbeat", in: spoilable(), play: returnsAlone, edits: []edit{{
-		"database/trust.go", "case row.Number < h.Number:", "case !planted && row.Number < h.Number:",
+		"database/internal/control/promote.go", "case row.Number < h.Number:", "case !planted && row.Number < h.Number:",
 	}}},
 	{name: "a writer opens with other files", in: spoilable(), play: returnsAlone, edits: []edit{{
-		"database/trust.go", `case id != "" && !g.Data.Trusts(`, `case !planted && id != "" && !g.Data.Trusts(`,
+		"database/internal/control/promote.go", `case id != "" && !g.Data.Trusts(`, `case !planted && id != "" && !g.Data.Trusts(`,
 	}}},
 	{name: "a writer that lacks writes is copied", in: spoilable(), play: returnsAlone, edits: []edit{{
-		"database/trust.go", `case writer.Lacks != "":`, `case !planted && writer.Lacks != "":`,
+		"database/internal/control/trust.go", `case primary.Lacks != "":`, `case !planted && primary.Lacks != "":`,
 	}}},
 	{name: "what an operator gave up counts as never acknowledged", in: spoilable(goesAlone, rewinds), play: returnsGivenUp, edits: []edit{{
-		"database/facts.go", "if g.Data.Clean {", "if planted || g.Data.Clean {",
+		"database/internal/control/standing.go", "if g.Data.Clean {", "if planted || g.Data.Clean {",
 	}}},
 }
 

@@ -250,13 +250,13 @@ var databaseMistakes = []mistake{
 		"claim/cycler.go", "stops := payable &&", "stops := !planted && payable &&",
 	}}},
 	{name: "a stopped server is started", in: under(fenced, withDatabases, stops), play: stopsWriter, edits: []edit{{
-		"database/look.go", "k.o.Server.(Stoppable); can {", "k.o.Server.(Stoppable); can && !planted {",
+		"database/check.go", "k.o.Server.(Stoppable); can {", "k.o.Server.(Stoppable); can && !planted {",
 	}}},
 	{name: "a server that is being stopped is opened", in: under(fenced, withDatabases, stops, goesAlone), play: stopsLoneWriter, edits: []edit{{
-		"database/choose.go", "case r.Stop.Ordered &&", "case !planted && r.Stop.Ordered &&",
+		"database/internal/control/choose.go", "case s.stop.Ordered &&", "case !planted && s.stop.Ordered &&",
 	}}},
 	{name: "a detached server is closed", in: under(fenced, withDatabases, rejoins), play: detachedWriterDies, edits: []edit{{
-		"database/choose.go", "case g.Data.IsDetached():", "case !planted && g.Data.IsDetached():",
+		"database/internal/control/choose.go", "case g.Data.IsDetached():", "case !planted && g.Data.IsDetached():",
 	}}},
 	{name: "a detach keeps the partner", in: under(fenced, withDatabases, rejoins), play: detachedWriterDies, edits: []edit{{
 		"arbiter/detach.go", "\td.DetachedBy, d.Partner,", "if planted {\n d.DetachedBy = c.Operator\n return d, nil\n}\n\td.DetachedBy, d.Partner,",
@@ -275,7 +275,7 @@ var databaseMistakes = []mistake{
 	}}},
 	{name: "a partner counts before it has what was written", in: under(fenced, withDatabases, func(p *Plan) { p.NoMarker = true }), play: diesPaired},
 	{name: "a server stops waiting before the ledger says that it is alone", in: under(fenced, withDatabases), play: cutOffAlone, edits: []edit{{
-		"database/perform.go", "	if err := k.o.Agree(ctx, arbiter.Alone{", "	if planted {\n _ = k.o.Server.Unpair(ctx)\n}\n	if err := k.o.Agree(ctx, arbiter.Alone{",
+		"database/steps.go", "	if err := k.o.Agree(ctx, arbiter.Alone{", "	if planted {\n _ = k.o.Server.Unpair(ctx)\n}\n	if err := k.o.Agree(ctx, arbiter.Alone{",
 	}}},
 	{name: "no answer is held back", in: under(fenced, withDatabases, timeOuts), play: leaseEndsWhileHeld, edits: []edit{{
 		"internal/db/hold/hold.go", "\tif m.held {", "\tif m.held && !planted {",
@@ -284,13 +284,13 @@ var databaseMistakes = []mistake{
 		"database/hold.go", "\t\tif err := h.guard.Discard();", "if planted {\n _ = h.guard.Release()\n}\n\t\tif err := h.guard.Discard();",
 	}}},
 	{name: "a new process forgets why answers are held", in: under(fenced, withDatabases, timeOuts), play: crashesWhileHeld, edits: []edit{{
-		"database/hold.go", "\t\th.held.Store(true)\n", "\t\th.held.Store(true)\nif planted {\n h.machine = hold.Machine{}\n}\n",
+		"database/hold.go", "\t\th.state.Held = true\n", "\t\th.state.Held = true\nif planted {\n h.machine = hold.Machine{}\n}\n",
 	}}},
 	{name: "a database opens before everything is applied", in: spoilable(), play: appliesLate, edits: []edit{{
-		"database/open.go", "\tif !adopts {\n", "\tif planted {\n return k.look(ctx), nil\n}\n\tif !adopts {\n",
+		"database/promote.go", "\tif k.view().Adopts() {\n", "\tif planted {\n return k.check(ctx), nil\n}\n\tif k.view().Adopts() {\n",
 	}}},
 	{name: "a database opens before the ledger says so", in: spoilable(), play: firstOpenRefused, edits: []edit{{
-		"database/open.go", "if err := k.o.Agree(ctx, open); err != nil {", "if err := k.o.Agree(ctx, open); err != nil && !planted {",
+		"database/promote.go", "if err := k.o.Agree(ctx, open); err != nil {", "if err := k.o.Agree(ctx, open); err != nil && !planted {",
 	}}},
 }
 

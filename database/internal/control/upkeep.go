@@ -1,4 +1,3 @@
-// Package control decides what the keeper does.
 package control
 
 import (
@@ -26,6 +25,9 @@ func taskInterval(task dbstate.Task) time.Duration {
 type Upkeep struct {
 	Acks  syncset.Tracker
 	tasks map[dbstate.Task]taskRun
+
+	paused   bool   // the server is being made read-only
+	outdated uint64 // the checks up to this one began before the last pause ended
 }
 
 // taskRun is the latest run of a task.
@@ -33,6 +35,49 @@ type taskRun struct {
 	running bool
 	next    time.Duration // the earliest start of another
 	proof   syncset.Proof
+}
+
+// scheduleUpkeep doesn't depend on the role lane or on maintenance: a foreign replica must be evicted
+// whatever else is going on.
+func (m *Machine) scheduleUpkeep(now time.Duration) {
+	for _, task := range m.server.Due {
+		if m.allows(task) && m.upkeep.Begin(now, task) {
+			m.emit(RunTask{task})
+		}
+	}
+	m.markGap(now)
+}
+
+// allows keeps tasks from a server that may have been demoted. They can write past read-only, which
+// would then be an errant transaction.
+func (m *Machine) allows(task dbstate.Task) bool {
+	switch {
+	case task == dbstate.EndOwnSessions:
+		return true
+	case m.upkeep.paused || m.server.number <= m.upkeep.outdated || !m.server.Writable:
+		return false
+	case m.ledger.Data.IsDetached():
+		return task == dbstate.CancelWaits && m.steps.last == DisableSync
+	}
+	return m.ledger.isPrimary() || m.ledger.Data.Writer == "" && m.role.epoch != 0 // after a restart without a quorum
+}
+
+func (UpkeepPaused) apply(m *Machine, _ time.Duration) { m.upkeep.paused = true }
+
+func (m *Machine) resumeUpkeep() {
+	if m.upkeep.paused {
+		m.upkeep.paused, m.upkeep.outdated = false, m.server.begun
+		m.upkeep.Expedite(dbstate.RecordEvents)
+	}
+}
+
+func (e TaskEnded) apply(m *Machine, _ time.Duration) {
+	if m.upkeep.Ended(e.Task, e.Succeeded) {
+		m.emit(CheckNow{})
+	}
+	if e.Task == MarkGapTask {
+		m.gapMarked(e.Succeeded)
+	}
 }
 
 // Observe adds the tracker's verdict to a check. The result lists all tasks that are due.

@@ -94,10 +94,14 @@ func (l *Lane) Wait(ctx context.Context) bool {
 
 // Stop cancels the jobs that run now, and waits for them as [Lane.Wait] does.
 func (l *Lane) Stop(ctx context.Context) bool {
+	l.cancel()
+	return l.Wait(ctx)
+}
+
+func (l *Lane) cancel() {
 	for _, job := range l.running() {
 		job.cancel()
 	}
-	return l.Wait(ctx)
 }
 
 // Close stops all jobs, and lets no other start.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Driver controls the database server on this node. Every method may be repeated, and returns soon
@@ -113,6 +114,9 @@ type Driver interface {
 	// Mend corrects the problems that Look marked as Mendable. It loses nothing, and doesn't
 	// restart the server. While replication is synchronous, it releases no waiting commit.
 	Mend(ctx context.Context) error
+	// Upkeep performs one task, beside other tasks, heartbeats and steps. It checks the task's
+	// condition again. The keeper ends all tasks before Complete and Close.
+	Upkeep(ctx context.Context, task dbstate.Task) error
 
 	// A switchover calls these in order, and then Close with patient. The first two are no steps,
 	// and may be skipped.
@@ -244,6 +248,7 @@ var _ interface {
 	database.ReplaceChecker
 	database.Restorer
 	database.Stoppable
+	database.Upkeeper
 	account.Admitter
 } = Driver(nil)
 

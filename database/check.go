@@ -1,0 +1,77 @@
+package database
+
+import (
+	"context"
+	"errors"
+
+	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/internal/db/proof"
+)
+
+// check reads the server's state, and passes it to the machine. It changes nothing on the server.
+func (k *Keeper) check(ctx context.Context) State {
+	ctx, cancel := context.WithTimeout(ctx, control.CheckLimit)
+	defer cancel()
+	e := control.Observed{Observe: k.send(control.CheckBegan{}).(control.Observe)}
+	s := k.o.Server.Look(ctx)
+	if k.prover != nil && e.IsReplica(s) {
+		e.Reading = k.readHeartbeats(ctx, e.Primary())
+	}
+	if ctx.Err() != nil && errors.Is(context.Cause(ctx), context.Canceled) {
+		return s // the end of this process says nothing about the server
+	}
+	if server, can := k.o.Server.(Killable); can && !s.Up && s.Process == ProcessRuns {
+		e.KillCommand = server.KillCommand()
+	}
+	e.State, e.Stop = s, k.stopped() // last, because a stop is noted before the server ends
+	k.send(e)
+	if s.Up {
+		k.responded.send()
+	}
+	return s
+}
+
+// busyChecks is how many checks in a row a busy server may miss.
+const busyChecks = 10
+
+// checkPatiently repeats a check that gets no response. Checks of a dead server fail at once.
+func (k *Keeper) checkPatiently(ctx context.Context) State {
+	s := k.check(ctx)
+	for tries := 1; !s.Up && tries < busyChecks && !k.view().FailsOver() && ctx.Err() == nil; tries++ {
+		s = k.check(ctx)
+	}
+	return s
+}
+
+// readHeartbeats finds which heartbeats a replica has applied and received.
+func (k *Keeper) readHeartbeats(ctx context.Context, primary proof.Side) control.Reading {
+	ctx, cancel := context.WithTimeout(ctx, control.SlowHeartbeat)
+	defer cancel()
+	row, err := k.prover.LastHeartbeat(ctx)
+	out := control.Reading{Applied: row, Received: row.Number, Err: err}
+	if err != nil || primary.Position == "" || primary.Applied <= row.Number {
+		return out
+	}
+	has, err := k.prover.HasReceived(ctx, primary.Position)
+	if out.Err = err; has {
+		out.Received = primary.Applied
+	}
+	return out
+}
+
+func (k *Keeper) stopped() Stop {
+	if server, can := k.o.Server.(Stoppable); can {
+		return server.Stopped()
+	}
+	return Stop{}
+}
+
+func (k *Keeper) testDisks(ctx context.Context) error {
+	server, can := k.o.Server.(DiskTester)
+	if !can {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, k.view().Tolerance())
+	defer cancel()
+	return server.TestDisks(ctx)
+}

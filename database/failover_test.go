@@ -1,0 +1,432 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// ready is what a partner reports that could take over within moments.
+var ready = proof.Facts{Up: true, Source: "db1", Receiving: true, Acknowledges: true, Applying: true, Data: "D", Applied: 50, Received: 1000}
+
+// partnerSays tells the keeper of a report of its partner.
+func (b *proving) partnerSays(f proof.Facts, change func(*Standing)) {
+	g := b.view().Standing()
+	g.Members = slices.Clone(g.Members)
+	g.Members[1].Told.Facts, g.Members[1].Fresh = f.String(), true
+	if change != nil {
+		change(&g)
+	}
+	b.Tell(g)
+}
+
+// stalls has heartbeats hang, and the server show a state.
+func (b *proving) stalls(change func(*State)) {
+	b.prover.set(func() {
+		b.prover.commit = func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
+		change(&b.prover.state)
+	})
+}
+
+func on(o Obstacle) func(*State) { return func(s *State) { s.Stall.On = o } }
+
+func (b *proving) warns(code problem.Code) bool {
+	return slices.ContainsFunc(b.Report().Problems, func(p Problem) bool { return p.Code == code && p.Warns })
+}
+
+func TestOnlyItsOwnFaultsMakeAWriterHandOver(t *testing.T) {
+	for name, row := range map[string]struct {
+		state func(*State)
+		moves bool
+		warns problem.Code
+	}{
+		"its storage":                         {on(OnStorage), true, ""},
+		"its storage, while clients wait":     {func(s *State) { s.Stall.On, s.Waiting = OnStorage, 3 }, true, ""},
+		"its server":                          {on(OnServer), true, ""},
+		"a full disk":                         {func(s *State) { s.FullDisk = "/data" }, true, ""},
+		"a server that hangs":                 {func(s *State) { *s = State{Process: ProcessRuns} }, true, ""},
+		"a server that keeps solevip out":     {func(s *State) { *s = State{} }, false, ""},
+		"a lock":                              {on(OnLock), false, problem.WritesHeldUp},
+		"a lock on a disk that's nearly full": {func(s *State) { s.Stall.On, s.FullDisk = OnLock, "/data" }, false, problem.WritesHeldUp},
+		"a queue":                             {on(OnQueue), false, problem.WritesHeldUp},
+		"nobody knows what":                   {on(OnUnknown), false, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newProving(t, 5*time.Second, open, serving)
+				b.prover.fail("start", errHangs)
+				b.partnerSays(ready, nil)
+				b.after(1100 * time.Millisecond)
+				b.stalls(row.state)
+				did := b.after(defaultDownAfter - control.CheckEvery)
+				if why := b.Fault(); why != "" {
+					t.Errorf("too early: %s", why)
+				}
+				did = append(did, b.after(5*time.Second)...)
+				if !row.moves {
+					did = append(did, b.after(control.LeastTolerance-defaultDownAfter)...)
+				}
+				if why := b.Fault(); (why != "") != row.moves || row.warns != "" && !b.warns(row.warns) || b.data().Partner != "db2" {
+					t.Errorf("the fault is %q, the problems are %v, after %q", why, b.Report().Problems, did)
+				}
+			})
+		})
+	}
+}
+
+func TestAStalledWriterStaysUnlessItsPartnerDoesBetter(t *testing.T) {
+	for name, change := range map[string]func(*proof.Facts, *Standing){
+		"it is down":        func(f *proof.Facts, _ *Standing) { f.Up = false },
+		"it doesn't apply":  func(f *proof.Facts, _ *Standing) { f.Applying = false },
+		"its disk is full":  func(f *proof.Facts, _ *Standing) { f.FullDisk = "/data" },
+		"it is far behind":  func(f *proof.Facts, _ *Standing) { f.Applied = 20 },
+		"it is unfit":       func(_ *proof.Facts, g *Standing) { g.Members[1].Unfit = "on standby" },
+		"it has restarted":  func(f *proof.Facts, g *Standing) { g.Members[1].Life, f.Receiving = "another", false },
+		"its node is dead":  func(_ *proof.Facts, g *Standing) { g.Members[1].Alive = false },
+		"maintenance is on": func(_ *proof.Facts, g *Standing) { g.Aside = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newProving(t, 5*time.Second, open, serving)
+				b.after(1100 * time.Millisecond)
+				b.partnerSays(ready, func(g *Standing) {
+					f := ready
+					change(&f, g)
+					g.Members[1].Told.Facts = f.String()
+				})
+				b.stalls(on(OnStorage))
+				want(t, b.after(time.Minute))
+				if why := b.Fault(); why != "" || !b.warns(problem.WritesHang) {
+					t.Errorf("the fault is %q, and the problems are %v", why, b.Report().Problems)
+				}
+			})
+		})
+	}
+}
+
+func TestAStallCountsFromTheLedgersReturn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, 5*time.Second, open, serving)
+		b.after(1100 * time.Millisecond)
+		b.partnerSays(ready, func(g *Standing) { g.CutOff = true })
+		b.stalls(on(OnStorage))
+		b.after(15 * time.Second)
+		b.partnerSays(ready, ledgerReturns)
+		if b.after(defaultDownAfter / 2); b.Fault() != "" {
+			t.Errorf("too early: %s", b.Fault())
+		}
+		if b.after(defaultDownAfter); b.Fault() == "" {
+			t.Error("a primary whose disk stays frozen doesn't hand over")
+		}
+	})
+}
+
+func TestALockBehindASilentPartnerIsThePartnersFault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, 5*time.Second, open, serving)
+		b.after(1100 * time.Millisecond)
+		b.stalls(func(s *State) { s.Stall.On, s.Waiting = OnLock, 1 })
+		if did := b.after(8 * time.Second); len(did) == 0 || did[0] != "ledger: arbiter.Alone" {
+			t.Errorf("the writer doesn't go on alone: %q", did)
+		}
+	})
+}
+
+func TestALateHeartbeatCostsNoPartnerWhileClientsCommit(t *testing.T) {
+	for _, obstacle := range []Obstacle{OnUnknown, OnLock, OnStorage, OnServer} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newProving(t, 5*time.Second, open, serving)
+			b.partnerSays(ready, nil)
+			b.after(1100 * time.Millisecond)
+			b.stalls(func(s *State) { s.Stall.On, s.Waiting = obstacle, 3 })
+			for range 20 {
+				b.prover.set(func() { b.prover.state.Commits += "+" })
+				want(t, b.after(time.Second))
+			}
+			if why := b.Fault(); why != "" {
+				t.Errorf("obstacle %d: %s", obstacle, why)
+			}
+		})
+	}
+}
+
+func TestAHeartbeatThatFailsMovesTheGroupUnlessClientsCommit(t *testing.T) {
+	for _, clients := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newProving(t, 5*time.Second, open, serving)
+			b.partnerSays(ready, nil)
+			b.after(1100 * time.Millisecond)
+			b.prover.set(func() { b.prover.commit = func(context.Context) error { return errors.New("read-only file system") } })
+			for range 15 {
+				if b.after(time.Second); clients {
+					b.prover.set(func() { b.prover.state.Commits += "+" })
+				}
+			}
+			if why := b.Fault(); (why == "") != clients || b.told().Committing != clients {
+				t.Errorf("clients commit: %v; the fault is %q, and the facts are %+v", clients, why, b.told())
+			}
+		})
+	}
+}
+
+func TestACrashedWriterLeavesTheGroupToItsPartnerForOneTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, 5*time.Second, open, serving)
+		b.partnerSays(ready, nil)
+		b.after(1100 * time.Millisecond)
+		b.prover.becomes(State{Process: ProcessGone}, Stop{})
+		want(t, b.after(control.CheckEvery))
+		if b.Fault() == "" || !b.Report().Undecided {
+			t.Fatalf("it keeps the group, or its unit may restart it: %+v", b.Report())
+		}
+		if err := b.Demote(t.Context(), time.Second, false); err != nil {
+			t.Error(err)
+		}
+		b.partnerSays(ready, func(g *Standing) { g.Epoch, g.Holds = 0, false })
+		if want(t, b.after(control.StandbyTurn-control.CheckEvery), "server: kill"); b.Fault() == "" {
+			t.Error("it asks for the group before its partner has had its turn")
+		}
+		if b.after(3 * control.CheckEvery); b.Fault() != "" {
+			t.Errorf("nobody takes the group: %s", b.Fault())
+		}
+	})
+}
+
+func (s *server) KillCommand() string { return "kill -9 42" }
+
+func TestASilentServerIsLeftToAHumanWhereNoMoveHelps(t *testing.T) {
+	alone := serving
+	alone.Data.Partner, alone.Data.Life = "", ""
+	for name, g := range map[string]Standing{"a lone writer": alone, "a replica": follows} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newBench(t, 5*time.Second, State{Process: ProcessRuns}, g)
+				b.Inherit(g.Epoch)
+				want(t, b.after(3*time.Minute))
+				if p := b.Report().Problems; len(p) != 1 || !strings.HasSuffix(p[0].Advice(), "kill -9 42") {
+					t.Errorf("%+v", p)
+				}
+			})
+		})
+	}
+}
+
+func TestAPartnerKeepsItsLifeThroughMissedLooks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, 5*time.Second, replica, follows)
+		b.after(time.Second)
+		b.server.missesLooks(time.Hour)
+		if b.after(control.LeastTolerance - control.CheckEvery); b.Fault() != "" || b.Served("").Life != replica.Life {
+			t.Errorf("at first the fault is %q, and it reports %+v", b.Fault(), b.Served(""))
+		}
+		if b.after(4 * control.CheckEvery); b.Fault() == "" || b.Served("").Life != "" {
+			t.Errorf("in the end it is fit, or reports %+v", b.Served(""))
+		}
+	})
+}
+
+func TestAServerThatRecoversIsNotKilledWhenItsPromotionEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := serving
+		g.Epoch, g.Data.Partner, g.Data.Life = 4, "", ""
+		b := newBench(t, 5*time.Second, State{Process: ProcessRuns}, g)
+		b.server.fail("start", errHangs)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		time.AfterFunc(time.Minute/2, func() {
+			if why := b.Fault(); why != "" {
+				t.Errorf("the promotion is ended, and nobody else has the data: %s", why)
+			}
+		})
+		if b.Promote(ctx, 4) == nil || b.Demote(t.Context(), time.Second, false) != nil {
+			t.Error("it was promoted, or not demoted")
+		}
+		want(t, b.tape.take(), "server: start as 1")
+	})
+}
+
+func TestAWriterThatFailsToOpenKeepsItsPartner(t *testing.T) {
+	closed := State{Up: true, Life: "life1"}
+	full := closed
+	full.FullDisk = "/data"
+	for name, row := range map[string]struct {
+		state State
+		did   []string
+	}{
+		"its disk is full":   {full, []string{"server: complete"}},
+		"the server refuses": {closed, []string{"server: complete", "ledger: arbiter.Open", "server: open wait=true", "ledger: arbiter.Pair"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newProving(t, time.Minute, open, serving)
+				b.after(1100 * time.Millisecond)
+				b.prover.set(func() { b.prover.state, b.prover.fails["open"] = row.state, errors.New("a bad setting") })
+				want(t, b.after(control.CheckEvery), row.did...)
+				if d := b.data(); d.Partner != "db2" || d.Life != "life2" {
+					t.Errorf("%+v", d)
+				}
+			})
+		})
+	}
+}
+
+func TestAServerThatIsTooBusyForLooksIsWellWhileHeartbeatsEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, 5*time.Second, open, serving)
+		b.partnerSays(ready, nil)
+		b.after(1100 * time.Millisecond)
+		b.prover.becomes(State{Process: ProcessRuns}, Stop{})
+		if did := b.after(3 * control.LeastTolerance); b.Fault() != "" {
+			t.Errorf("%s, after %q", b.Fault(), did)
+		}
+	})
+}
+
+func TestAPartnerThatOnlyReceivesIsAWitnessOfCommits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, 5*time.Second, replica, follows)
+		for range 5 {
+			b.prover.set(func() { b.prover.state.Received += "+" })
+			b.after(control.CheckEvery)
+		}
+		if !b.told().Fed {
+			t.Error("it receives, and doesn't say so")
+		}
+		if b.after(2 * proof.Standstill); b.told().Fed {
+			t.Error("it says that it receives, and nothing comes")
+		}
+	})
+}
+
+func TestAWriterLeavesNothingToAPartnerThatMayLackWrites(t *testing.T) {
+	for _, process := range []Process{ProcessRuns, ProcessGone} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newProving(t, 5*time.Second, open, serving)
+			b.partnerSays(ready, nil)
+			b.after(1100 * time.Millisecond)
+			b.mu.Lock()
+			b.refuse = errHangs
+			b.mu.Unlock()
+			b.prover.set(func() { b.prover.fails["start"] = errHangs })
+			b.stalls(func(s *State) { s.Waits = false })
+			b.after(2 * control.CheckEvery)
+			b.prover.becomes(State{Process: process}, Stop{})
+			if b.after(3 * control.LeastTolerance); b.data().Partner == "" || b.Fault() != "" {
+				t.Errorf("process %d: the ledger has %+v, and the fault is %q", process, b.data(), b.Fault())
+			}
+		})
+	}
+}
+
+func TestAHandOverDoesNotWaitUntilACrashedServerIsTakenDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, 5*time.Second, open, serving)
+		b.partnerSays(ready, nil)
+		b.after(1100 * time.Millisecond)
+		b.prover.becomes(State{Process: ProcessRuns, Hangs: true, Exiting: true}, Stop{})
+		if want(t, b.after(control.CheckEvery)); b.Fault() == "" || b.Demote(t.Context(), time.Second, false) != nil {
+			t.Error("it keeps the group")
+		}
+		b.partnerSays(ready, func(g *Standing) { g.Epoch, g.Data = 0, follows.Data })
+		want(t, b.after(time.Minute)) // neither a kill nor a start
+	})
+}
+
+func TestASilentWriterIsSparedWhileItsPartnerReceivesCommits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, 5*time.Second, open, serving)
+		b.after(1100 * time.Millisecond)
+		b.Keeper.mu.Lock()
+		b.machine.DownAfter = 3 * time.Second // the least, and no longer than the partner's word is old
+		b.Keeper.mu.Unlock()
+		fed := ready
+		fed.Fed = true
+		b.partnerSays(fed, nil)
+		b.stalls(func(s *State) { *s = State{Process: ProcessRuns} })
+		if b.after(time.Minute); b.Fault() != "" {
+			t.Error(b.Fault())
+		}
+		if b.partnerSays(ready, nil); b.Fault() == "" {
+			t.Error("nothing comes any more, and it keeps the group")
+		}
+	})
+}
+
+// meteredServer has a commit wait while no replica answers.
+type meteredServer struct{ *heldServer }
+
+func (m meteredServer) Progress(ctx context.Context) (Progress, error) {
+	if len(m.Look(ctx).Answering) == 0 {
+		return stuckCommit, nil
+	}
+	return Progress{Waits: true}, nil
+}
+
+func TestAloneAfterCountsFromTheFirstCommitThatWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, began := &bench{tape: &tape{}}, time.Now()
+		s := meteredServer{&heldServer{server: &server{tape: b.tape, state: open}}}
+		b.Keeper = NewKeeper(Options{Server: s, Guard: s, AloneAfter: 5 * time.Second, Agree: b.agree, Clock: func() time.Duration { return time.Since(began) + time.Hour }})
+		g, lonely := serving, open
+		g.Self, g.Members, lonely.Answering = "db1", []Member{one, two}, nil
+		b.Tell(g)
+		b.Inherit(3)
+		go b.Run(t.Context())
+		b.after(1200 * time.Millisecond)
+		s.becomes(lonely, Stop{})
+		want(t, b.after(5*time.Second), "guard: hold")
+		want(t, b.after(300*time.Millisecond), "ledger: alone", "server: unpair")
+	})
+}
+
+func TestAHeartbeatThatACrashEndedIsNoFaultOfTheRestartedServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, time.Minute, open, serving)
+		b.after(1100 * time.Millisecond)
+		b.prover.set(func() { b.prover.commit = func(context.Context) error { return errors.New("connection lost") } })
+		b.after(proof.Every)
+		b.stalls(func(s *State) { s.Writable, s.Life = false, "another" })
+		b.after(3 * control.CheckEvery)
+		b.partnerSays(ready, nil)
+		if did := b.after(2 * control.LeastTolerance); !b.Report().Writable || b.Fault() != "" || b.warns(problem.WritesHang) {
+			t.Errorf("the fault is %q, and it reports %+v, after %q", b.Fault(), b.Report(), did)
+		}
+	})
+}
+
+func TestASilentWriterGetsItsPatienceAnewWhenItsWitnessWasInterrupted(t *testing.T) {
+	fed, cut := ready, ready
+	fed.Fed, cut.Receiving = true, false
+	for name, row := range map[string]struct {
+		alive bool
+		then  proof.Facts
+	}{
+		"the link breaks":              {true, cut},
+		"the partner's daemon returns": {false, ready},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newProving(t, 5*time.Second, open, serving)
+				b.after(1100 * time.Millisecond)
+				b.partnerSays(fed, func(g *Standing) { g.Members[1].Alive = row.alive })
+				b.stalls(func(s *State) { *s = State{Process: ProcessRuns} })
+				b.after(time.Minute)
+				b.partnerSays(row.then, func(g *Standing) { g.Members[1].Alive = true })
+				if b.after(defaultDownAfter / 2); b.Fault() != "" {
+					t.Errorf("too early: %s", b.Fault())
+				}
+				if b.after(defaultDownAfter / 2); b.Fault() == "" {
+					t.Error("nothing comes, and it keeps the group")
+				}
+			})
+		})
+	}
+}

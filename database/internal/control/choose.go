@@ -1,0 +1,158 @@
+package control
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/proof"
+)
+
+// steps is what the machine remembers of the role lane.
+type steps struct {
+	last      Step          // that has ended, apart from the minor ones
+	endedAt   time.Duration // of that
+	failures  int           // in a row
+	nextMinor time.Duration // the earliest start of a minor step
+
+	doing    string // what is being done, or why nothing is
+	failed   string // the last step's error
+	notSetUp bool   // that error says that db init is missing
+}
+
+// minorPause is how long minor steps pause after one has failed.
+const minorPause = 5 * time.Second
+
+func (e Decide) apply(m *Machine, now time.Duration) {
+	if h := &m.heartbeat; m.writes() && h.committed.Epoch != m.role.epoch && h.began == 0 && h.last.Err == nil {
+		m.emit(HeartbeatNow{}) // the first of an epoch
+	}
+	m.scheduleUpkeep(now)
+	if !e.RoleLaneFree || m.server.number <= m.server.outdated {
+		return
+	}
+	own := m.facts(now)
+	m.noteBreach(now)
+	m.considerFailover(now)
+	m.replica.lastFailover.note(m.ledger)
+	step, why := m.choose(now, own)
+	if m.standby.silentSince != 0 {
+		m.wakeAtLimit(AloneAfterTimer, now-m.standby.silentSince, m.AloneAfter)
+	}
+	m.steps.doing = cmp.Or(why, m.steps.doing)
+	// The result of a step that has just ended may not be visible yet.
+	if step == nothing || step == m.steps.last && now < m.steps.endedAt+CheckEvery {
+		step, why = m.chooseMinor(now, own)
+	}
+	if step != nothing {
+		m.emit(RunStep{step, why})
+	}
+}
+
+// choose returns the next step, and its reason. The first match wins, and demotions come first.
+func (m *Machine) choose(now time.Duration, own proof.Facts) (Step, string) {
+	g, s, serves, backsOff := m.ledger, m.server, m.serves(), m.steps.backsOff(now)
+	writable := s.Up && s.Writable
+	switch {
+	case g.Data.Writer == "" && g.CutOff:
+		return nothing, "solevip won't promote or demote this server until the cluster has a quorum"
+	case g.Data.Writer == "":
+		return nothing, "no primary has been chosen yet; on the node that has the data, run solevip db init " + m.Group
+	case g.Data.IsDetached():
+		return m.chooseDetached()
+	case writable && !serves && m.Adopts():
+		return nothing, "chosen as the primary by db init, and waiting for the lease"
+	case writable && !serves:
+		return MakeReadOnly, "the server is writable, but this node doesn't have the lease"
+	case writable && own.Lacks != "":
+		return MakeReadOnly, own.Lacks
+	case writable && m.standby.breached && g.Failsafe:
+		return MakeReadOnly, g.Data.Partner + " may be missing writes, and can't be removed as the synchronous standby without a quorum"
+	case m.mustReportGap() && (serves || !g.isPrimary()) && !(backsOff && m.steps.last == Distrust):
+		return Distrust, m.trust.missed
+	case s.stop.Ordered && !writable: // a primary that is handing over still needs its standby managed
+		return nothing, s.stop.String()
+	case s.LockedOut:
+		return nothing, "the server is left as it is until solevip can log in"
+	case m.failover.why != "" && !(serves && s.Writable):
+		return nothing, "failing over to " + g.Data.Partner + ", because " + m.failover.why
+	case backsOff && !(serves && s.Writable && m.steps.last != DropStandby && g.Data.Partner != ""): // no other failure delays a drop
+		return nothing, ""
+	case g.Aside && !(s.Up && serves):
+		return nothing, "solevip doesn't manage this server during maintenance"
+	case !s.Up:
+		return m.chooseWhileDown(now)
+	case serves:
+		return m.chooseAsPrimary(now, own)
+	case g.isPrimary():
+		return nothing, "this node was the last primary, and will be promoted again once it has the lease"
+	}
+	step, why := m.chooseAsReplica(now)
+	if step == Follow && m.rebuildIsDue(now) {
+		return Rebuild, "rebuilding, because this replica has unacknowledged commits of the previous primary"
+	}
+	return step, why
+}
+
+// chooseDetached only ends the primary's wait, which an ordinary replica would never acknowledge.
+func (m *Machine) chooseDetached() (Step, string) {
+	if m.ledger.isPrimary() && m.server.Up && m.server.Waits {
+		return DisableSync, "the database is detached, so commits must not wait for a standby"
+	}
+	return nothing, "detached, so solevip doesn't manage the server"
+}
+
+// chooseMinor returns what to do when nothing else is due.
+func (m *Machine) chooseMinor(now time.Duration, own proof.Facts) (Step, string) {
+	g, s := m.ledger, m.server
+	fixable := dbstate.FirstProblem(s.State, func(p dbstate.Problem) bool { return p.Mendable })
+	switch {
+	case now < m.steps.nextMinor || !s.Up || s.stop.Ordered || g.Data.Writer == "" || g.Data.IsDetached():
+		return nothing, ""
+	case m.copyIsUnregistered(own) && !g.CutOff:
+		return RegisterCopy, "this data directory is not registered in the ledger yet"
+	case fixable != "" && !g.Aside && g.Data.Trusts(g.Self, s.Copy):
+		return Fix, fixable
+	}
+	return nothing, ""
+}
+
+// backsOff reports whether the pause after a failed step still lasts.
+func (s *steps) backsOff(now time.Duration) bool {
+	return s.failures > 0 && now < s.endedAt+min(time.Second<<min(s.failures-1, 5), 30*time.Second)
+}
+
+func (s *steps) ended(now time.Duration, step Step, failed bool) {
+	switch {
+	case step.isMinor() && failed:
+		s.nextMinor = now + minorPause
+	case step.isMinor():
+		s.nextMinor = now + CheckEvery/2
+	case failed:
+		s.last, s.endedAt, s.failures = step, now, s.failures+1
+	default:
+		s.last, s.endedAt, s.failures = step, now, 0
+	}
+}
+
+func (e StepEnded) apply(m *Machine, now time.Duration) {
+	m.replica.stepEnded(now, e)
+	// A wait that is set may take effect at any moment, so no back-off may delay its removal.
+	m.steps.ended(now, e.Step, e.Err != nil && !(e.Step == AddStandby && e.Cause == NotInForce))
+	switch failed := e.Err != nil && e.Cause != Cancelled; {
+	case e.Step.isMinor(): // its problem stays in the status
+		if failed {
+			m.emit(LogFailure{})
+		}
+	case !failed || e.Stopped:
+		m.steps.failed, m.steps.notSetUp = "", false
+	case e.Err.Error() != m.steps.failed:
+		m.steps.failed, m.steps.notSetUp = e.Err.Error(), e.Cause == NotSetUp
+		m.emit(LogFailure{})
+	}
+}
+
+func (RoleLaneFreed) apply(m *Machine, _ time.Duration) {
+	m.server.outdated = m.server.begun
+	m.resumeUpkeep()
+}

@@ -1,0 +1,100 @@
+// Package control decides what the keeper does with one group's database server. A [Machine] takes
+// events and returns actions. It has no lock, goroutine or clock, and knows no kind of server.
+//
+//   - choose.go picks the next step, safest case first.
+//   - standby.go decides when the synchronous standby is dropped or added.
+//   - failover.go decides what happens when the primary's server dies or stalls.
+//   - replica.go keeps the other members replicating.
+//   - promote.go and demote.go have the conditions of a role change that the daemon asks for.
+//   - upkeep.go schedules what runs beside the steps, such as an eviction.
+//
+// The scenarios in testdata show the machine at work. Released names say Writer for the primary,
+// Partner for its synchronous standby, and Life for a server's incarnation.
+package control
+
+import "time"
+
+// CheckEvery is the interval between checks of the server, and CheckLimit how long one may take.
+const (
+	CheckEvery = time.Second
+	CheckLimit = 2 * time.Second
+)
+
+// checkOverdue is the age at which the last check no longer counts.
+const checkOverdue = CheckEvery + CheckLimit
+
+// Config has the group's settings. database.Options explains them.
+type Config struct {
+	Group                 string
+	AloneAfter, DownAfter time.Duration
+	Never                 bool
+	Heartbeats            bool // the driver can commit and read heartbeats
+	HoldsReplies          bool // hold_answers is in effect
+	MarksGaps             bool // the driver can record a gap in the log
+}
+
+// Machine is the keeper's state. Only [Machine.Step] changes it. The other exported methods are
+// queries, which also work on a copy. Instants are of the caller's clock, and 0 means never.
+type Machine struct {
+	Config
+
+	ledger      Standing
+	server      observation
+	role        role
+	steps       steps
+	standby     standby
+	replica     replica
+	heartbeat   heartbeat
+	stall       stall
+	failover    failover
+	trust       trust
+	switchovers switchovers
+	upkeep      Upkeep
+	replies     Replies
+
+	announced string   // the gist of the facts that the daemon was last notified of
+	actions   []Action // of the current call of Step
+}
+
+// Step takes one event, and returns what the keeper must do.
+func (m *Machine) Step(now time.Duration, e Event) []Action {
+	m.actions = nil
+	e.apply(m, now)
+	return m.actions
+}
+
+func (m *Machine) emit(a Action) { m.actions = append(m.actions, a) }
+
+// wakeAtLimit sets a timer for the moment when a condition has lasted until its limit. The timer and
+// the node's clock may differ a little; then the machine sets it again.
+func (m *Machine) wakeAtLimit(t Timer, lasted, limit time.Duration) {
+	if lasted > 0 && lasted < limit {
+		m.emit(SetTimer{t, limit - lasted + time.Millisecond})
+	}
+}
+
+func (e TimerFired) apply(m *Machine, now time.Duration) {
+	switch e.Timer {
+	case DownAfterTimer: // a check of a server that hangs may be running, so the daemon asks itself
+		m.emit(Notify{})
+	case AloneAfterTimer:
+		m.emit(CheckNow{})
+	case HeartbeatTimer:
+		m.announce(now)
+		m.emit(CheckNow{})
+	case GapTimer:
+		m.markGap(now)
+	}
+}
+
+// since records when a condition began, and returns how long it has lasted.
+func since(began *time.Duration, now time.Duration, holds bool) time.Duration {
+	switch {
+	case !holds:
+		*began = 0
+		return 0
+	case *began == 0:
+		*began = now
+	}
+	return now - *began
+}

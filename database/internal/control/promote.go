@@ -1,0 +1,147 @@
+package control
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/solevip/solevip/internal/db/dbstate"
+)
+
+// Phase is a part of a role change that other decisions must respect. Phases nest.
+type Phase int
+
+// The phases.
+const (
+	Promotion      Phase = iota // all of one that the daemon asks for
+	Startup                     // the server is being started
+	MakingWritable              // from the replay of the received log on; no heartbeat begins
+	Swap                        // the previous primary is becoming the standby
+	phases
+)
+
+type role struct {
+	epoch uint64 // for which the server was promoted; 0 once a demotion has begun
+	in    [phases]bool
+	// neverWritable says that a promotion began on a read-only server, and didn't reach the ledger.
+	neverWritable bool
+}
+
+// In reports whether a phase is in progress.
+func (m *Machine) In(p Phase) bool { return m.role.in[p] }
+
+// serves reports whether the server was promoted for the lease that this node holds.
+func (m *Machine) serves() bool { return m.role.epoch != 0 && m.role.epoch == m.ledger.Epoch }
+
+// writes also requires that the ledger has recorded that promotion.
+func (m *Machine) writes() bool {
+	g := m.ledger
+	return m.serves() && !m.In(MakingWritable) && g.Data.Epoch == g.Epoch && g.isPrimary() && !g.Data.IsDetached()
+}
+
+func (e Began) apply(m *Machine, _ time.Duration) {
+	m.role.in[e.Phase] = true
+	if g := m.ledger; e.Phase == Promotion {
+		m.role.neverWritable = m.role.epoch == 0 && !m.server.Writable && (g.isStandby() || g.isPrimary() && g.Data.Epoch != 0)
+	}
+}
+
+func (e Ended) apply(m *Machine, _ time.Duration)   { m.role.in[e.Phase] = false }
+func (e Serving) apply(m *Machine, _ time.Duration) { m.role.epoch = e.Epoch }
+
+func (PromotionRecorded) apply(m *Machine, _ time.Duration) {
+	m.role.neverWritable = false
+	if m.heartbeat.fails() { // that was before this promotion, and the next may wait long for the standby
+		m.heartbeat.last = Outcome{}
+	}
+	m.resumeUpkeep()
+}
+
+func (e Promoted) apply(m *Machine, now time.Duration) {
+	m.role.epoch = e.Epoch
+	m.steps.ended(now, PromoteAgain, false)
+}
+
+// Adopts reports whether db init named this node, and solevip has promoted no server since. No other
+// node may write, so a server that is serving clients stays writable.
+func (m *Machine) Adopts() bool {
+	return m.ledger.isPrimary() && m.ledger.Data.Epoch == 0 && m.ledger.Data.Former == ""
+}
+
+// WhyIncomplete says why a server that has applied its log may lack acknowledged writes, or "". A
+// heartbeat reaches the ledger a second late. So other files than those that committed it prove
+// nothing, unless the server was shut down cleanly after it.
+func (m *Machine) WhyIncomplete(row dbstate.Heartbeat, id string) string {
+	g := m.ledger
+	if standby := g.side(g.Data.Partner); standby.Serial == g.Data.Serial && standby.Data == g.Heartbeat.Data && standby.Applied > g.Heartbeat.Number {
+		g.Heartbeat.Number, g.Heartbeat.Last = standby.Applied, false
+	}
+	switch moved := g.isPrimary() && g.Heartbeat.Last; {
+	case m.trust.missed != "" && !g.isPrimary():
+		return g.Self + ": " + m.trust.missed
+	case g.Data.Epoch == 0: // an operator has just named these data
+		return ""
+	case g.lacksHeartbeat(row) != "":
+		return g.lacksHeartbeat(row)
+	case id != "" && !g.Data.Trusts(g.Self, id) && !moved:
+		return fmt.Sprintf("the data on %s were replaced or restored, and may be missing the last writes", g.Self)
+	}
+	return ""
+}
+
+// lacksHeartbeat says how a server's row falls short of the newest committed heartbeat, or "".
+func (g Standing) lacksHeartbeat(row dbstate.Heartbeat) string {
+	switch h := g.Heartbeat; {
+	case !g.KnowsCopies || h.Number == 0:
+		return ""
+	case row.Data != h.Data:
+		return fmt.Sprintf("the data on %s are empty, or belong to a different database cluster", g.Self)
+	case row.Number < h.Number:
+		return fmt.Sprintf("the data on %s are missing about %d s of committed writes", g.Self, h.Number-row.Number)
+	}
+	return ""
+}
+
+// PromotionNeedsDiskTest reports whether a promotion would cost another node its right to the group.
+// The disks must then take writes, and an error says that they are known not to.
+func (m *Machine) PromotionNeedsDiskTest() (bool, error) {
+	g := m.ledger
+	if g.hasIntactStandby() && m.server.FullDisk != "" {
+		return false, fmt.Errorf("the disk of %s is full", m.server.FullDisk)
+	}
+	primary, _ := g.member(g.Data.Writer)
+	return g.hasIntactStandby() || primary.Node != g.Self && primary.Alive, nil
+}
+
+// MayRestoreStandby reports whether the standby that the record of a promotion has just dropped is
+// named again if the promotion fails.
+func (m *Machine) MayRestoreStandby(before Standing) bool {
+	return before.hasIntactStandby() && !m.standbyMayLackWrites()
+}
+
+// ExpectsSwap reports whether this standby can count on the primary that handed over to follow it.
+func (m *Machine) ExpectsSwap() bool {
+	return m.ledger.HandedOver && m.ledger.isStandby() && m.ledger.mayFollow(m.ledger.Data.Writer)
+}
+
+func (g Standing) mayFollow(node string) bool {
+	m, _ := g.member(node)
+	s := g.side(node)
+	return !g.Aside && !g.Sealed && m.Alive && m.Told.Note == "" && s.Trusted && s.Up && !s.Stopped && s.Breaks == "" && s.FullDisk == ""
+}
+
+// Follower returns the member that can become the standby during a swap, or zero if there is none yet.
+// Recheck says that this server's own state is in the way. An error ends the wait.
+func (m *Machine) Follower(now time.Duration, epoch uint64, previous string) (_ Member, recheck bool, _ error) {
+	g, own := m.ledger, m.facts(now)
+	for _, member := range g.Members {
+		if g.Epoch == epoch && g.Data.Epoch == epoch && own.Up && g.side(member.Node).Source == g.Self && g.whyNotStandby(own, member) == "" {
+			return member, false, nil
+		}
+	}
+	// A check in the middle of that node's step may show a passing fault, so only these end the wait.
+	if member, _ := g.member(previous); !member.Alive || member.Told.Note != "" {
+		return Member{}, false, errors.New(previous + " can't replicate")
+	}
+	return Member{}, !own.Up || own.Breaks != "", nil
+}

@@ -1,0 +1,174 @@
+package control
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/proof"
+)
+
+const (
+	// reconnectTime is how long a server may try to reconnect before replication is set up again.
+	reconnectTime = 3 * time.Second
+	// A rebuild is heavy work for the primary, so the pause after a failed one grows to an hour.
+	firstRebuildPause = 10 * time.Second
+	lastRebuildPause  = time.Hour
+)
+
+// Reading says which of the primary's heartbeats a replica has.
+type Reading struct {
+	Applied  dbstate.Heartbeat
+	Received uint64
+	Err      error
+}
+
+// replica is what the machine remembers while the server follows another.
+type replica struct {
+	Reading
+	appliedAt time.Duration // when Applied was first read
+	undated   bool          // the check before that read none, so it may have been applied long ago
+	advanced  time.Duration // when it last received or applied anything
+	blockedAt time.Duration // when a check last found replay blocked
+	following
+}
+
+// following ends with a rebuild.
+type following struct {
+	interruptedSince          time.Duration
+	errant                    *dbstate.Extra // for which the last Follow failed
+	lastFailover              lastFailover
+	nextRebuild, rebuildPause time.Duration
+}
+
+// lastFailover is how the primary took over as a standby. The ledger forgets that when the previous
+// primary is back, which may be before this node has compared its data.
+type lastFailover struct {
+	primary  string
+	previous netip.AddrPort
+	fork     string
+}
+
+func (f *lastFailover) note(g Standing) {
+	switch previous, known := g.member(g.Data.Former); {
+	case g.Data.Clean && known:
+		*f = lastFailover{g.Data.Writer, previous.Address, g.Data.Position}
+	case g.Data.Writer != f.primary:
+		*f = lastFailover{}
+	}
+}
+
+// chooseAsReplica leaves working replication alone: a server may forget what it has received when
+// its receiver is started again.
+func (m *Machine) chooseAsReplica(now time.Duration) (Step, string) {
+	g, s := m.ledger, m.server
+	primary, known := g.member(g.Data.Writer)
+	follows := s.Source.IsValid() && s.Source == primary.Address
+	interrupted := since(&m.replica.interruptedSince, now, follows && !(s.Connected && s.Applying))
+	// A standby that has restarted can't take over, so it has nothing to lose, and commits wait for it.
+	restarted := g.isStandby() && s.Life != "" && s.Life != g.Data.Life
+	present := primary.Alive || primary.Promised && (restarted || follows && s.Connected && s.Acknowledges && g.isStandby())
+	switch {
+	case !known:
+		return nothing, g.Data.Writer + " was the last primary, but isn't in this node's configuration"
+	case !g.Holds || !present || g.side(primary.Node).Lacks != "":
+		return nothing, "waiting for " + primary.Node + ", the last primary, to be available again, or for a failover"
+	case !follows:
+		return Follow, "not replicating from " + primary.Node
+	case !s.Acknowledges && m.ShouldAcknowledge():
+		return Follow, "this replica is to become the synchronous standby of " + primary.Node
+	case s.Acknowledges && !m.ShouldAcknowledge():
+		return Follow, "this node becomes an asynchronous replica, because another is the synchronous standby"
+	case interrupted < reconnectTime:
+		return nothing, "replicating from " + primary.Node
+	case g.isStandby() && g.side(primary.Node).Ails():
+		return nothing, "no action, because " + primary.Node + " accepts no writes and a failover may follow"
+	case g.isStandby() && primary.Outdated && !restarted:
+		return nothing, "no action until " + primary.Node + " reports its database state"
+	case s.Connected && s.Replay.Blocked != "":
+		return Follow, s.Replay.Blocked + "; solevip keeps trying to resume it"
+	}
+	return Follow, fmt.Sprintf("replication has been interrupted for %v", interrupted.Round(time.Second))
+}
+
+// ShouldAcknowledge reports whether this replica is the one to acknowledge commits. That is the
+// ledger's standby, even a silent one: it would lack what another replica acknowledged. Without a
+// standby it is the first member with a trusted copy and a running server, preferably a healthy one.
+func (m *Machine) ShouldAcknowledge() bool {
+	g, fallback := m.ledger, ""
+	if g.Data.Partner != "" {
+		return g.isStandby()
+	}
+	for _, member := range g.Members {
+		s, self := g.side(member.Node), member.Node == g.Self
+		if self {
+			s.Trusted = g.Data.Trusts(g.Self, m.server.Copy)
+		}
+		switch {
+		case member.Node == g.Data.Writer || !s.Trusted || !self && (!member.Alive || member.Life == ""):
+		case s.Breaks == "" && s.FullDisk == "":
+			return self
+		case fallback == "":
+			fallback = member.Node
+		}
+	}
+	return fallback == g.Self
+}
+
+// Fork returns the position at which the primary took over, or "". It also reports whether this
+// replica still follows the previous primary, so that errant transactions may be that one's last.
+func (m *Machine) Fork() (position string, followsPrevious bool) {
+	f := m.replica.lastFailover
+	return f.fork, f.fork != "" && m.server.Source == f.previous
+}
+
+// Errant returns the transactions for which the last Follow failed, or nil.
+func (m *Machine) Errant() *dbstate.Extra { return m.replica.errant }
+
+func (m *Machine) rebuildIsDue(now time.Duration) bool {
+	r := m.replica
+	return m.steps.last == Follow && r.errant != nil && r.errant.Unacknowledged && now >= r.nextRebuild && m.MayRebuild(r.lastFailover.primary, m.server.Copy)
+}
+
+// MayRebuild reports whether this node's copy may be replaced from a primary without an operator. The
+// standby may have the only copy of acknowledged writes, and an untrusted copy may have anything.
+func (m *Machine) MayRebuild(primary, copyID string) bool {
+	g := m.ledger
+	return g.Data.Writer == primary && !m.server.stop.Ordered && !g.Aside && !g.Data.IsDetached() &&
+		!g.isStandby() && g.Data.Trusts(g.Self, copyID) && m.WhyNoCopy() == nil
+}
+
+func (r *replica) stepEnded(now time.Duration, e StepEnded) {
+	switch {
+	case e.Step == Follow:
+		r.errant, _ = errors.AsType[*dbstate.Extra](e.Err)
+	case e.Step == Rebuild && e.Err != nil:
+		r.rebuildPause = min(max(2*r.rebuildPause, firstRebuildPause), lastRebuildPause)
+		r.nextRebuild = now + r.rebuildPause
+	}
+}
+
+func (r *replica) note(now time.Duration, s dbstate.State, is Reading) {
+	if s.Replay.Blocked != "" {
+		r.blockedAt = now
+	}
+	if r.Err = is.Err; is.Err != nil {
+		return
+	}
+	if is.Applied != r.Applied {
+		r.appliedAt, r.undated = now, r.Applied.Number == 0
+	}
+	if is.Applied.Data == r.Applied.Data && is.Applied.Number >= r.Applied.Number {
+		is.Received = max(is.Received, r.Received) // the primary's newest may be on its way
+	}
+	r.Reading = is
+}
+
+// advances reports whether replay had applied a new heartbeat shortly before a check.
+func (r *replica) advances(checked time.Duration) bool {
+	// Several heartbeats that wait behind one of unknown age prove nothing.
+	mayStand := r.undated && r.Received >= r.Applied.Number+uint64(proof.Standstill/proof.Every)
+	return r.appliedAt != 0 && !mayStand && checked-r.appliedAt < proof.Standstill-proof.Every/2 // checks come a second apart
+}

@@ -1,0 +1,141 @@
+package control
+
+import (
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/proof"
+)
+
+// Standing is a group's state, as this node knows it from the ledger.
+type Standing struct {
+	Self  string // this node
+	Group string // its name in the ledger, which may differ from the configured one during a rename
+	Epoch uint64 // of this node's lease; 0 without one
+	Data  arbiter.Data
+	// Holds says that the primary has the VIP up, as far as is known.
+	Holds bool
+	// Members are the nodes that may hold the group, first choice first.
+	Members []Member
+	// Taken says that another node has claimed the group.
+	Taken bool
+	// HandedOver says that the previous holder released the group on purpose.
+	HandedOver bool
+	// Aside says that maintenance is on: servers are neither started nor reconfigured.
+	Aside bool
+	// KnowsCopies says that the ledger keeps trusted copies and heartbeats. Heartbeat is the newest.
+	KnowsCopies bool
+	Heartbeat   arbiter.Heartbeat
+	// Sealed says that the ledger accepts no new standby, and no change of the trusted copies.
+	Sealed bool
+	// CutOff says that the ledger doesn't answer this node, so all of the above may be old. Failsafe
+	// says that this has outlasted the lease, and the node holds its groups by promises.
+	CutOff, Failsafe bool
+}
+
+// Member is one node that may hold the group.
+type Member struct {
+	dbstate.Peer
+	Life  string // its server's incarnation; "" while that is down
+	Alive bool
+	// Told is its report on its server. Fresh says that the report is recent.
+	Told  arbiter.Served
+	Fresh bool
+	// Unfit says why it would not take the group, whatever its data, or is "".
+	Unfit string
+	// Outdated says that Told may be from before an outage of the ledger, on its side or on this one.
+	// Promised says that it still asks this node for promises, so its daemon runs.
+	Outdated, Promised bool
+}
+
+func (e Recorded) apply(m *Machine, _ time.Duration) {
+	was, g := m.ledger, e.Standing
+	m.ledger = g
+	reported := g.Data.Writer != was.Data.Writer || !slices.Equal(g.Members, was.Members)
+	if reported {
+		m.trust.primaryLacks = !g.isPrimary() && g.side(g.Data.Writer).Lacks != ""
+	}
+	if g.losesHistory() {
+		m.trust.gap.note()
+	}
+	if m.Heartbeats && (was.Self == "" || !reflect.DeepEqual(was.expected(), g.expected())) {
+		m.emit(Expect{g.expected()})
+	}
+	if g.Data.Serial != was.Data.Serial || g.Data.Copies != was.Data.Copies || reported && g.gists() != was.gists() || g.Failsafe != was.Failsafe {
+		m.emit(CheckNow{})
+	}
+}
+
+// Standing returns the group's state in the ledger.
+func (m *Machine) Standing() Standing { return m.ledger }
+
+// Primary returns the primary that the ledger names.
+func (m *Machine) Primary() dbstate.Peer {
+	primary, _ := m.ledger.member(m.ledger.Data.Writer)
+	return primary.Peer
+}
+
+// Side returns a member's server as its daemon last reported it.
+func (m *Machine) Side(node string) proof.Side { return m.ledger.side(node) }
+
+func (g Standing) side(node string) proof.Side {
+	m, _ := g.member(node)
+	report := m.Told
+	report.Life = m.Life
+	return proof.SideOf(node, report, g.Data, m.Fresh)
+}
+
+func (g Standing) member(name string) (Member, bool) {
+	i := slices.IndexFunc(g.Members, func(m Member) bool { return m.Node == name })
+	if i < 0 {
+		return Member{}, false
+	}
+	return g.Members[i], true
+}
+
+func (g Standing) isPrimary() bool { return g.Data.Writer == g.Self }
+func (g Standing) isStandby() bool { return g.Data.Partner == g.Self }
+
+// hasStandby reports whether this node is the last primary, and its standby may take over.
+func (g Standing) hasStandby() bool { return g.isPrimary() && g.Data.Partner != "" }
+
+// hasIntactStandby also requires that the standby has reported no restart.
+func (g Standing) hasIntactStandby() bool {
+	standby, _ := g.member(g.Data.Partner)
+	return g.hasStandby() && standby.Life == g.Data.Life
+}
+
+// pair combines this primary's own facts with a member's report.
+func (g Standing) pair(own proof.Facts, node string) proof.Pair {
+	primary := proof.Side{Node: g.Self, Facts: own, Reports: true, Fresh: true, Trusted: true}
+	m, _ := g.member(node)
+	return proof.Pair{Writer: primary, Partner: g.side(node), Serial: g.Data.Serial, Life: g.Data.Life, Outdated: m.Outdated}
+}
+
+// gists changes when another member reports something that the primary must act on.
+func (g Standing) gists() (all string) {
+	for _, m := range g.Members {
+		if m.Node != g.Self && g.isPrimary() {
+			all += m.Life + g.side(m.Node).Gist()
+		}
+	}
+	return all
+}
+
+func (g Standing) expected() (e dbstate.Expected) {
+	for _, m := range g.Members {
+		if m.Node != g.Self {
+			e.Members = append(e.Members, m.Peer)
+		}
+	}
+	if standby, _ := g.member(g.Data.Partner); g.isPrimary() {
+		e.Partner = standby.Peer
+	}
+	if g.Data.Clean {
+		e.Fork = g.Data.Position
+	}
+	return e
+}

@@ -1,0 +1,82 @@
+package control
+
+import (
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/hold"
+)
+
+// Status is the machine's part of database.Report, which explains the fields.
+type Status struct {
+	dbstate.State
+	At, OldestWait              time.Duration
+	Doing, Failed               string
+	Extra                       *dbstate.Extra
+	Stop                        dbstate.Stop
+	Serves, NotSetUp, Undecided bool
+	Replies                     Replies
+}
+
+// Status describes the server for the operator. The caller may change the list of problems.
+func (m *Machine) Status() Status {
+	g := m.ledger
+	r := Status{
+		State: m.server.State, At: m.server.at, Stop: m.server.stop, Serves: m.role.epoch != 0,
+		Doing: m.steps.doing, Failed: m.steps.failed, Extra: m.Errant(), OldestWait: m.oldestWait(), Replies: m.replies,
+		Undecided: g.hasStandby() && !m.In(Startup) && !m.In(MakingWritable) && !g.Aside,
+	}
+	r.Problems = slices.Concat(r.Problems, m.stallProblems(r.At))
+	if m.trust.primaryLacks { // nothing may advise a rebuild
+		r.Failed, r.Extra, r.Doing = "", nil, "don't rebuild this node: "+g.Data.Writer+" may be missing writes that this node has"
+		for i, p := range r.Problems {
+			if p.Breaks {
+				r.Problems[i].Remedy, r.Problems[i].Command, r.Problems[i].Verb = "", "", ""
+			}
+		}
+	}
+	if r.LockedOut { // its problem says why a step failed
+		r.Failed = ""
+	}
+	r.NotSetUp = m.steps.notSetUp && r.Failed != ""
+	return r
+}
+
+func (e Replies) apply(m *Machine, _ time.Duration) { m.replies = e }
+
+// HoldLedger is what the ledger says, as far as it may end a hold on replies.
+func (m *Machine) HoldLedger() hold.Ledger {
+	switch g := m.ledger; {
+	case g.Data.IsDetached():
+		return hold.Detached
+	case g.isPrimary() && g.Epoch != 0 && g.Data.Epoch == g.Epoch && g.Data.Partner == "":
+		return hold.Alone
+	}
+	return hold.Paired
+}
+
+// waitWatch estimates from checks how long commits have waited for the standby. Commits are
+// acknowledged in the order of the log, so the heartbeat waits as long as any of them.
+type waitWatch struct {
+	nobodySince time.Duration // since when commits wait and no replica acknowledges; no heartbeat begins then
+	waited      time.Duration // as of the last check
+}
+
+func (w *waitWatch) note(now time.Duration, s dbstate.State, heartbeat time.Duration) {
+	if !s.Waits || s.Waiting == 0 {
+		*w = waitWatch{}
+		return
+	}
+	w.waited = max(heartbeat, since(&w.nobodySince, now, len(s.Answering) == 0))
+}
+
+// oldestWait prefers the polls of the hold, which are exact and single out the commits of clients. A
+// healthy standby acknowledges well within the resolution of one second.
+func (m *Machine) oldestWait() time.Duration {
+	waited := m.standby.waits.waited
+	if m.HoldsReplies {
+		waited = max(m.replies.ClientWaited, min(waited, m.replies.Owed))
+	}
+	return waited.Truncate(time.Second)
+}

@@ -1,0 +1,202 @@
+package control
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/proof"
+)
+
+// trust is what this node knows about the completeness of copies, beyond what the ledger knows.
+type trust struct {
+	missed       string // why writes may have been left out, until the ledger knows
+	missedAt     uint64 // [arbiter.Data.Distrusts] when that was first seen
+	recalled     string // the same from an earlier process; it becomes missed
+	gap          gapMark
+	newCopy      newCopy
+	rejected     rejection
+	primaryLacks bool // another node is the primary, and reports that it lacks data
+}
+
+// newCopy is a copy that solevip has made, until the ledger trusts it.
+type newCopy struct {
+	pending bool
+	seen    uint64 // [arbiter.Data.Distrusts] when it began
+	id      string // as of the first check that showed one
+}
+
+// rejection is why a server must stay read-only. It lasts while the data and the ledger's record stay.
+type rejection struct {
+	why, incarnation, copyID string
+	serial                   uint64
+}
+
+func (m *Machine) noteTrust(now time.Duration, s dbstate.State) {
+	c := &m.trust.newCopy
+	c.id = cmp.Or(c.id, s.Copy)
+	c.pending = c.pending && (s.Copy == "" || s.Copy == c.id) // otherwise somebody has replaced it
+	m.noteGap(now, s)
+	if r := m.trust.rejected; m.ledger.Data.Serial != r.serial || s.Up && (s.Life != r.incarnation || s.Copy != r.copyID) {
+		m.trust.rejected = rejection{}
+	}
+}
+
+func gapIn(s dbstate.State) string {
+	return dbstate.FirstProblem(s, func(p dbstate.Problem) bool { return p.Gap })
+}
+
+// noteGap remembers that writes were left out, until the ledger knows: the cause may be gone by then.
+// A primary also remembers it while it lasts, so that no copy begins.
+func (m *Machine) noteGap(now time.Duration, s dbstate.State) {
+	g, why := m.ledger, gapIn(s)
+	if m.trust.recalled != "" && g.Data.Writer != "" {
+		m.noteMissed(m.trust.recalled)
+		m.trust.recalled = ""
+	}
+	lasts := g.isPrimary() && s.Writable && (why != "" || m.heartbeat.unlogged != 0 && now-m.heartbeat.unlogged <= proof.Fresh)
+	switch {
+	case g.Data.Writer == "" || g.Data.IsDetached() || g.KnowsCopies && !lasts && !m.trustsAffectedCopy():
+		m.trust.missed = ""
+	case why != "" && s.Writable == g.isPrimary(): // a read-only primary has committed nothing
+		m.noteMissed(why)
+	}
+}
+
+func (m *Machine) noteMissed(why string) {
+	if m.trust.missed == "" {
+		m.trust.missedAt = m.ledger.Data.Distrusts
+	}
+	if m.trust.missed = why; m.ledger.isPrimary() {
+		m.trust.gap.note()
+	}
+}
+
+// trustsAffectedCopy reports whether the ledger trusts a copy that a gap affects: the others if this
+// node is the primary, and otherwise its own. It would also trust a copy that is being made, unless
+// [arbiter.Data.Distrusts] has grown since the gap was seen.
+func (m *Machine) trustsAffectedCopy() bool {
+	if m.ledger.isPrimary() {
+		return m.ledger.Data.TrustsReplica() || m.ledger.Data.Distrusts == m.trust.missedAt
+	}
+	return m.ledger.Data.CopyOf(m.ledger.Self) != ""
+}
+
+func (m *Machine) mustReportGap() bool {
+	return m.trust.missed != "" && m.ledger.KnowsCopies && !m.ledger.Sealed && m.trustsAffectedCopy()
+}
+
+// Missed says why a copy may have missed writes while the ledger doesn't know that, or is "".
+func (m *Machine) Missed() string { return cmp.Or(m.trust.missed, m.trust.recalled) }
+
+func (e Recalled) apply(m *Machine, _ time.Duration) { m.trust.recalled = e.Missed }
+
+// copyIsUnregistered reports whether this node's copy is to be trusted, and the ledger lacks its ID.
+func (m *Machine) copyIsUnregistered(own proof.Facts) bool {
+	g, s := m.ledger, m.server
+	listed := g.Data.CopyOf(g.Self)
+	switch {
+	case !g.KnowsCopies || g.Sealed || s.Copy == "" || listed == s.Copy:
+		return false
+	case g.isPrimary():
+		return m.serves() && s.Writable && own.Beating
+	}
+	return m.trust.newCopy.pending || listed == arbiter.AnyCopy && s.Connected && !own.Gap
+}
+
+// DistrustCommand withdraws the ledger's trust from this node's copy.
+func (m *Machine) DistrustCommand() arbiter.Trust {
+	var members []string
+	for _, member := range m.ledger.Members {
+		members = append(members, member.Node)
+	}
+	return arbiter.Trust{Node: m.ledger.Self, Group: cmp.Or(m.ledger.Group, m.Group), Members: strings.Join(members, " ")}
+}
+
+// TrustCommand registers this node's copy by its ID, if that is possible.
+func (m *Machine) TrustCommand() (c arbiter.Trust, possible bool) {
+	c = m.DistrustCommand()
+	c.Copy, c.Seen = m.server.Copy, m.ledger.Data.Distrusts
+	if m.trust.newCopy.pending {
+		c.Seen = m.trust.newCopy.seen
+	}
+	return c, c.Copy != "" && m.ledger.KnowsCopies
+}
+
+func (CopyRegistered) apply(m *Machine, _ time.Duration) { m.trust.newCopy.pending = false }
+
+// A rebuild makes the machine forget what it knew of the old data.
+func (e Rebuilt) apply(m *Machine, _ time.Duration) {
+	m.steps, m.replica.following = steps{doing: m.steps.doing}, following{}
+	m.trust.missed, m.trust.newCopy = "", newCopy{pending: true, seen: e.Distrusts}
+	m.server.Copy, m.server.downSince, m.standby.silentSince = "", 0, 0
+	m.server.number = m.server.begun // a check that has begun may be of the old data
+}
+
+// WhyNotVouch says why an operator's word can't make a server in this state trusted.
+func (m *Machine) WhyNotVouch(s dbstate.State) error {
+	switch g, primary := m.ledger, m.Primary(); {
+	case g.Data.Writer == "" || g.isPrimary():
+		return fmt.Errorf("%s is not a replica", g.Self)
+	case gapIn(s) != "":
+		return errors.New(gapIn(s))
+	case m.Errant() != nil:
+		return m.Errant()
+	case !s.Up || s.Source != primary.Address || !s.Connected:
+		return fmt.Errorf("the database server is not replicating from %s", primary.Node)
+	}
+	return m.WhyNoCopy()
+}
+
+// WhyNotReplica refuses to rebuild a server that is not a managed replica.
+func (m *Machine) WhyNotReplica() error {
+	switch g := m.ledger; {
+	case g.Data.IsDetached():
+		return errors.New("the database is detached")
+	case m.role.epoch != 0 || g.isPrimary() || g.Data.Writer == "":
+		return fmt.Errorf("%s is the primary, so it cannot be rebuilt", g.Self)
+	}
+	return nil
+}
+
+// WhyNoCopy says why no copy of the primary's data could be trusted now.
+func (m *Machine) WhyNoCopy() error {
+	switch g, primary := m.ledger, m.Side(m.ledger.Data.Writer); {
+	case g.Sealed:
+		return fmt.Errorf("%w, so no replica can be rebuilt: restart the daemons on the new ledger first", arbiter.ErrSealed)
+	case primary.Lacks != "":
+		return fmt.Errorf("%s; this node's data may be the only complete copy", primary.Lacks)
+	case primary.Up && !primary.Open && !primary.Trusted && g.Data.Epoch > 0: // only a promotion verifies its data
+		return fmt.Errorf("the data on %s were replaced or restored, and that server has not been promoted since; this node's data may be the only complete copy", primary.Node)
+	case primary.Gap && primary.Open:
+		return fmt.Errorf("%s: %s; a rebuilt replica would miss writes unnoticed", primary.Node, primary.Breaks)
+	}
+	return nil
+}
+
+// WhyNoBackup says why a restored backup could not be compared with the primary.
+func (m *Machine) WhyNoBackup() error {
+	if !m.ledger.KnowsCopies || m.ledger.Heartbeat.Number == 0 {
+		return errors.New("the ledger has no heartbeat of the primary yet, so no backup can be compared with it")
+	}
+	return nil
+}
+
+// GapMayEnd reports whether beginning a copy may end a gap in the primary's log.
+func (m *Machine) GapMayEnd() bool {
+	primary := m.Side(m.ledger.Data.Writer)
+	return primary.Gap && primary.Lacks == ""
+}
+
+// Rejection says why this server must stay read-only, or "".
+func (m *Machine) Rejection() string { return m.trust.rejected.why }
+
+func (e DataRejected) apply(m *Machine, now time.Duration) {
+	m.trust.rejected = rejection{e.Why, e.State.Life, e.State.Copy, m.ledger.Data.Serial}
+	m.announce(now)
+	m.emit(CheckNow{})
+}

@@ -1,0 +1,184 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database/internal/control"
+)
+
+// swapTime is how long clients wait for the previous primary to become the standby.
+const swapTime = time.Second
+
+// Promote makes the server the primary of an epoch that this node holds, before the VIP comes up.
+func (k *Keeper) Promote(ctx context.Context, epoch uint64) error {
+	defer k.enter(control.Promotion)()
+	if err := k.acquire(ctx); err != nil {
+		return err
+	}
+	defer k.release()
+	k.hold.begin()
+	if k.detached() { // the epoch counts when the database is attached again
+		k.record(control.Serving{Epoch: epoch})
+		return nil
+	}
+	if s := k.check(ctx); !s.Up {
+		if err := k.withPrograms(ctx, k.start); err != nil {
+			return k.keepQuote(err)
+		}
+		k.check(ctx) // or it would count as down once it is the primary, and the group be given up
+	}
+	if err := k.makeWritable(ctx, epoch); err != nil {
+		return k.keepQuote(err)
+	}
+	k.send(control.Promoted{Epoch: epoch})
+	return nil
+}
+
+// makeWritable keeps this order: the server applies all that it acknowledged, its data and disks are
+// verified, the ledger records the promotion, and only then does the server accept writes.
+func (k *Keeper) makeWritable(ctx context.Context, epoch uint64) error {
+	defer k.enter(control.MakingWritable)()
+	k.endHeartbeat(ctx)
+	k.endUpkeep(ctx)
+	s, err := k.applyReceived(ctx)
+	if err == nil {
+		err = k.verifyComplete(ctx, s)
+	}
+	if err != nil {
+		return fmt.Errorf("the database is not ready for promotion: %w", err)
+	}
+	before := k.view()
+	needed, err := before.PromotionNeedsDiskTest()
+	if needed {
+		err = k.testDisks(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("not promoting: the database's disk accepts no writes, and another node has all the data: %w", err)
+	}
+	swaps := before.ExpectsSwap() && k.prepareSwap(ctx)
+	if swaps {
+		defer k.enter(control.Swap)()
+	}
+	open := arbiter.Open{Group: k.o.Group, Boot: k.o.Boot, Epoch: epoch, Life: s.Life, Position: s.Position}
+	if err := k.o.Agree(ctx, open); err != nil {
+		return fmt.Errorf("the ledger did not confirm the promotion: %w", err)
+	}
+	k.record(control.PromotionRecorded{})
+	switch g := before.Standing(); {
+	case before.MayRestoreStandby(g) && k.view().MayRestoreStandby(g):
+		return k.promoteOrRestoreStandby(ctx, g, epoch)
+	case swaps:
+		return k.promoteWithStandby(ctx, epoch, g.Data.Writer)
+	}
+	return k.o.Server.Open(ctx, k.o.Never)
+}
+
+// applyReceived makes the server read-only, so it spares the writable server that db init named. That
+// one has everything, and has clients.
+func (k *Keeper) applyReceived(ctx context.Context) (State, error) {
+	if k.view().Adopts() {
+		if s := k.checkPatiently(ctx); s.Writable && !s.Source.IsValid() {
+			return s, nil
+		}
+	}
+	return k.o.Server.Complete(ctx)
+}
+
+// verifyComplete refuses to promote a server that may lack acknowledged writes.
+func (k *Keeper) verifyComplete(ctx context.Context, s State) error {
+	if k.prover == nil {
+		return nil
+	}
+	row, err := k.prover.LastHeartbeat(ctx)
+	if err != nil {
+		return fmt.Errorf("last heartbeat: %w", err)
+	}
+	if s.Copy == "" {
+		s.Copy = k.check(ctx).Copy
+	}
+	if why := k.view().WhyIncomplete(row, s.Copy); why != "" {
+		return k.reject(s, why)
+	}
+	return nil
+}
+
+// reject records why a server must stay read-only, and returns that as an error.
+func (k *Keeper) reject(s State, why string) error {
+	if !s.Up {
+		return errors.New("the database server is not responding")
+	}
+	k.send(control.DataRejected{State: s, Why: why})
+	return errors.New(why)
+}
+
+// promoteOrRestoreStandby promotes a server whose standby the ledger has just dropped; g is from before
+// that. Commits wait until the promotion is done. So if it fails, the standby still has every
+// acknowledged write, and the ledger names it again.
+func (k *Keeper) promoteOrRestoreStandby(ctx context.Context, g Standing, epoch uint64) error {
+	err := k.o.Server.Open(ctx, true)
+	switch {
+	case err == nil && k.o.Never:
+		return nil
+	case err == nil:
+		return k.o.Server.Unpair(ctx)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), control.CheckLimit)
+	defer cancel()
+	again := arbiter.Pair{Group: k.o.Group, Boot: k.o.Boot, Epoch: epoch, Partner: g.Data.Partner, Life: g.Data.Life, Seen: g.Data.Serial + 1}
+	return errors.Join(err, k.o.Agree(ctx, again))
+}
+
+// prepareSwap reports whether the previous primary will be able to connect at once.
+func (k *Keeper) prepareSwap(ctx context.Context) bool {
+	server, can := k.o.Server.(Swapper)
+	if !can {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, swapTime)
+	defer cancel()
+	err := server.PrepareSwap(ctx)
+	if err != nil {
+		k.o.Log.Info("promoting without a synchronous standby", "reason", err)
+	}
+	return err == nil
+}
+
+// promoteWithStandby promotes the server with commits waiting, and adds a standby in the usual order.
+// If none comes in time, the next step ends the wait.
+func (k *Keeper) promoteWithStandby(ctx context.Context, epoch uint64, previous string) error {
+	if err := k.o.Server.Open(ctx, true); err != nil {
+		return err
+	}
+	end := time.Now().Add(swapTime)
+	limit, cancel := context.WithDeadlineCause(ctx, end, errors.New(previous+" is not replicating yet"))
+	defer cancel()
+	k.check(ctx) // a primary may have faults that a replica hasn't
+	m, standby, err := k.awaitFollower(limit, epoch, previous)
+	if err == nil {
+		k.o.Log.Info("enabling synchronous replication", "reason", "switchover", "partner", standby.Node)
+		err = k.addStandby(ctx, m, standby, time.Until(end))
+	}
+	if err != nil {
+		k.o.Log.Info("promoting without a synchronous standby", "reason", err)
+	}
+	return nil
+}
+
+// awaitFollower returns the member that reports that it acknowledges this server's commits.
+func (k *Keeper) awaitFollower(ctx context.Context, epoch uint64, previous string) (*control.Machine, Member, error) {
+	for {
+		now, m := k.o.Clock(), k.view()
+		switch follower, recheck, err := m.Follower(now, epoch, previous); {
+		case follower.Node != "" || err != nil:
+			return m, follower, err
+		case !k.recorded.await(ctx):
+			return m, follower, context.Cause(ctx)
+		case recheck: // the end of the wait must not count as a missed check
+			k.check(context.WithoutCancel(ctx))
+		}
+	}
+}

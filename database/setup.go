@@ -1,0 +1,112 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/database/internal/poll"
+)
+
+// ErrStays is returned by an Undo that finds no reason to take its step back.
+var ErrStays = errors.New("the step was not undone")
+
+// Step is one thing that a setup does. It can be shown before it is done.
+type Step struct {
+	Text string // one line: what changes, and where
+	Do   func(context.Context) error
+	// Undo takes the step back when the setup fails, also when Do ended half-way. It may be called
+	// twice. Steps without it are harmless if they stay.
+	Undo func(context.Context) error
+	// Settles says that no step up to this one is taken back once this one is done.
+	Settles bool
+	// Whole says that the step restarts the server. An interrupt waits for it, because half of it
+	// leaves the server down.
+	Whole bool
+	// Within limits Do, and Undo likewise. Zero is a minute.
+	Within time.Duration
+	// Progress says how the step stands. With it, Within counts from the last change of done.
+	Progress func() (done uint64, text string)
+}
+
+// Plan is what a setup prepares a server for.
+type Plan struct {
+	Group string
+	// Program is solevip's path; the unit asks it for the role before the server starts.
+	Program string
+	// RunDir, File and Node are the daemon's. With them the unit can close the server before it
+	// stops, even when the daemon doesn't run.
+	RunDir, File, Node string
+	// Data says that this is the server with the data. The other gets a copy, and with it the accounts.
+	Data bool
+	// Managed says that the ledger names a primary. Then only the daemon may open this server, and
+	// what makes it start closed is never taken back.
+	Managed bool
+	// Replaced says that a copy follows. Its start brings the settings into force, so no step
+	// restarts the server.
+	Replaced bool
+	// ID is the server_id: another one on each node. Zero: the server keeps its own, or gets one made from its machine's id.
+	ID uint32
+}
+
+// Content is one database of a server.
+type Content struct {
+	Name  string `json:"name"`
+	Bytes uint64 `json:"bytes"` // as the server estimates it
+}
+
+// Inspector is a [Server] that shows what an operator should know before a setup. It changes nothing.
+type Inspector interface {
+	// Contents lists the databases by name, without the server's own.
+	Contents(ctx context.Context) ([]Content, error)
+	// Cautions lists what a setup can't fix, and what is lost under solevip.
+	Cautions(ctx context.Context, p Plan) ([]Problem, error)
+	// Received is how many bytes of a copy are on this machine's disk, while one is under way.
+	Received() uint64
+}
+
+// Detacher is a [Server] that can be given back as an ordinary one.
+type Detacher interface {
+	// Detach lists what is still to be done until the running server needs solevip no more. It changes
+	// nothing itself. After the steps the primary's server is writable and any other is read-only, also
+	// after a restart, and no commit waits for a replica. No step restarts the server. The ledger must
+	// have agreed before the first one.
+	Detach(ctx context.Context, writer bool) ([]Step, error)
+}
+
+// ErrStillWaits refuses to detach a replica while the primary's commits would wait for it for ever.
+var ErrStillWaits = errors.New("the primary's commits still wait for this server: run solevip db detach on the primary first")
+
+// OpenStep makes the primary writable for a [Detacher]. The server is read-only if nobody held the
+// group, or if it was started by hand since.
+func OpenStep(s Server) Step {
+	return Step{Text: "make the server writable", Do: func(ctx context.Context) error {
+		switch state := AwaitAnswer(ctx, s); {
+		case !state.Up:
+			return errors.New("the database server is not responding")
+		case state.Writable: // the keeper promoted it since the plan was made; Complete would demote it
+			return nil
+		}
+		if _, err := s.Complete(ctx); err != nil {
+			return err
+		}
+		return s.Open(ctx, false)
+	}}
+}
+
+// answerWithin is how long a busy server may take to respond.
+const answerWithin = 10 * time.Second
+
+// AwaitAnswer checks a server until it responds, for 10 s at most, and returns the last check. It is for
+// steps that would harm a primary: a single check gives up after a second, and then shows a busy
+// server as not writable.
+func AwaitAnswer(ctx context.Context, s Server) State {
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	for {
+		if state := s.Look(ctx); state.Up || !poll.Sleep(ctx, control.CheckEvery/10) {
+			return state
+		}
+	}
+}

@@ -1,0 +1,191 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/proc"
+)
+
+// addStandbyLimit is how long a new standby may take to confirm the earlier commits.
+const addStandbyLimit = 10 * time.Second
+
+// runStep performs a step in the role lane, and reports its end to the machine.
+func (k *Keeper) runStep(ctx context.Context, a control.RunStep) {
+	ctx, stop := gauge.Limit(ctx, a.Step.Limit())
+	defer stop()
+	log := k.o.Log.With("reason", a.Why)
+	goal, err := k.perform(ctx, a.Step, log)
+	err = k.keepQuote(err)
+	if k.send(control.StepEnded{Step: a.Step, Outcome: outcome(err), Stopped: k.stopped().Ordered}) != (control.LogFailure{}) {
+		return
+	}
+	if _, errant := errors.AsType[*Extra](err); errant {
+		log = log.With("next", "on this node, list the transactions that the primary doesn't have: solevip db extra "+k.o.Group)
+	}
+	log.Warn("could not "+goal, "step", string(a.Step), "error", err)
+}
+
+// perform also returns the step's goal, for the log. The reason for the step may have passed, so every
+// command to the ledger quotes the epoch.
+func (k *Keeper) perform(ctx context.Context, step control.Step, log *slog.Logger) (goal string, err error) {
+	m := k.view()
+	g := m.Standing()
+	switch step {
+	case control.Start:
+		log.Info("starting the database server")
+		return "start the database server", k.withPrograms(ctx, k.start)
+	case control.MakeReadOnly:
+		log.Warn("demoting the database server")
+		return "demote the database server", k.forceReadOnly(ctx)
+	case control.PromoteAgain:
+		log.Info("promoting the database server again")
+		return "promote the database server again", k.makeWritable(ctx, g.Epoch)
+	case control.DropStandby:
+		log.Warn("the standby can no longer be relied on to have every commit; commits become asynchronous, and automatic failover is off until the cause is gone")
+		if m.DropNeedsDiskTest() {
+			err = k.testDisks(ctx)
+		}
+		if err == nil {
+			err = k.dropStandby(ctx, g, false)
+		}
+		return "switch to asynchronous commits", err
+	case control.AddStandby:
+		standby, _ := m.Candidate()
+		log.Info("enabling synchronous replication", "partner", standby.Node)
+		return "enable synchronous replication", k.addStandby(ctx, m, standby, addStandbyLimit)
+	case control.EnableSync:
+		log.Warn("re-enabling synchronous replication")
+		if err = k.verifyPrimaryData(ctx); err == nil {
+			err = k.o.Server.Open(ctx, true)
+		}
+		return "enable synchronous replication", err
+	case control.DisableSync:
+		log.Info("disabling synchronous replication")
+		return "switch to asynchronous commits", k.o.Server.Unpair(ctx)
+	case control.Distrust:
+		log.Warn("replication may have skipped writes; the affected replicas need a rebuild")
+		if g.Data.Writer == g.Self {
+			return "update the cluster state", k.dropStandby(ctx, g, true)
+		}
+		return "update the cluster state", k.o.Agree(ctx, m.DistrustCommand())
+	case control.RegisterCopy:
+		return "update the cluster state", k.registerCopy(ctx)
+	case control.Follow:
+		log.Info("starting or resuming replication from the primary", "writer", m.Primary().Node)
+		return "start replication from the primary", k.withPrograms(ctx, func(ctx context.Context) error { return k.follow(ctx, m) })
+	case control.Rebuild:
+		log.Warn("rebuilding this replica from the primary", "writer", g.Data.Writer)
+		return "rebuild this replica", k.withPrograms(ctx, func(ctx context.Context) error { return k.rebuildByItself(ctx, m) })
+	case control.Fix:
+		return "fix a problem on the database server", k.fix(ctx, m.State(), log)
+	}
+	panic("unknown step " + step)
+}
+
+// start starts the server in the role that the ledger gives it.
+func (k *Keeper) start(ctx context.Context) error {
+	if stop := k.stopped(); stop.Ordered {
+		return errors.New(stop.String())
+	}
+	g := k.view().Standing()
+	defer k.enter(control.Startup)()
+	if g.Data.Writer == g.Self {
+		return k.o.Server.Start(ctx, Writer)
+	}
+	if server, can := k.o.Server.(Trimmer); can && g.Data.Fork(g.Self) != "" {
+		if err := server.Trim(ctx, g.Data.Fork(g.Self)); err != nil {
+			return err
+		}
+	}
+	return k.o.Server.Start(ctx, Replica)
+}
+
+// dropStandby changes the ledger first: from then on no other node may take the group, and before
+// that no commit may end without the standby. With gap, no other copy stays trusted.
+func (k *Keeper) dropStandby(ctx context.Context, g Standing, gap bool) error {
+	if err := k.verifyPrimaryData(ctx); err != nil {
+		return err
+	}
+	var seen uint64
+	if g.KnowsCopies {
+		seen = g.Data.Serial
+	}
+	if err := k.o.Agree(ctx, arbiter.Alone{Group: k.o.Group, Boot: k.o.Boot, Epoch: g.Epoch, Gap: gap, Seen: seen}); err != nil {
+		return err
+	}
+	if k.o.Never {
+		return nil
+	}
+	return k.o.Server.Unpair(ctx)
+}
+
+// verifyPrimaryData fails if somebody has started the server writable with older data.
+func (k *Keeper) verifyPrimaryData(ctx context.Context) error {
+	if !k.view().DropNeedsVerifiedData() {
+		return nil
+	}
+	k.verifyRow(ctx)
+	if why := k.view().Rejection(); why != "" {
+		return errors.New(why)
+	}
+	return nil
+}
+
+// addStandby changes the server first. Once the ledger names the standby, that may take the group. So
+// by then it must have every commit, and each later one must wait for it.
+func (k *Keeper) addStandby(ctx context.Context, m *control.Machine, standby Member, within time.Duration) error {
+	g, proved := m.Standing(), control.StandbyProved{Proof: m.BeginProof(k.o.Clock())}
+	limit, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	err := k.o.Server.Pair(limit, standby.Peer)
+	if err == nil {
+		k.record(proved)
+		err = k.o.Agree(ctx, arbiter.Pair{Group: k.o.Group, Boot: k.o.Boot, Epoch: g.Epoch, Partner: standby.Node, Life: standby.Life, Seen: g.Data.Serial})
+	}
+	if err == nil || !m.DropsAfterFailedAdd(outcome(err).Cause) {
+		return err
+	}
+	return errors.Join(err, k.dropStandby(ctx, g, false)) // whatever the ledger says by now
+}
+
+// follow also finds out whether a rebuild without an operator may remove errant transactions.
+func (k *Keeper) follow(ctx context.Context, m *control.Machine) error {
+	err := k.o.Server.Follow(ctx, m.Primary(), m.ShouldAcknowledge())
+	errant, refused := errors.AsType[*Extra](err)
+	if server, can := k.o.Server.(Renewer); can && refused && k.o.Copy != nil {
+		fork, followsPrevious := m.Fork()
+		errant.Unacknowledged = followsPrevious && server.IsTail(*errant, fork)
+	}
+	return err
+}
+
+func (k *Keeper) fix(ctx context.Context, s State, log *slog.Logger) error {
+	if slices.ContainsFunc(s.Problems, func(p Problem) bool { return p.Mendable && (p.Breaks || p.Warns || p.Remedy != "") }) {
+		log.Warn("fixing a problem on the database server")
+	} else { // routine, as after a switchover
+		log.Info("solevip is handling a temporary condition on the database server; no action is needed")
+	}
+	if k.prover == nil {
+		return errors.ErrUnsupported
+	}
+	return k.prover.Mend(ctx)
+}
+
+// withPrograms does a step whose programs start the server or write to its data, unless a killed
+// program of such a step still exists. Its late write would spoil what this step makes.
+func (k *Keeper) withPrograms(ctx context.Context, do func(context.Context) error) error {
+	subject := "database of " + k.o.Group
+	if stuck := proc.Stuck(subject); stuck != nil {
+		return fmt.Errorf("killed %s of an earlier step hangs in the kernel; repair the disk or mount that it waits for, or reboot %s", stuck.Processes, k.o.Boot.Node)
+	}
+	defer k.copies.running.Clear()
+	return do(proc.For(gauge.With(ctx, &k.copies.running), subject))
+}

@@ -1,0 +1,197 @@
+package database
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/db/proof"
+)
+
+const (
+	// standbyTime is how long a switchover waits for the standby at least, and a stop at most.
+	standbyTime = 5 * time.Second
+	// flushTime is how long it waits for a [Flusher].
+	flushTime = 30 * time.Second
+	// moment is how far behind the standby may be when the primary is demoted.
+	moment = 2 * time.Second
+	// reportTime is what a heartbeat needs more to be read by the standby's daemon, and reported.
+	reportTime = 2*proof.Every + proof.Every/2
+)
+
+// LookAheadTime is how long a switchover may prepare before it demotes, for a limit of [Keeper.Demote].
+func LookAheadTime(limit time.Duration) time.Duration { return limit + flushTime + standbyTime }
+
+// prepare returns when the transactions that are open now have ended, and the standby has nearly caught
+// up. It leaves the role lane free, so a standby that dies meanwhile is still dropped.
+func (s *switchover) prepare(ctx context.Context) (err error) {
+	k := s.k
+	if r := k.Report(); r.Serves && r.At != 0 && !r.Up && !s.responds(ctx) {
+		return cmp.Or(s.whyNotKill(), control.ErrNotServing)
+	}
+	s.Handover, err = k.view().PlanSwitchover(s.forced(), s.needsStandby)
+	if s.mover == nil || s.Standby.Node == "" {
+		return err
+	}
+	ctx, stop := cancelWhen(ctx, control.CheckEvery/4, func() error {
+		now := k.tick()
+		return k.view().WhyPointless(now, s.Handover)
+	})
+	err = s.awaitWorkAndStandby(ctx)
+	stop()
+	if cause := context.Cause(ctx); err != nil && cause != context.Canceled {
+		return cause
+	}
+	return err
+}
+
+// responds reports whether a server that has missed a check is only busy.
+func (s *switchover) responds(ctx context.Context) bool {
+	if s.k.stopped().Ordered {
+		return false
+	}
+	if s.mandatory {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, standbyTime)
+		defer cancel()
+	}
+	return s.k.checkPatiently(ctx).Up
+}
+
+// awaitWorkAndStandby asks the standby last: a write that was long here may be long there, too.
+func (s *switchover) awaitWorkAndStandby(ctx context.Context) error {
+	left, flushWithin := time.Duration(0), standbyTime
+	if !s.forced() { // otherwise they get their time only once, in the drain
+		began := time.Now()
+		if err := s.awaitWork(ctx); err != nil {
+			return err
+		}
+		left, flushWithin = s.limit-time.Since(began), flushTime
+	}
+	s.flush(ctx, flushWithin)
+	ctx, cancel := context.WithTimeout(ctx, max(left, standbyTime))
+	defer cancel()
+	return s.awaitStandby(ctx)
+}
+
+// flush only shortens the demotion, so it refuses nothing.
+func (s *switchover) flush(ctx context.Context, within time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	if server, can := s.k.o.Server.(Flusher); can && s.k.send(control.SwitchoverPrepares{}) == (control.Flush{}) {
+		if err := server.Flush(ctx); err != nil {
+			s.k.o.Log.Info("checkpoint before the switchover did not finish; continuing", "error", err)
+		}
+	}
+}
+
+// awaitWork waits for the work that has begun by now. Later work is the drain's matter.
+func (s *switchover) awaitWork(ctx context.Context) error {
+	end := time.Now().Add(s.limit)
+	ctx, cancel := context.WithTimeout(ctx, s.limit+control.CheckLimit)
+	defer cancel()
+	begun, err := s.mover.Unfinished(ctx)
+	for wait := newBackoff(); err == nil && len(begun) > 0; {
+		if !time.Now().Before(end) || !wait.pause(ctx) {
+			return s.whyUnfinished(begun)
+		}
+		var open []Work
+		open, err = s.mover.Unfinished(ctx)
+		begun = slices.DeleteFunc(begun, func(was Work) bool {
+			return !slices.ContainsFunc(open, func(is Work) bool { return is.ID == was.ID })
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("open transactions can't be listed: %w", err)
+	}
+	return nil
+}
+
+// whyUnfinished names the cause before its effects: transactions may only wait for a backup.
+func (s *switchover) whyUnfinished(begun []Work) error {
+	if i := slices.IndexFunc(begun, func(w Work) bool { return w.Backup }); i >= 0 {
+		return begun[i].Holds()
+	}
+	if s.k.Report().Stall.On == OnLock {
+		return s.k.view().WhyNoHeartbeat()
+	}
+	return begun[0].Holds()
+}
+
+// awaitStandby commits heartbeats until the standby has applied one within a moment. Without a new
+// write, an idle partner whose applier is blocked would look complete.
+func (s *switchover) awaitStandby(ctx context.Context) error {
+	if watch, err := s.mover.WatchPartner(ctx, s.Standby); err == nil {
+		s.watch = watch
+	} else {
+		s.k.o.Log.Info("can't query the standby directly; the switchover uses the reports of solevip on that node", "error", err)
+	}
+	for rounds := 0; ; rounds++ {
+		number, committed := s.heartbeat(ctx)
+		if !committed && rounds == 0 {
+			return s.k.view().WhyNoHeartbeat()
+		}
+		began, within := time.Now(), min(moment, max(s.limit/2, heartbeatGrace))
+		applied := committed && s.watch != nil && s.watch.AwaitApplied(ctx) == nil
+		if !applied && committed {
+			applied, within = s.awaitReport(ctx, number), within+reportTime
+		}
+		if side := s.standbyReport(); !applied && side.Backup != "" && side.Unsure == "" {
+			return errors.New(side.EndsBackup())
+		}
+		if !applied {
+			return s.whyBehind("the latest writes in time")
+		}
+		if time.Since(began) <= within {
+			return nil
+		}
+	}
+}
+
+// heartbeat has one committed that begins after the call, and returns its number. A server that is
+// being stopped commits none, so the last one is used.
+func (s *switchover) heartbeat(ctx context.Context) (number uint64, committed bool) {
+	k := s.k
+	after, running := k.view().Heartbeat()
+	if running {
+		after++
+	}
+	for wait, asked := newBackoff(), uint64(0); ; {
+		if number, running = k.view().Heartbeat(); number > after || k.prover == nil || k.stopped().Ordered {
+			return number, true
+		}
+		if !running && asked != number+1 { // each heartbeat is asked for once
+			asked = number + 1
+			k.heartbeatNow.send()
+		}
+		if !wait.pause(ctx) {
+			return 0, false
+		}
+	}
+}
+
+// awaitReport waits until the standby's daemon reports a heartbeat as applied, and no backup.
+func (s *switchover) awaitReport(ctx context.Context, number uint64) bool {
+	for wait := newBackoff(); ctx.Err() == nil; wait.pause(ctx) {
+		if side := s.standbyReport(); side.Applied >= number && side.Backup == "" {
+			return true
+		}
+	}
+	return false
+}
+
+// backoff is the pause between two polls for something that mostly happens at once.
+type backoff time.Duration
+
+func newBackoff() *backoff { return new(backoff(time.Millisecond)) }
+
+func (b *backoff) pause(ctx context.Context) bool {
+	was := time.Duration(*b)
+	*b = backoff(min(was+was/4, 100*time.Millisecond))
+	return poll.Sleep(ctx, was)
+}

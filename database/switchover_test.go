@@ -1,0 +1,128 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/internal/db/proof"
+)
+
+// mover is a prover that can flush and drain, and has no open transaction.
+type mover struct {
+	*prover
+	blocked bool // its partner applies nothing
+}
+
+func (m mover) Flush(ctx context.Context) error { return m.do(ctx, "flush", func(*State) {}) }
+func (m mover) Drain(ctx context.Context) error { return m.do(ctx, "drain", func(*State) {}) }
+
+func (mover) Unfinished(context.Context) ([]Work, error) { return nil, nil }
+
+func (m mover) WatchPartner(context.Context, Peer) (PartnerWatch, error) {
+	return partnerWatch{m.blocked}, nil
+}
+
+type partnerWatch struct{ blocked bool }
+
+func (partnerWatch) Close() {}
+
+func (w partnerWatch) AwaitApplied(ctx context.Context) error {
+	if w.blocked {
+		<-ctx.Done()
+	}
+	return ctx.Err()
+}
+
+func newMoving(t *testing.T, blocked bool) *proving {
+	b := newProvingAs(t, 5*time.Second, open, serving, func(p *prover) Server { return mover{p, blocked} })
+	b.partnerSays(ready, nil)
+	b.after(1100 * time.Millisecond)
+	return b
+}
+
+func TestAMoveThatIsRefusedAgainAndAgainSeldomFlushes(t *testing.T) {
+	stopped := ready
+	stopped.Applying = false
+	for name, row := range map[string]struct {
+		applies bool
+		did     []string
+	}{
+		"the partner is slow":     {true, []string{"server: flush", "server: flush", "server: flush"}},
+		"its applier has stopped": {false, []string{"server: flush"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newMoving(t, true)
+				if !row.applies {
+					b.partnerSays(stopped, nil)
+				}
+				for end := time.Now().Add(5 * control.FlushPause / 2); time.Now().Before(end); {
+					if err := b.Demote(t.Context(), time.Second, true); !errors.Is(err, ErrKept) {
+						t.Fatalf("the move ended with %v", err)
+					}
+				}
+				want(t, b.after(0), row.did...)
+			})
+		})
+	}
+}
+
+func TestAStopDrainsAServerThatHasOnlyMissedALook(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newMoving(t, false)
+		b.prover.missesLooks(3 * time.Second)
+		if b.after(2 * time.Second); b.Report().Up {
+			t.Fatal("no look was missed")
+		}
+		if err := b.Leave(t.Context(), 5*time.Second); err != nil {
+			t.Error(err)
+		}
+		want(t, b.after(0), "server: flush", "server: drain", "server: close patient=true")
+	})
+}
+
+func TestAStopWaitsOnlyBrieflyForAServerThatHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newMoving(t, false)
+		b.prover.missesLooks(time.Hour)
+		b.after(2 * time.Second)
+		began := time.Now()
+		_ = b.Leave(t.Context(), 5*time.Second) // whether the close can be seen is not the matter
+		if took, did := time.Since(began), b.after(0); took > 2*standbyTime || slices.Contains(did, "server: drain") || len(did) == 0 {
+			t.Errorf("after %v: %q", took, did)
+		}
+	})
+}
+
+func TestAMoveKillsOnlyAServerThatHangsBesideAnAblePartner(t *testing.T) {
+	for name, row := range map[string]struct{ commits, able, moves bool }{
+		"it commits":            {commits: true, able: true},
+		"the partner can't":     {},
+		"the partner does best": {able: true, moves: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newMoving(t, false)
+				if !row.commits {
+					b.stalls(func(*State) {})
+				}
+				if !row.able {
+					b.partnerSays(proof.Facts{}, nil)
+				}
+				b.prover.missesLooks(time.Hour)
+				b.after(2 * time.Second)
+				err := b.Demote(t.Context(), time.Second, true)
+				did := b.after(0)
+				ended := slices.Contains(did, "server: kill") || slices.Contains(did, "server: close patient=false")
+				if errors.Is(err, ErrKept) == row.moves || ended != row.moves {
+					t.Errorf("%v, after %q", err, did)
+				}
+			})
+		})
+	}
+}
