@@ -33,7 +33,7 @@ func (g Standing) losesHistory() bool {
 
 // markGap records a gap while it lasts, and once after its end.
 func (m *Machine) markGap(now time.Duration) {
-	if g := &m.trust.gap; m.MarksGaps && g.pending && m.writes() && m.allows(MarkGapTask) && m.upkeep.Begin(now, MarkGapTask) {
+	if g := &m.trust.gap; m.MarksGaps && g.pending && m.allows(MarkGapTask) && m.upkeep.Begin(now, MarkGapTask) {
 		g.final, g.seen = !g.seen && m.trust.missed == "", false
 		m.emit(MarkGap{g.number})
 	}

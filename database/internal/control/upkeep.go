@@ -58,6 +58,10 @@ func (m *Machine) allows(task dbstate.Task) bool {
 		return false
 	case m.ledger.Data.IsDetached():
 		return task == dbstate.CancelWaits && m.steps.last == DisableSync
+	case task == dbstate.RecordEvents || task == dbstate.AcceptOffers || task == MarkGapTask: // they commit rows
+		return m.writes()
+	case task == dbstate.CancelWaits && (m.ledger.Data.Partner != "" || m.Never): // somebody else switched the wait off
+		return false
 	}
 	return m.ledger.isPrimary() || m.ledger.Data.Writer == "" && m.role.epoch != 0 // after a restart without a quorum
 }

@@ -1,0 +1,208 @@
+package control
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/test/golden"
+)
+
+// A scenario in testdata plays the machine of db1. Its lines are:
+//
+//	primary, standby      begin as that member of a healthy pair with db2
+//	config FIELDS         change the Config; FIELDS are JSON members, whose names need no quotes
+//	server FIELDS         change what the checks find; "server new FIELDS" starts from nothing
+//	ledger FIELDS         change the Standing
+//	db2 FIELDS            change the facts that db2 reports
+//	heartbeats hang|work  say how heartbeats end from now on
+//	wait DURATION         check the server and decide, once a second
+//	done NAME [ERROR]     end a running step or task
+//	demote [planned]      begin a demotion, which "done demotion" ends
+//
+// Indented lines are the machine's answers. -rewrite writes them.
+func TestScenarios(t *testing.T) {
+	golden.Scenarios(t, "testdata/*.txt", func(t *testing.T, text string) string {
+		p := &player{t: t, now: time.Hour, said: map[string]string{}}
+		p.m.Config = Config{Group: "orders", AloneAfter: 5 * time.Second, DownAfter: 4 * time.Second, Heartbeats: true}
+		for line := range strings.Lines(text) {
+			if !strings.HasPrefix(line, " ") {
+				p.out.WriteString(line)
+				p.play(strings.TrimSpace(line))
+			}
+		}
+		return p.out.String()
+	})
+}
+
+type player struct {
+	t   *testing.T
+	m   Machine
+	now time.Duration
+	out strings.Builder
+
+	ledger   Standing
+	server   dbstate.State
+	db2      proof.Facts
+	row      dbstate.Heartbeat
+	hangs    bool
+	roleLane string            // what runs there
+	said     map[string]string // the last value of each part of the status
+}
+
+func (p *player) play(line string) {
+	switch verb, rest, _ := strings.Cut(line, " "); verb {
+	case "", "#":
+	case "primary", "standby":
+		p.begin(verb == "primary")
+	case "config":
+		p.set(&p.m.Config, rest)
+	case "server":
+		rest, fresh := strings.CutPrefix(rest, "new ")
+		if fresh {
+			p.server = dbstate.State{}
+		}
+		p.set(&p.server, rest)
+	case "ledger":
+		p.set(&p.ledger, rest)
+	case "db2":
+		p.set(&p.db2, rest)
+	case "heartbeats":
+		p.hangs = rest == "hang"
+	case "wait":
+		d, err := time.ParseDuration(rest)
+		if err != nil {
+			p.t.Fatal(err)
+		}
+		for range d / CheckEvery {
+			p.second()
+		}
+	case "done":
+		p.end(rest)
+	case "demote":
+		p.roleLane = "demotion"
+		p.step(DemotionBegan{Planned: rest == "planned"})
+		p.step(UpkeepPaused{})
+	default:
+		p.t.Fatalf("unknown line %q", line)
+	}
+}
+
+var (
+	fieldName = regexp.MustCompile(`(\w+): `)
+	constants = strings.NewReplacer("ProcessRuns", fmt.Sprint(dbstate.ProcessRuns), "ProcessGone", fmt.Sprint(dbstate.ProcessGone),
+		"OnLock", fmt.Sprint(dbstate.OnLock), "OnStorage", fmt.Sprint(dbstate.OnStorage))
+	stepNames = map[Step]string{
+		Start: "start", MakeReadOnly: "make-read-only", PromoteAgain: "promote-again", DropStandby: "drop-standby",
+		AddStandby: "add-standby", Follow: "follow", DisableSync: "disable-sync", EnableSync: "enable-sync",
+		Distrust: "distrust", RegisterCopy: "register-copy", Fix: "fix", Rebuild: "rebuild",
+	}
+)
+
+func (p *player) set(into any, fields string) {
+	d := json.NewDecoder(strings.NewReader("{" + constants.Replace(fieldName.ReplaceAllString(fields, `"$1":`)) + "}"))
+	d.DisallowUnknownFields()
+	if err := d.Decode(into); err != nil {
+		p.t.Fatalf("%s: %v", fields, err)
+	}
+}
+
+func (p *player) begin(primary bool) {
+	p.row = dbstate.Heartbeat{Data: "D", Number: 50}
+	p.play(`ledger Self: "db1", Holds: true, KnowsCopies: true, Data: {Epoch: 3, Life: "1", Copies: "db1=c1 db2=c2"}, Members: [
+		{Node: "db1", Address: "10.0.0.1:3306", Life: "1", Alive: true},
+		{Node: "db2", Address: "10.0.0.2:3306", Life: "1", Alive: true, Fresh: true}]`)
+	p.play(`server Up: true, Life: "1", Copy: "c1"`)
+	if !primary {
+		p.play(`ledger Data: {Writer: "db2", Partner: "db1"}`)
+		p.play(`server Source: "10.0.0.2:3306", Connected: true, Applying: true, Acknowledges: true`)
+		p.play(`db2 up: true, open: true`)
+		return
+	}
+	p.play(`ledger Epoch: 3, Data: {Writer: "db1", Partner: "db2"}`)
+	p.play(`server Writable: true, Waits: true, Answering: ["10.0.0.2"], Acks: {}`)
+	p.play(`db2 up: true, source: "db1", receiving: true, acknowledges: true, applying: true, advancing: true`)
+	p.step(Serving{3})
+}
+
+// second is one round of the keeper's loop, with its heartbeat.
+func (p *player) second() {
+	p.now += CheckEvery
+	p.db2.Data, p.db2.Applied, p.db2.Received = p.row.Data, p.row.Number, p.row.Number
+	p.ledger.Members = slices.Clone(p.ledger.Members)
+	p.ledger.Members[1].Told = arbiter.Served{Copy: "c2", Facts: p.db2.String()}
+	p.step(Recorded{p.ledger})
+	p.step(Observed{Observe: p.m.Step(p.now, CheckBegan{})[0].(Observe), State: p.server})
+	if _, running := p.m.Heartbeat(); !running {
+		p.step(HeartbeatDue{})
+	}
+	if _, running := p.m.Heartbeat(); running && !p.hangs {
+		p.row.Number++
+		p.step(HeartbeatEnded{Row: p.row})
+	}
+	p.report("unsure", p.m.State().Unsure)
+	p.report("fault", p.m.Fault(p.now))
+	p.step(Decide{RoleLaneFree: p.roleLane == ""})
+	p.report("status", p.m.Status().Doing)
+}
+
+func (p *player) end(words string) {
+	name, failure, failed := strings.Cut(words, " ")
+	switch task := dbstate.Task(name); {
+	case p.m.upkeep.tasks[task].running:
+		p.step(TaskEnded{task, !failed})
+		return
+	case name != p.roleLane:
+		p.t.Fatalf("%s is not running, after:\n%s", name, &p.out)
+	}
+	var outcome Outcome
+	if failed {
+		outcome.Err = errors.New(failure)
+	}
+	for step, known := range stepNames {
+		if known == name {
+			p.step(StepEnded{Step: step, Outcome: outcome})
+		}
+	}
+	p.roleLane = ""
+	p.step(RoleLaneFreed{})
+}
+
+// step prints the actions that change the server, except for heartbeats.
+func (p *player) step(e Event) {
+	printed := p.out.Len()
+	for _, action := range p.m.Step(p.now, e) {
+		switch a := action.(type) {
+		case RunStep:
+			p.roleLane, p.said["status"] = stepNames[a.Step], p.m.Status().Doing
+			p.print("-> " + p.roleLane + ": " + a.Why)
+		case RunTask:
+			p.print("-> upkeep: " + string(a.Task))
+		case MarkGap:
+			p.print(fmt.Sprint("-> upkeep: mark-gap ", a.Number))
+		case Demote:
+			p.print("-> demote: " + string(a.Method))
+		}
+	}
+	if _, observed := e.(Observed); observed && p.out.Len() != printed {
+		p.t.Error("an observation has changed the server")
+	}
+}
+
+func (p *player) report(part, is string) {
+	if p.said[part] != is {
+		p.said[part] = is
+		p.print(part + ": " + cmp.Or(is, "(none)"))
+	}
+}
+
+func (p *player) print(text string) { fmt.Fprintf(&p.out, "  %-6v %s\n", p.now-time.Hour, text) }
