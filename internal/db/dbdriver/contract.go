@@ -5,7 +5,7 @@
 // constructor to drivers.go. The compiler, this package's tests and TestEveryKindPlaysTheScenarios
 // in test/db then name what is missing.
 //
-// The code says writer for the primary, and partner for its synchronous standby. A server is open
+// Released names say writer for the primary, and partner for its synchronous standby. A server is open
 // while it accepts writes, and closed while it is read-only or down.
 package dbdriver
 
@@ -22,16 +22,29 @@ import (
 // Driver controls the database server on this node. Every method may be repeated, and returns soon
 // after ctx ends, unless stopping half-way would do harm, as in a rewind or a shutdown.
 //
+// Each of the six parts is a type of the same name in every driver, which forwards to them.
 // A step is a method that changes the server's role or data. The daemon runs one step at a time.
 // But commands such as db init and db leave run beside it, each with a driver of its own.
 //
 // Errors, problems and log lines must contain no password, and no row or statement of a client.
 // Such quotes belong in [database.Problem.Private] and [database.Extra.Rows].
 type Driver interface {
-	// Monitoring. These methods are no steps, and may run beside any.
+	Probe
+	Process
+	Role
+	Replication
+	Seeder
+	Installer
+	// Stop closes the driver's connections and ends its goroutines. The server keeps running.
+	Stop()
+}
 
+// Probe only reads. Its methods may run at any time, beside any step.
+// Only a connection pool may briefly raise max_connections for it, to log in on a full server.
+type Probe interface {
 	// Look returns the server's role, replication state and problems within a second. For a server
-	// that hangs or is down it returns Up false, with a problem that says why.
+	// that hangs or is down it returns Up false, with a problem that says why. On a primary it
+	// also reports who acknowledges commits, and which tasks are due.
 	Look(ctx context.Context) database.State
 	// Progress reports cheaply whether commits wait for the synchronous standby. It is called
 	// several times a second on the primary, and never beside itself.
@@ -40,12 +53,16 @@ type Driver interface {
 	AwaitExit(ctx context.Context) error
 	// Stopped reports at once whether an operator stopped the service. Such a server stays down.
 	Stopped() database.Stop
-	// TestDisks writes and syncs a block on each disk of the data and the log, and removes it. An
-	// error proves that a disk is full, refuses writes, or took none before ctx ended.
-	TestDisks(ctx context.Context) error
+	// LastHeartbeat reads the heartbeat row. Without one it returns zero and no error.
+	LastHeartbeat(ctx context.Context) (database.Heartbeat, error)
+	// HasReceived reports whether this replica has the log up to such a position, applied or not.
+	HasReceived(ctx context.Context, position string) (bool, error)
+	// Unfinished lists the clients' open write transactions and backups, never from a cache.
+	Unfinished(ctx context.Context) ([]database.Work, error)
+}
 
-	// The server's process.
-
+// Process starts and kills the server.
+type Process interface {
 	// Start starts a server that is down, and waits until it answers. It must come up read-only,
 	// whatever its role.
 	Start(ctx context.Context, role database.Role) error
@@ -56,17 +73,27 @@ type Driver interface {
 	Kill(ctx context.Context) error
 	// KillCommand returns the shell command with which an operator does the same, or "".
 	KillCommand() string
-	// Stop closes the driver's connections and ends its goroutines. The server keeps running.
-	Stop()
+	// TestDisks writes and syncs a block on each disk of the data and the log, and removes it. An
+	// error proves that a disk is full, refuses writes, or took none before ctx ended.
+	TestDisks(ctx context.Context) error
+}
 
-	// Promotion and demotion. A failover calls Complete, and then Open.
-
+// Role promotes and demotes. A failover calls Complete, and then Open. A switchover calls
+// WatchPartner, which is no step, then Drain, and then Close with patient.
+// CommitHeartbeat may run beside any step except Complete, Drain, Close and Replace.
+type Role interface {
 	// Complete stops receiving and applies all of the log that was received. It fails rather than
 	// skip a transaction. It first closes a server that is open. Afterwards the server is up and
 	// read-only, and the result is its state at that moment.
 	Complete(ctx context.Context) (database.State, error)
 	// Open promotes the server. With wait, a commit ends only when a replica has it.
 	Open(ctx context.Context, wait bool) error
+	// WatchPartner connects to the standby, so that the caller can wait until it has caught up.
+	WatchPartner(ctx context.Context, partner database.Peer) (database.PartnerWatch, error)
+	// Drain makes new transactions read-only, and waits for those that have written. It aborts
+	// none. A client may be able to override it, so only Close ends all writes.
+	// If ctx ends first, the error is that of [database.Work.Holds].
+	Drain(ctx context.Context) error
 	// Close sets the server read-only or shuts it down, and ends all sessions that could write.
 	// Afterwards no commit is acknowledged, not even one that waited for the standby.
 	//
@@ -76,9 +103,18 @@ type Driver interface {
 	Close(ctx context.Context, patient bool) error
 	// Reopen undoes Drain and Close, unless the server has ended since.
 	Reopen(ctx context.Context) error
+	// CommitHeartbeat commits the heartbeat row like a client's write, and returns its position in
+	// the log. It creates the table if needed, and writes nothing on a read-only server. It fails
+	// with [database.ErrNotLogged] or [database.ErrUnconfirmed] if the standby may lack the commit.
+	CommitHeartbeat(ctx context.Context, h database.Heartbeat) (position string, err error)
+}
 
-	// Replication.
-
+// Replication connects the members, and controls who acknowledges commits.
+type Replication interface {
+	// Expect passes on the members and the synchronous standby that the ledger names. The daemon
+	// calls it soon after its start and after each change, so a Look may come first. Commands never
+	// call it. It returns at once.
+	Expect(database.Expected)
 	// Follow makes the server a read-only replica of the primary. With partner it acknowledges what
 	// it receives. Follow first closes a server that is open. It may remove commits that the
 	// primary lacks only if they provably waited in vain for the standby, and must save them first.
@@ -94,44 +130,16 @@ type Driver interface {
 	// Admit lets another member log in to the replication account from the address seen. It may be
 	// called at any time; [account.Store.Admit] does most of the work.
 	Admit(ctx context.Context, node string, seen netip.Addr, m account.Message) (account.Message, error)
-
-	// The proof, once a second, that a failover would lose nothing. The three heartbeat methods may
-	// run beside each other. CommitHeartbeat may run beside any step except Complete, Drain, Close
-	// and Replace. The two that read may run beside every step, and from Restore's callbacks.
-
-	// Expect passes on the members and the synchronous standby that the ledger names. The daemon
-	// calls it soon after its start and after each change, so a Look may come first. Commands never
-	// call it. It returns at once.
-	Expect(database.Expected)
-	// CommitHeartbeat commits the heartbeat row like a client's write, and returns its position in
-	// the log. It creates the table if needed, and writes nothing on a read-only server. It fails
-	// with [database.ErrNotLogged] or [database.ErrUnconfirmed] if the standby may lack the commit.
-	CommitHeartbeat(ctx context.Context, h database.Heartbeat) (position string, err error)
-	// LastHeartbeat reads the heartbeat row. Without one it returns zero and no error.
-	LastHeartbeat(ctx context.Context) (database.Heartbeat, error)
-	// HasReceived reports whether this replica has the log up to such a position, applied or not.
-	HasReceived(ctx context.Context, position string) (bool, error)
 	// Mend corrects the problems that Look marked as Mendable. It loses nothing, and doesn't
 	// restart the server. While replication is synchronous, it releases no waiting commit.
 	Mend(ctx context.Context) error
 	// Upkeep performs one task, beside other tasks, heartbeats and steps. It checks the task's
 	// condition again. The keeper ends all tasks before Complete and Close.
 	Upkeep(ctx context.Context, task dbstate.Task) error
+}
 
-	// A switchover calls these in order, and then Close with patient. The first two are no steps,
-	// and may be skipped.
-
-	// Unfinished lists the clients' open write transactions and backups, never from a cache.
-	Unfinished(ctx context.Context) ([]database.Work, error)
-	// WatchPartner connects to the standby, so that the caller can wait until it has caught up.
-	WatchPartner(ctx context.Context, partner database.Peer) (database.PartnerWatch, error)
-	// Drain makes new transactions read-only, and waits for those that have written. It aborts
-	// none. A client may be able to override it, so only Close ends all writes.
-	// If ctx ends first, the error is that of [database.Work.Holds].
-	Drain(ctx context.Context) error
-
-	// Seeding a replica, from the primary or from the operator's backup.
-
+// Seeder fills a replica, from the primary or from the operator's backup.
+type Seeder interface {
 	// Send streams a hot backup of all data, for Replace on another node.
 	Send(ctx context.Context, to io.Writer) error
 	// Replace installs such a stream, and starts the server read-only. The old data stay until the
@@ -148,10 +156,11 @@ type Driver interface {
 	// Restore is Replace with the data of rebuild_command. The old data also come back unless the
 	// backup's Identify and CatchUp succeed.
 	Restore(ctx context.Context, b database.Backup) error
+}
 
-	// The commands db init and db detach. These methods change nothing. The command shows each
-	// [database.Step] that they return to the operator before it runs it.
-
+// Installer serves db init and db detach. Its methods change nothing. The command shows each
+// [database.Step] that they return to the operator before it runs it.
+type Installer interface {
 	// Contents lists the users' databases by name.
 	Contents(ctx context.Context) ([]database.Content, error)
 	// Cautions lists what Setup can't correct, and what the server loses under solevip.
