@@ -228,3 +228,13 @@ func TestABusyCheckpointer(t *testing.T) {
 		t.Error("commits end without the partner")
 	}
 }
+
+func TestASetupDoesNotHoldUpASmartShutdown(t *testing.T) {
+	tier.Lab(t)
+	a := lone(t)
+	f, err := a.conns.facts(a.ctx())
+	must(t, err)
+	restart := a.installer.restart(a.ctx(), database.Plan{}, f, nil)
+	must(t, a.pg.postmaster().Signal(syscall.SIGTERM))
+	a.await("the server ends", func() bool { return !restart.Look(a.ctx()).Up && !restart.Runs() })
+}

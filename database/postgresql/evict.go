@@ -65,7 +65,8 @@ func (r *replication) rename(ctx context.Context, step *session, a standbys.Conn
 
 // replaceNames is setNames, unless the names have changed since the replicas were identified.
 func (sc *syncConfig) replaceNames(ctx context.Context, c *session, a standbys.Connected, names []string) error {
-	switch f, err := c.facts(ctx); {
+	f, err := c.facts(ctx)
+	switch {
 	case err != nil:
 		return err
 	case f.Standby() || !slices.Equal(f.Awaited(), a.Awaited()):
@@ -80,10 +81,13 @@ func (sc *syncConfig) replaceNames(ctx context.Context, c *session, a standbys.C
 		sc.pg.o.Log.Warn("a standby outside the cluster uses the synchronous standby's application_name; solevip gives the real synchronous standby a new application_name", "address", one.From, "name", one.Name)
 	}
 	backend := sc.pg.kernel().Child(fmt.Sprint(c.Conn().PID()))
-	err := sc.setNames(ctx, c, names...)
+	err = sc.setNames(ctx, c, names...)
 	if ctx.Err() != nil && sc.written() != sc.requested.Line() && backend.Runs() {
 		// A stalled backend must not run the abandoned ALTER SYSTEM after that of a later step.
-		return errors.Join(err, backend.Signal(syscall.SIGTERM))
+		err = errors.Join(err, backend.Signal(syscall.SIGTERM))
+	}
+	if len(a.Impostors) > 0 { // if ctx ends before recordEviction, the next task finds nobody to evict
+		err = errors.Join(err, c.noteUnconfirmed(f.Server["at"]))
 	}
 	return err
 }
@@ -97,12 +101,16 @@ func (c *session) recordEviction(ctx context.Context, names []string) (done bool
 	if r["names"] == "" { // with a row, replication has become asynchronous meanwhile
 		return r != nil, err
 	}
+	return true, c.noteUnconfirmed(r["at"])
+}
+
+func (c *session) noteUnconfirmed(upTo string) (err error) {
 	n := c.pg.data().Note()
-	if n.Doubt, err = wal.ParseLSN(r["at"]); err != nil {
-		return false, err
+	if n.Doubt, err = wal.ParseLSN(upTo); err != nil {
+		return err
 	}
 	n.Since = max(n.Since, n.Doubt)
-	return true, c.pg.data().WriteNote(n)
+	return c.pg.data().WriteNote(n)
 }
 
 // confirm waits until a member has flushed the WAL that the primary has now.

@@ -5,11 +5,13 @@ package postgresql
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/tier"
 )
@@ -91,4 +93,70 @@ func TestALateEvictionLeavesReplicationAsynchronous(t *testing.T) {
 			t.Errorf("commits wait for %q, and the note is %+v: %v", a.awaited(), a.pg.data().Note(), err)
 		}
 	}
+}
+
+func TestAnEvictionThatIsCutShortIsRecorded(t *testing.T) {
+	tier.Lab(t)
+	a, _ := withForeignReplica(t)
+	paired := a.pg.data().Note().Since
+	a.do("INSERT INTO public.orders VALUES (1)")
+	_, seen, err := a.replication.replicas.current(a.ctx())
+	must(t, err)
+	step, err := a.conns.session(a.ctx())
+	must(t, err)
+	defer step.Close()
+	must(t, a.replication.sync.replaceNames(a.ctx(), step, seen, seen.ShouldAwait()))
+	must(t, a.Upkeep(a.ctx(), dbstate.Evict))
+	if n := a.pg.data().Note(); n.Doubt <= paired || n.Since <= paired {
+		t.Errorf("the note says that all commits after %v waited for the standby: %+v", paired, n)
+	}
+}
+
+func TestPairYieldsToAnEviction(t *testing.T) {
+	tier.Lab(t)
+	a, _ := withForeignReplica(t)
+	who, before := a.awaited(), a.replication.sync.written()
+	step, err := a.conns.session(a.ctx())
+	must(t, err)
+	defer step.Close()
+	must(t, a.Upkeep(a.ctx(), dbstate.Evict))
+	if err := a.replication.nameStandby(a.ctx(), step, who, before); !errors.Is(err, errNamesChanged) || a.awaited() == who {
+		t.Errorf("the foreign replica has its name back: %v", err)
+	}
+	if err := a.replication.awaitFlush(a.ctx(), step, who, wal.Endless); !errors.Is(err, errNamesChanged) {
+		t.Errorf("the step waits for the old name: %v", err)
+	}
+}
+
+func TestPairClearsOnlyEarlierEvictions(t *testing.T) {
+	tier.Lab(t)
+	a, b := newPair(t)
+	for evicted, want := range map[wal.LSN]wal.LSN{1: 0, wal.Endless: wal.Endless} {
+		n := a.pg.data().Note()
+		n.Doubt = evicted
+		must(t, a.pg.data().WriteNote(n))
+		must(t, a.Pair(a.ctx(), b.peer))
+		if n = a.pg.data().Note(); n.Doubt != want || n.Since < evicted {
+			t.Errorf("after an eviction at %v the note is %+v", evicted, n)
+		}
+	}
+}
+
+func TestAFullServerEvictsAndANewDaemonConfirms(t *testing.T) {
+	tier.Lab(t)
+	a, b := withForeignReplica(t)
+	expected := a.replication.replicas.expected()
+	a.restartDaemon(a.fill)
+	a.Expect(expected)
+	step, err := a.conns.session(a.ctx())
+	must(t, err)
+	a.await("the eviction", func() bool { return a.Upkeep(a.ctx(), dbstate.Evict) == nil })
+	step.Close()
+
+	a.restartDaemon(func() {})
+	a.Expect(expected)
+	a.sees("the note's eviction counts", func(s database.State) bool { return strings.Contains(s.Unsure, "has not confirmed") })
+	must(t, b.Start(b.ctx(), database.Replica))
+	must(t, b.Follow(b.ctx(), a.peer, true))
+	a.sees("the standby has confirmed", func(s database.State) bool { return s.Unsure == "" && s.Acks.Evicted != 0 })
 }

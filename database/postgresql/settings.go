@@ -40,7 +40,11 @@ func (in *installer) settingSteps(ctx context.Context, p database.Plan, f replst
 
 // restart plans the restart during a setup. A server that the daemon manages starts as a standby.
 func (in *installer) restart(ctx context.Context, p database.Plan, f replstate.Facts, names []string) setup.Restart {
-	r := setup.Restart{For: names, Stop: in.process.stop, Look: in.probe.observe, Runs: in.pg.runs, Start: in.startAsPrimary}
+	r := setup.Restart{For: names, Stop: in.process.stop, Runs: in.pg.runs, Start: in.startAsPrimary}
+	r.Look = func(ctx context.Context) database.State {
+		in.conns.endOwnSessions(ctx) // a command has no keeper that would do it
+		return in.probe.observe(ctx)
+	}
 	if p.Managed || f.Standby() {
 		r.Start = func(ctx context.Context) error { return in.process.start(ctx, database.Replica) }
 	} else if in.pg.o.Control == "" && in.process.unitState(ctx) == "active" { // else it was started outside its unit

@@ -138,7 +138,7 @@ func (r *replication) enableSync(ctx context.Context, standby database.Peer) err
 	if err != nil {
 		return err
 	}
-	if err := poll.Until(ctx, func() (bool, error) { return standbys.HasFlushed(ctx, c, who, since) }); err != nil {
+	if err := r.awaitFlush(ctx, c, who, since); err != nil {
 		return err
 	}
 	receiver, err := standbys.ReadReceiver(ctx, there) // a copy of the standby may have taken its place meanwhile
@@ -171,6 +171,17 @@ func (r *replication) nameStandby(ctx context.Context, c *session, who, before s
 		}
 	}
 	return r.sync.setNames(ctx, c, who)
+}
+
+// awaitFlush gives up after an eviction, because the standby then reconnects under another name.
+func (r *replication) awaitFlush(ctx context.Context, c *session, who string, at wal.LSN) error {
+	return poll.Until(ctx, func() (bool, error) {
+		done, err := standbys.HasFlushed(ctx, c, who, at)
+		if !done && r.sync.written() != namesSetting([]string{who}).Line() {
+			return true, errNamesChanged
+		}
+		return done, err
+	})
 }
 
 // requireSyncCommit turns synchronous_commit on if necessary. Running statements keep the old
