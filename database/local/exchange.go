@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/solevip/solevip/database/internal/poll"
 )
 
 // Exchange replaces what is in a data directory, entry by entry: the directory itself may be a
@@ -69,10 +71,8 @@ const finishWithin = 2 * time.Minute
 func Finishing(parent context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(parent))
 	release := context.AfterFunc(parent, func() {
-		select {
-		case <-time.After(finishWithin):
+		if poll.Sleep(ctx, finishWithin) {
 			cancel(context.Cause(parent))
-		case <-ctx.Done():
 		}
 	})
 	return ctx, func() { release(); cancel(nil) }
@@ -291,3 +291,6 @@ func sizeOf(dir string) (sum uint64) {
 	})
 	return sum
 }
+
+// Size returns the bytes in a data directory, which may be a link. Links inside it aren't followed.
+func Size(data string) uint64 { return sizeOf(data + string(filepath.Separator)) }

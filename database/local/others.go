@@ -21,6 +21,7 @@ var errSystem = errors.New("database servers are managed on Linux only")
 func ProcessOf(int) Process                   { return Process{} }
 func Listener(net.Conn) Process               { return Process{} }
 func In(string, ...string) []Process          { return nil }
+func (Process) KillCommand() string           { return "" }
 func (Process) IsInit() bool                  { return false }
 func (Process) Exiting() bool                 { return false }
 func (Process) Runs() bool                    { return false }

@@ -5,13 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/internal/host/sockdiag"
 )
 
 // Process is one life of a process. A number alone may be somebody else's later. The zero Process
@@ -26,30 +29,18 @@ func ProcessOf(id int) Process {
 	if id <= 0 {
 		return Process{} // it runs in a container that we can't see into
 	}
-	fields := statOf(id)
-	if len(fields) < 20 || fields[0] == "Z" || fields[0] == "X" {
+	stat := gauge.StatOf(id)
+	if stat.State == "" || stat.State == "Z" || stat.State == "X" {
 		return Process{}
 	}
-	since, _ := strconv.ParseUint(fields[19], 10, 64)
-	return Process{id, since}
-}
-
-// statOf are the fields 3 and later of proc_pid_stat(5). The name before them may hold spaces.
-func statOf(id int) []string {
-	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", id)) // empty if the process is gone
-	return strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
+	return Process{id, stat.Born}
 }
 
 // Exiting reports whether its first thread has left its code, and the kernel is still taking the
 // process down. Its sockets close last, after seconds if it had much memory.
 func (p Process) Exiting() bool {
-	const state, flags, threads, born, exiting = 0, 6, 17, 19, 0x4 // the last is PF_EXITING
-	fields := statOf(p.ID)
-	if len(fields) <= born || fields[born] != strconv.FormatUint(p.since, 10) {
-		return false
-	}
-	bits, _ := strconv.ParseUint(fields[flags], 10, 64)
-	return bits&exiting != 0 && (fields[state] != "Z" || fields[threads] != "1")
+	stat := gauge.StatOf(p.ID)
+	return stat.Born == p.since && stat.Exiting && (stat.State != "Z" || stat.Threads != 1)
 }
 
 // Listener is who listens at the other end of a unix socket; the kernel knows.
@@ -74,13 +65,11 @@ func Listener(conn net.Conn) Process {
 // server in a container may work in another one of the same name.
 func In(folder string, programs ...string) []Process {
 	var out []Process
-	names, _ := filepath.Glob("/proc/[0-9]*")
-	for _, name := range names {
-		comm, err := os.ReadFile(name + "/comm")
+	for _, id := range gauge.Processes() {
+		comm, err := os.ReadFile(fmt.Sprintf("/proc/%d/comm", id))
 		if err != nil || !slices.Contains(programs, strings.TrimSpace(string(comm))) {
 			continue
 		}
-		id, _ := strconv.Atoi(filepath.Base(name))
 		if p := ProcessOf(id); p.WorksIn(folder) && p.Runs() {
 			out = append(out, p)
 		}
@@ -181,4 +170,34 @@ func (p Process) Kill(ctx context.Context) error {
 			return fmt.Errorf("process %d was killed but has not exited: %w", p.ID, context.Cause(ctx))
 		}
 	}
+}
+
+// Disconnect has the process's TCP connections to an address fail at once, established or not.
+func (p Process) Disconnect(to netip.AddrPort) error {
+	kernel, err := sockdiag.Dial()
+	if err != nil {
+		return err
+	}
+	defer kernel.Close()
+	to = netip.AddrPortFrom(to.Addr().Unmap().WithZone(""), to.Port())
+	all, err := kernel.List(unix.IPPROTO_TCP, func(s sockdiag.Socket) bool { return s.Remote == to && p.hasSocket(s.Inode) })
+	_, failed := kernel.Destroy(all)
+	return errors.Join(err, failed)
+}
+
+func (p Process) hasSocket(inode uint32) bool {
+	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", p.ID))
+	socket := fmt.Sprintf("socket:[%d]", inode)
+	return slices.ContainsFunc(files, func(file string) bool {
+		target, _ := os.Readlink(file)
+		return target == socket
+	})
+}
+
+// KillCommand does the work of [database.Killable] for a server's process.
+func (p Process) KillCommand() string {
+	if !p.Runs() {
+		return ""
+	}
+	return fmt.Sprintf("kill -9 %d", p.ID)
 }

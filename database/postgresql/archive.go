@@ -89,7 +89,7 @@ func (a commands) Fetch(ctx context.Context, name string) []byte {
 			return text
 		}
 	}
-	path, err := a.archive.fetchBy(ctx, a.restore, name)
+	path, err := a.archive.fetch(ctx, a.restore, name)
 	if err != nil {
 		return nil
 	}
@@ -101,15 +101,7 @@ func (a commands) Fetch(ctx context.Context, name string) []byte {
 var errNotArchived = errors.New("restore_command doesn't find the file")
 
 // fetch gets a file from the archive, under a name that the server ignores. The caller removes it.
-func (ar *archive) fetch(ctx context.Context, c *session, name string) (path string, err error) {
-	command, err := c.restoreCommand(ctx)
-	if err != nil {
-		return "", err
-	}
-	return ar.fetchBy(ctx, command, name)
-}
-
-func (ar *archive) fetchBy(ctx context.Context, command, name string) (path string, err error) {
+func (ar *archive) fetch(ctx context.Context, command, name string) (path string, err error) {
 	fetched := "pg_wal/solevip-fetched-" + name
 	path = ar.pg.data().Path(fetched)
 	if err := ar.pg.data().Owner().Remove(path); err != nil {

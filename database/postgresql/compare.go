@@ -62,11 +62,7 @@ func (l logs) name(h wal.History, at wal.LSN) string { return h.SegmentFile(at, 
 
 // same reports whether both servers have the same WAL up to a position.
 func (l logs) same(ctx context.Context, at wal.LSN) (bool, error) {
-	r, err := l.there.Row(ctx, "SELECT pg_current_wal_flush_lsn() AS at")
-	if err != nil {
-		return false, err
-	}
-	if end, err := wal.ParseLSN(r["at"]); err != nil || end < at {
+	if end, err := l.there.position(ctx, "pg_current_wal_flush_lsn()"); err != nil || end < at {
 		return false, err
 	}
 	from := max((at - 1).SegmentStart(l.own.SegmentSize), at-sample)
@@ -88,7 +84,11 @@ func (l logs) primarySample(ctx context.Context, from, to wal.LSN) (string, erro
 	if err != nil || r["bytes"] != "" {
 		return r["bytes"], err
 	}
-	path, err := l.archive.fetch(ctx, l.here, name)
+	command, err := l.here.restoreCommand(ctx)
+	if err != nil {
+		return "", err
+	}
+	path, err := l.archive.fetch(ctx, command, name)
 	if errors.Is(err, errNotArchived) {
 		return "", errPurged
 	} else if err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	pgrole "github.com/solevip/solevip/database/postgresql/internal/role"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
 
 // connections are solevip's sessions with the local server and with those of the other members.
@@ -25,7 +26,7 @@ type connections struct {
 	accounts *accounts.Store
 
 	// A step or a heartbeat may wait for long, so each has its own connection. The progress poll
-	// must not wait, so it has one too, unless the server is full.
+	// must not wait, so it has one too, unless the server is full. The server logs only steps.
 	steps, beats, checks, polls *pgsql.Pool
 	peers                       kept.Peers
 	heartbeatPID                atomic.Uint32 // the backend that commits a heartbeat now, or 0
@@ -94,16 +95,26 @@ func (cs *connections) warm() {
 	cs.peers.Sweep()
 }
 
+// using runs do over a pool's connection.
+func (cs *connections) using(ctx context.Context, from *pgsql.Pool, do func(*session) error) error {
+	c, err := cs.take(ctx, from)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return do(c)
+}
+
 // with returns a function that runs do over the connection for steps.
 func (cs *connections) with(do func(*session, context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
-		c, err := cs.session(ctx)
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		return do(c, ctx)
+		return cs.using(ctx, cs.steps, func(c *session) error { return do(c, ctx) })
 	}
+}
+
+// reloading returns a function that runs statements as a step, and reloads the server.
+func (cs *connections) reloading(statements ...string) func(context.Context) error {
+	return cs.with(func(c *session, ctx context.Context) error { return c.Reload(ctx, statements...) })
 }
 
 // withFacts runs a step with a connection and the server's facts.
@@ -115,17 +126,6 @@ func (cs *connections) withFacts(ctx context.Context, do func(*session, replstat
 		}
 		return do(c, f)
 	})(ctx)
-}
-
-// withHeartbeat runs a function on the heartbeats' own connection, whose statements the server
-// doesn't log.
-func (cs *connections) withHeartbeat(ctx context.Context, do func(*session) error) error {
-	c, err := cs.take(ctx, cs.beats)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	return do(c)
 }
 
 func (c *session) facts(ctx context.Context) (replstate.Facts, error) {
@@ -149,6 +149,15 @@ func (cs *connections) rowsIn(ctx context.Context, db, query string) ([]pgsql.Ro
 	}
 	defer c.Drop()
 	return c.Rows(ctx, query)
+}
+
+// position returns the result of a function such as pg_current_wal_flush_lsn().
+func (c *session) position(ctx context.Context, function string) (wal.LSN, error) {
+	r, err := c.Row(ctx, "SELECT "+function+" AS at")
+	if err != nil {
+		return 0, err
+	}
+	return wal.ParseLSN(r["at"])
 }
 
 // alter changes settings, and reloads the server. It skips those that the settings file has
@@ -268,13 +277,12 @@ func (cs *connections) readPassword(ctx context.Context, c *session) (string, er
 	return password, err
 }
 
-func (cs *connections) password(ctx context.Context) (string, error) {
-	c, err := cs.take(ctx, cs.checks)
-	if err != nil {
-		return "", err
-	}
-	defer c.Close()
-	return cs.readPassword(ctx, c)
+func (cs *connections) password(ctx context.Context) (password string, err error) {
+	err = cs.using(ctx, cs.checks, func(c *session) error {
+		password, err = cs.readPassword(ctx, c)
+		return err
+	})
+	return password, err
 }
 
 // passwordAt returns the password for a new login at another server. It may have changed since the

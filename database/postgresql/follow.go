@@ -56,11 +56,7 @@ func (r *replication) stream(ctx context.Context, primary database.Peer, synchro
 		return err
 	}
 	defer c.Close()
-	password, err := r.conns.readPassword(ctx, c)
-	if err != nil {
-		return err
-	}
-	there, err := r.conns.takePeer(ctx, password, primary)
+	there, err := r.conns.remote(ctx, c, primary)
 	if err != nil {
 		return err
 	}

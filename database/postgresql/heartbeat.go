@@ -25,17 +25,14 @@ const heartbeatRow = "solevip.heartbeat"
 var createHeartbeat = []string{"CREATE SCHEMA IF NOT EXISTS solevip", "CREATE SEQUENCE IF NOT EXISTS " + heartbeatRow + " MINVALUE 0"}
 
 // commitHeartbeat cancels the wait of this one commit when ctx ends.
-func (r *role) commitHeartbeat(ctx context.Context, h database.Heartbeat) (position string, err error) {
-	err = r.conns.withHeartbeat(ctx, func(c *session) error {
-		r.conns.heartbeatPID.Store(c.Conn().PID())
-		defer r.conns.heartbeatPID.Store(0)
-		position, err = c.commitHeartbeat(ctx, h)
-		return err
-	})
-	return position, err
-}
-
-func (c *session) commitHeartbeat(ctx context.Context, h database.Heartbeat) (string, error) {
+func (r *role) commitHeartbeat(ctx context.Context, h database.Heartbeat) (string, error) {
+	c, err := r.conns.take(ctx, r.conns.beats)
+	if err != nil {
+		return "", err
+	}
+	defer c.Close()
+	r.conns.heartbeatPID.Store(c.Conn().PID())
+	defer r.conns.heartbeatPID.Store(0)
 	before, err := c.Row(ctx, `SELECT pg_is_in_recovery() AS standby, obj_description(to_regclass('`+heartbeatRow+`'), 'pg_class') AS data,
 		current_setting('synchronous_standby_names') AS names, current_setting('synchronous_commit') AS level`)
 	if err != nil {
@@ -81,7 +78,7 @@ func (c *session) confirmed(ctx context.Context, at string) error {
 }
 
 func (p *probe) lastHeartbeat(ctx context.Context) (h database.Heartbeat, err error) {
-	err = p.conns.withHeartbeat(ctx, func(c *session) error {
+	err = p.conns.using(ctx, p.conns.beats, func(c *session) error {
 		p.conns.heartbeatPID.CompareAndSwap(0, c.Conn().PID()) // a heartbeat begins with this, and may wait here for a lock
 		defer p.conns.heartbeatPID.CompareAndSwap(c.Conn().PID(), 0)
 		r, err := c.Row(ctx, "SELECT obj_description(id, 'pg_class') AS data, pg_sequence_last_value(id) AS number FROM to_regclass('"+heartbeatRow+"') AS id")
@@ -104,7 +101,7 @@ func (p *probe) hasReceived(ctx context.Context, position string) (has bool, err
 	if err1 != nil || err2 != nil {
 		return false, fmt.Errorf("%q is not a valid heartbeat position", position)
 	}
-	err = p.conns.withHeartbeat(ctx, func(c *session) error {
+	err = p.conns.using(ctx, p.conns.beats, func(c *session) error {
 		r, err := c.Row(ctx, fmt.Sprintf(`SELECT pg_is_in_recovery() AND greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) >= '%s'
 			AND coalesce((SELECT received_tli FROM pg_stat_wal_receiver WHERE status = 'streaming'),
 				(SELECT greatest(min_recovery_end_timeline, timeline_id) FROM pg_control_recovery(), pg_control_checkpoint())) >= %d AS has`, at, timeline))

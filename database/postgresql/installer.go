@@ -43,10 +43,12 @@ func (in *installer) contents(ctx context.Context) ([]database.Content, error) {
 }
 
 func (in *installer) cautions(ctx context.Context, p database.Plan) ([]database.Problem, error) {
-	out := append(in.pg.programs.Missing(), in.accountCautions(ctx, p)...)
+	out := in.pg.programs.Missing()
 	if !p.Data {
 		return out, nil
 	}
+	postponed := in.conns.using(ctx, in.conns.steps, func(c *session) error { return in.postponed(ctx, c) })
+	out = append(out, accounts.Postponed(postponed)...)
 	names, first, err := in.unloggedTables(ctx)
 	if len(names) > 5 {
 		names = append(names[:5], fmt.Sprintf("and %d more", len(names)-5))
@@ -172,14 +174,6 @@ func (in *installer) postponed(ctx context.Context, c *session) error {
 		hosts = append(hosts, r["address"])
 	}
 	return cmp.Or(err, in.accounts.Obstacle(ctx, hosts))
-}
-
-// accountCautions reports what keeps a setup from replacing the password.
-func (in *installer) accountCautions(ctx context.Context, p database.Plan) []database.Problem {
-	if !p.Data {
-		return nil
-	}
-	return accounts.Postponed(in.conns.with(func(c *session, ctx context.Context) error { return in.postponed(ctx, c) })(ctx))
 }
 
 // accessSteps returns the step that writes solevip's lines of pg_hba.conf. Unrestricted lines are

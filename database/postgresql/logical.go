@@ -105,7 +105,7 @@ func (ls *logicalSlots) fix(ctx context.Context, c *session, f replstate.Facts) 
 		return err
 	}
 	return standby.Replace(ctx, c.Rows, func(ctx context.Context, query string) (rows []pgsql.Row, err error) {
-		err = ls.conns.withHeartbeat(ctx, func(another *session) error {
+		err = ls.conns.using(ctx, ls.conns.beats, func(another *session) error {
 			rows, err = another.Rows(ctx, query)
 			return err
 		})

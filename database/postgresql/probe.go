@@ -15,12 +15,12 @@ import (
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/database/postgresql/internal/commits"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/logins"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
@@ -43,7 +43,7 @@ type probe struct {
 	meter      meter
 	nameCheck  runner.Cache[nameCheck]
 	exemptions settings.Exemptions
-	commits    commits.Watch
+	commits    replstate.CommitWatch
 	ran        atomic.Bool // the last check found a postmaster
 
 	mu   sync.Mutex

@@ -105,17 +105,13 @@ func (p *probe) nameOutdated(ctx context.Context, f replstate.Facts) bool {
 	check := p.nameCheck.Last()
 	if source.IsValid() && (!check.failed || check.source != source || time.Since(check.at) > standbys.RecheckEvery) {
 		check = p.nameCheck.Get(ctx, p.reads, peerQuery("name"), func(ctx context.Context) (nameCheck, error) {
-			d, err := p.nameUse(ctx, source, f.Note.Life, who)
+			var d standbys.NameUse
+			err := p.conns.onPrimary(ctx, source, func(there *session) (err error) {
+				d, err = standbys.ReadNameUse(ctx, there, f.Note.Life, who)
+				return err
+			})
 			return nameCheck{time.Now(), source, who, err != nil, d.Awaited != "" && d.Awaited != who || d.Awaited == "" && d.Connections > 1}, nil
 		})
 	}
 	return check.outdated && check.source == source && check.name == who
-}
-
-func (p *probe) nameUse(ctx context.Context, source netip.AddrPort, incarnation, who string) (d standbys.NameUse, err error) {
-	err = p.conns.onPrimary(ctx, source, func(there *session) error {
-		d, err = standbys.ReadNameUse(ctx, there, incarnation, who)
-		return err
-	})
-	return d, err
 }

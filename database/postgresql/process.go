@@ -18,8 +18,8 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
-	"github.com/solevip/solevip/database/postgresql/internal/shutdown"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/proc"
 )
@@ -169,8 +169,8 @@ func (p *process) recover(ctx context.Context) error {
 // and the archiver.
 func (p *process) stop(ctx context.Context) error { return p.shutdown().Run(ctx) }
 
-func (p *process) shutdown() shutdown.Fast {
-	return shutdown.Fast{Postmaster: p.pg.postmaster(), Processes: p.pg.processes, Log: p.pg.o.Log, Clean: func(ctx context.Context) bool {
+func (p *process) shutdown() postmaster.Shutdown {
+	return postmaster.Shutdown{Postmaster: p.pg.postmaster(), Processes: p.pg.processes, Log: p.pg.o.Log, Clean: func(ctx context.Context) bool {
 		c, err := p.pg.programs.Control(ctx)
 		return err == nil && c.Clean
 	}}

@@ -15,7 +15,6 @@ import (
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/basebackup"
-	"github.com/solevip/solevip/database/postgresql/internal/restored"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/proc"
@@ -60,7 +59,7 @@ func (s *seeder) describe(ctx context.Context) (any, error) {
 
 // admits fails unless a backup begins in the primary's timeline history. WAL replay proves the
 // rest.
-func (o lineage) admits(b restored.Backup) error {
+func (o lineage) admits(b basebackup.Backup) error {
 	h, err := wal.ParseHistory(o.Timeline, o.History)
 	begin, unlabelled := wal.ParseLSN(b.Checkpoint)
 	switch {
@@ -84,7 +83,7 @@ func (o lineage) fileOf(number string) string {
 
 func (s *seeder) restore(ctx context.Context, b database.Backup) error {
 	var o lineage
-	var found restored.Backup
+	var found basebackup.Backup
 	fill := func() (err error) {
 		if err := b.Describe(ctx, &o); err != nil {
 			return err
@@ -99,7 +98,7 @@ func (s *seeder) restore(ctx context.Context, b database.Backup) error {
 			return err
 		}
 		_, _ = s.conns.readSettings(ctx) // records the configuration file's path, which the backup lacks
-		found, err = restored.Ready(s.pg.exchange(), o.Version, o.Spaces)
+		found, err = basebackup.Ready(s.pg.exchange(), o.Version, o.Spaces)
 		if found.System != 0 {
 			return cmp.Or(o.admits(found), err)
 		}
@@ -109,7 +108,7 @@ func (s *seeder) restore(ctx context.Context, b database.Backup) error {
 }
 
 // try starts a backup, and lets it catch up from the archive and from the primary.
-func (s *seeder) try(ctx context.Context, b database.Backup, o lineage, found restored.Backup) error {
+func (s *seeder) try(ctx context.Context, b database.Backup, o lineage, found basebackup.Backup) error {
 	s.pg.onTrial.Store(true)
 	defer s.pg.onTrial.Store(false)
 	var source string // other data are compared with the primary first: a stream would overwrite their WAL
@@ -141,9 +140,7 @@ func (s *seeder) try(ctx context.Context, b database.Backup, o lineage, found re
 		err = s.withoutDelay(ctx, b.CatchUp)
 	}
 	if err == nil && borrows {
-		err = s.conns.with(func(c *session, ctx context.Context) error {
-			return c.Reload(ctx, "ALTER SYSTEM RESET restore_command")
-		})(ctx)
+		err = s.conns.reloading("ALTER SYSTEM RESET restore_command")(ctx)
 	}
 	return cmp.Or(context.Cause(ctx), err)
 }
@@ -171,10 +168,10 @@ func (s *seeder) watchAge(ctx context.Context, b database.Backup, command string
 	var since time.Time
 	return func() uint64 {
 		var o lineage
-		if now := restored.WaitsFor(s.pg.processes()); now != number || now == "" {
+		if now := basebackup.WaitsFor(s.pg.processes()); now != number || now == "" {
 			number, since = now, time.Now()
 		} else if time.Since(since) > lackingTime && b.Describe(ctx, &o) == nil && number < o.Oldest {
-			if name := o.fileOf(number); !s.archiveHas(ctx, command, name) && restored.WaitsFor(s.pg.processes()) == number {
+			if name := o.fileOf(number); !s.archiveHas(ctx, command, name) && basebackup.WaitsFor(s.pg.processes()) == number {
 				fail(fmt.Errorf("%w: the primary no longer has the WAL file %s, and no restore_command finds it", database.ErrTooOld, name))
 			}
 			since = time.Now()

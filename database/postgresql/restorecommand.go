@@ -75,9 +75,7 @@ func (c *session) resumeOnTimeline(ctx context.Context, f replstate.Facts, there
 	if err != nil {
 		return err
 	}
-	brief, cancel := context.WithTimeout(ctx, replstate.RestoreTime)
-	defer cancel()
-	_ = poll.Until(brief, func() (bool, error) { // one that is far behind may need the archive
+	poll.Briefly(ctx, replstate.RestoreTime, func() (bool, error) { // one that is far behind may need the archive
 		r, err := c.Row(ctx, "SELECT received_tli AS id FROM pg_stat_wal_receiver WHERE status = 'streaming'")
 		return err != nil || r["id"] == fmt.Sprint(uint32(wal.TimelineOf(theirs["file"]))), err
 	})

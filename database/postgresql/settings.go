@@ -27,9 +27,7 @@ func (in *installer) settingSteps(ctx context.Context, p database.Plan, f replst
 	}
 	steps := []database.Step{{
 		Text: strings.Join(change, "; "),
-		Do: in.conns.with(func(c *session, ctx context.Context) error {
-			return c.Reload(ctx, change...)
-		}),
+		Do:   in.conns.reloading(change...),
 	}}
 	if len(restart) == 0 {
 		return steps
@@ -113,9 +111,7 @@ func (in *installer) planAdoption(ctx context.Context, wanted []database.Setting
 	if len(change) > 0 {
 		out.Steps = append(out.Steps, database.Step{
 			Text: strings.Join(change, "; "),
-			Do: in.conns.with(func(c *session, ctx context.Context) error {
-				return c.Reload(ctx, change...)
-			}),
+			Do:   in.conns.reloading(change...),
 			Undo: in.ifItStaysDown(in.pg.autoconf().Snapshot(changed)),
 		})
 	}

@@ -34,9 +34,7 @@ func (r *role) flush(ctx context.Context) error {
 		}
 		before = took
 	}
-	brief, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	_ = poll.Until(brief, func() (bool, error) { return len(r.pg.readyFiles()) == 0, nil }) // the next primary archives the rest
+	poll.Briefly(ctx, 2*time.Second, func() (bool, error) { return len(r.pg.readyFiles()) == 0, nil }) // the next primary archives the rest
 	return nil
 }
 

@@ -134,7 +134,7 @@ func (r *replication) enableSync(ctx context.Context, standby database.Peer) err
 	if err := c.Do(ctx, "SET LOCAL synchronous_commit = on; SELECT pg_logical_emit_message(true, 'solevip', 'paired')"); err != nil {
 		return fmt.Errorf("test write to the synchronous standby: %w", err)
 	}
-	since, err := c.insertPosition(ctx)
+	since, err := c.position(ctx, "pg_current_wal_insert_lsn()")
 	if err != nil {
 		return err
 	}
@@ -224,15 +224,6 @@ func (c *session) nameOf(ctx context.Context, there *session, standby database.P
 	return who, err
 }
 
-// insertPosition returns the end of the WAL.
-func (c *session) insertPosition(ctx context.Context) (wal.LSN, error) {
-	r, err := c.Row(ctx, "SELECT pg_current_wal_insert_lsn() AS at")
-	if err != nil {
-		return 0, err
-	}
-	return wal.ParseLSN(r["at"])
-}
-
 // nearTime is the most that a standby may lag when it becomes synchronous. Commits stall once for
 // that long.
 const nearTime = time.Second
@@ -240,11 +231,7 @@ const nearTime = time.Second
 // awaitNear returns when the standby receives new WAL within [nearTime].
 func (c *session) awaitNear(ctx context.Context, who string) error {
 	return poll.Until(ctx, func() (bool, error) {
-		r, err := c.Row(ctx, "SELECT pg_current_wal_flush_lsn() AS at")
-		if err != nil {
-			return true, err
-		}
-		written, err := wal.ParseLSN(r["at"])
+		written, err := c.position(ctx, "pg_current_wal_flush_lsn()")
 		if err != nil {
 			return true, err
 		}

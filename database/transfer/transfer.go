@@ -126,18 +126,14 @@ func (c *counted) Write(b []byte) (int, error) {
 
 // Get asks a node for a copy of a group's data. Whoever reads it closes it.
 func (s *Service) Get(ctx context.Context, node, group string) (io.ReadCloser, error) {
-	resp, err := s.request(ctx, node, "base backup", "/v1/copy/"+url.PathEscape(group))
+	resp, err := s.send(ctx, node, "base backup", http.MethodGet, "/v1/copy/"+url.PathEscape(group), nil)
 	if err != nil {
 		return nil, err
 	}
 	return &body{resp, node}, nil
 }
 
-// request returns a node's answer if that is a success. What names the thing asked for, in errors.
-func (s *Service) request(ctx context.Context, node, what, path string) (*http.Response, error) {
-	return s.send(ctx, node, what, http.MethodGet, path, nil)
-}
-
+// send returns a node's answer if that is a success. What names the thing asked for, in errors.
 func (s *Service) send(ctx context.Context, node, what, method, path string, content io.Reader) (*http.Response, error) {
 	at, known := s.o.Peers[node]
 	if !known {

@@ -1,6 +1,7 @@
 package gauge
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -19,13 +20,8 @@ func DiskWork(processes ...int) (sum uint64) {
 
 // GroupWork is a sign of life of a process group. It changes with each read and each write.
 func GroupWork(group int) (sum uint64) {
-	paths, _ := filepath.Glob("/proc/[0-9]*/stat")
-	for _, path := range paths {
-		stat, _ := os.ReadFile(path)
-		// The name, in brackets, may hold spaces. The group is the third field after it (proc(5)).
-		fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
-		if len(fields) > 2 && fields[2] == strconv.Itoa(group) {
-			id, _ := strconv.Atoi(filepath.Base(filepath.Dir(path)))
+	for _, id := range Processes() {
+		if stat := StatOf(id); stat.State != "" && stat.Group == group {
 			sum += counters(id, "rchar:", "wchar:")
 		}
 	}
@@ -43,4 +39,41 @@ func counters(process int, names ...string) (sum uint64) {
 		}
 	}
 	return sum
+}
+
+// Processes lists the IDs of this machine's processes.
+func Processes() (ids []int) {
+	paths, _ := filepath.Glob("/proc/[0-9]*")
+	for _, path := range paths {
+		id, _ := strconv.Atoi(filepath.Base(path))
+		ids = append(ids, id)
+	}
+	return ids
+}
+
+// Stat is a part of proc_pid_stat(5). It is zero for a process that is gone.
+type Stat struct {
+	State                  string
+	Parent, Group, Threads int
+	Used, Born             uint64 // clock ticks of processor time, and from the machine's boot
+	Forked                 bool   // and has started no program since
+	Exiting                bool   // it runs none of its code any more
+}
+
+// StatOf reads the state of a process.
+func StatOf(id int) Stat {
+	const exiting, forkNoExec = 0x4, 0x40 // PF_EXITING and PF_FORKNOEXEC in the kernel's sched.h
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", id))
+	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:])) // the name, field 2, may hold spaces
+	if len(fields) < 20 {
+		return Stat{}
+	}
+	field := func(number int) uint64 {
+		n, _ := strconv.ParseUint(fields[number-3], 10, 64)
+		return n
+	}
+	return Stat{
+		State: fields[0], Parent: int(field(4)), Group: int(field(5)), Threads: int(field(20)),
+		Used: field(14) + field(15), Born: field(22), Forked: field(9)&forkNoExec != 0, Exiting: field(9)&exiting != 0,
+	}
 }

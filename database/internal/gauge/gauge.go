@@ -8,6 +8,8 @@ import (
 	"io"
 	"sync"
 	"time"
+
+	"github.com/solevip/solevip/database/internal/poll"
 )
 
 // Reading is how the work stands. A number that isn't known is zero.
@@ -171,12 +173,7 @@ func Watch(ctx context.Context, sign func() uint64) (stop func()) {
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		var last uint64
-		for pause := time.Second; ; {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(pause):
-			}
+		for pause := time.Second; poll.Sleep(ctx, pause); {
 			began := time.Now()
 			if now := sign(); now != last {
 				last = now

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/solevip/solevip/database/internal/poll"
 )
 
 const (
@@ -62,13 +64,9 @@ func guard(parent context.Context) (context.Context, context.CancelCauseFunc) {
 	began := time.Now()
 	var guarding sync.WaitGroup
 	guarding.Go(func() {
-		for ctx.Err() == nil {
-			select {
-			case <-ctx.Done():
-			case <-time.After(Silence / 30):
-				if err := g.stalled(began); err != nil {
-					cancel(err)
-				}
+		for poll.Sleep(ctx, Silence/30) {
+			if err := g.stalled(began); err != nil {
+				cancel(err)
 			}
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/internal/unit"
 )
 
@@ -70,10 +71,8 @@ func (r Restart) After(p database.Plan, settings []database.Step) []database.Ste
 // well, so it is left alone.
 func (r Restart) settled(ctx context.Context) error {
 	for r.Runs() && !r.Look(ctx).Up {
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, 200*time.Millisecond) {
 			return fmt.Errorf("the database server is not responding, and has not stopped; start it once it has stopped: %w", context.Cause(ctx))
-		case <-time.After(200 * time.Millisecond):
 		}
 	}
 	return nil

@@ -50,21 +50,28 @@ func (f File) Configure(change ...Setting) error {
 }
 
 func configured(text string, change []Setting) string {
-	var out strings.Builder
-	for line := range strings.Lines(text) {
-		name, _, _ := strings.Cut(line, "=")
-		keep := true
-		for _, c := range change {
-			keep = keep && !strings.EqualFold(strings.TrimSpace(name), c.Name)
-		}
-		if keep {
-			out.WriteString(strings.TrimSuffix(line, "\n") + "\n")
-		}
-	}
+	text = Without(text, func(line string) bool {
+		return slices.ContainsFunc(change, func(c Setting) bool { return strings.EqualFold(nameIn(line), c.Name) })
+	})
 	for _, c := range change {
-		out.WriteString(c.Line() + "\n")
+		text += c.Line() + "\n"
 	}
-	return out.String()
+	return text
+}
+
+// Without removes some lines from the file's text. It ends each line with a newline first.
+func Without(text string, drop func(line string) bool) (rest string) {
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSuffix(line, "\n") + "\n"; !drop(line) {
+			rest += line
+		}
+	}
+	return rest
+}
+
+func nameIn(line string) string {
+	name, _, _ := strings.Cut(line, "=")
+	return strings.ToLower(strings.TrimSpace(name))
 }
 
 // Snapshot returns a function that puts the named settings back as they are now. It works while the
@@ -75,13 +82,7 @@ func (f File) Snapshot(names []string) func(context.Context) error {
 		if errors.Is(err, fs.ErrNotExist) {
 			return "", nil
 		}
-		var out strings.Builder
-		for line := range strings.Lines(string(text)) {
-			if name, _, _ := strings.Cut(line, "="); slices.Contains(names, strings.ToLower(strings.TrimSpace(name))) == named {
-				out.WriteString(strings.TrimSuffix(line, "\n") + "\n")
-			}
-		}
-		return out.String(), err
+		return Without(string(text), func(line string) bool { return slices.Contains(names, nameIn(line)) != named }), err
 	}
 	before, unread := lines(true)
 	return func(context.Context) error {
@@ -104,16 +105,11 @@ func (f File) Override(set Setting, on bool) error {
 	if !on && !strings.Contains(string(text), own) {
 		return nil
 	}
-	var out strings.Builder
-	for line := range strings.Lines(string(text)) {
-		if line = strings.TrimSuffix(line, "\n") + "\n"; line != own {
-			out.WriteString(line)
-		}
-	}
+	rest := Without(string(text), func(line string) bool { return line == own })
 	if on {
-		out.WriteString(own)
+		rest += own
 	}
-	return f.dir.Write(datadir.SettingsFile, out.String())
+	return f.dir.Write(datadir.SettingsFile, rest)
 }
 
 // NoArchive replaces restore_command until the server has been compared with the primary. A server

@@ -1,5 +1,6 @@
 // Package basebackup carries a copy of a PostgreSQL server: it reads a base backup with tablespaces
-// from the server, and unpacks a stream into an exchange. It doesn't stop or start a server.
+// from the server, unpacks a stream into an exchange, and makes a data directory of what a backup
+// tool has left. It doesn't stop or start a server.
 //
 // A stream is a [Header] and one tar archive. With tablespaces, the header is followed by a name and
 // an archive for each of them, and at last for the data directory, whose name is empty.

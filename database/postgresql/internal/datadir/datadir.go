@@ -6,8 +6,10 @@ package datadir
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
+	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/backlog"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
@@ -83,8 +85,7 @@ func (d Dir) RemoveStaleLocks(socket string) error {
 			continue
 		}
 		first, _, _ := strings.Cut(string(text), "\n")
-		status, err := os.ReadFile(filepath.Join("/proc", first, "stat"))
-		if err != nil || !strings.Contains(string(status), ") Z ") {
+		if id, _ := strconv.Atoi(first); gauge.StatOf(id).State != "Z" {
 			continue // the server handles all other cases itself
 		}
 		if err := d.Owner().Remove(path); err != nil {

@@ -128,16 +128,11 @@ func (o Overrides) Write(all []Shortfall) error {
 	if len(all) == 0 && !strings.Contains(string(text), Mark) {
 		return nil
 	}
-	var out strings.Builder
-	for line := range strings.Lines(string(text)) {
-		if !strings.HasSuffix(line, Mark) {
-			out.WriteString(strings.TrimSuffix(line, "\n") + "\n")
-		}
-	}
+	out := autoconf.Without(string(text), func(line string) bool { return strings.HasSuffix(line, Mark) })
 	for _, f := range all {
-		fmt.Fprintf(&out, "%s = %d%s", f.Name, f.Needed, Mark)
+		out += fmt.Sprintf("%s = %d%s", f.Name, f.Needed, Mark)
 	}
-	return o.dir.Write(datadir.SettingsFile, out.String())
+	return o.dir.Write(datadir.SettingsFile, out)
 }
 
 // InForce reports whether the running server was started with higher limits than its configuration

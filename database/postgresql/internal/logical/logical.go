@@ -87,5 +87,3 @@ func failsOver(slot Slot) bool { return slot.Failover }
 func has(slots []Slot, name string, is func(Slot) bool) bool {
 	return slices.Contains(named(slots, is), name)
 }
-
-func quote(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -55,7 +57,7 @@ func (s Standby) Changes() []string {
 		out = append(out, "ALTER SYSTEM SET "+name+" = on")
 	}
 	if now := s.settings[source].value; !strings.Contains(now, "dbname=") { // an earlier release wrote it
-		out = append(out, "ALTER SYSTEM SET "+source+" = "+quote(now+" dbname=postgres"))
+		out = append(out, "ALTER SYSTEM SET "+source+" = "+pgsql.Quote(now+" dbname=postgres"))
 	}
 	return out
 }
@@ -77,7 +79,7 @@ func (s Standby) Problems(overdue bool) (out []database.Problem) {
 		if !slices.Contains(s.superseded(), name) {
 			out = append(out, database.Problem{
 				Code: problem.SlotKeepsLog, Text: "no consumer reads the logical replication slot " + name + ", which retains WAL and dead rows",
-				Remedy: "if the slot is left over from a switchover or failover, run there: SELECT pg_drop_replication_slot(" + quote(name) + ")",
+				Remedy: "if the slot is left over from a switchover or failover, run there: SELECT pg_drop_replication_slot(" + pgsql.Quote(name) + ")",
 			})
 		}
 	}
@@ -112,8 +114,8 @@ func (s Standby) Replace(ctx context.Context, query, another Query) error {
 	}()
 	for i, name := range names {
 		// Without it the copy only takes longer: the slot may be invalid, or there is no room for one more.
-		_, _ = query(ctx, fmt.Sprintf("SELECT pg_copy_logical_replication_slot(%s, 'solevip_keeps_rows_%d', true)", quote(name), i))
-		if _, err := query(ctx, "SELECT pg_drop_replication_slot("+quote(name)+")"); err != nil {
+		_, _ = query(ctx, fmt.Sprintf("SELECT pg_copy_logical_replication_slot(%s, 'solevip_keeps_rows_%d', true)", pgsql.Quote(name), i))
+		if _, err := query(ctx, "SELECT pg_drop_replication_slot("+pgsql.Quote(name)+")"); err != nil {
 			return err
 		}
 	}
@@ -131,9 +133,7 @@ func awaitCopies(ctx context.Context, query Query, names []string) error {
 		if err != nil || !slices.ContainsFunc(names, func(name string) bool { return !has(slots, name, failsOver) }) {
 			return err
 		}
-		select {
-		case <-time.After(200 * time.Millisecond):
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, 200*time.Millisecond) {
 			return context.Cause(ctx)
 		}
 	}

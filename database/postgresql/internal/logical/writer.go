@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -48,7 +49,7 @@ func (w Writer) Changes() []string {
 	case w.PartnerSlot == "" || w.PartnerSlot == now.value:
 		return nil
 	}
-	return []string{"ALTER SYSTEM SET " + gate + " = " + quote(w.PartnerSlot)}
+	return []string{"ALTER SYSTEM SET " + gate + " = " + pgsql.Quote(w.PartnerSlot)}
 }
 
 // Release lets consumers go on without a slot whose name has the prefix.

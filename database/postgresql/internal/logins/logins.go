@@ -9,10 +9,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -26,6 +26,8 @@ const (
 	refusedEnough = 3
 	// fullLasts keeps that warning steady while sessions come and go.
 	fullLasts = 5 * time.Second
+
+	errStartsOrStops = "57P03"
 )
 
 // Probe logs in now and then, and out again.
@@ -74,7 +76,7 @@ func (p *Probe) Run(ctx context.Context) {
 	} else {
 		p.slowFor = 0
 	}
-	if p.refusals++; err == nil || kept.Full(err) || startsOrStops(err) {
+	if p.refusals++; err == nil || kept.Full(err) || pgsql.HasCode(err, errStartsOrStops) {
 		p.refusals = 0
 	}
 }
@@ -87,17 +89,10 @@ func (p *Probe) try(ctx context.Context) error {
 		if err := p.Login(ctx); ctx.Err() == nil && !errors.Is(err, syscall.EAGAIN) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, every/10) {
 			return ctx.Err()
-		case <-time.After(every / 10):
 		}
 	}
-}
-
-func startsOrStops(err error) bool {
-	e, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && e.Code == "57P03"
 }
 
 // Hangs reports whether the postmaster provably ignores the login under way.

@@ -1,10 +1,12 @@
 // Package postmaster reads what the kernel and the pid file say of a PostgreSQL server's processes.
-// It needs no connection, and neither starts nor ends anything.
+// It also shuts the server down, by signals. It needs no connection: a server that stops accepts none.
 package postmaster
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -12,6 +14,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/local"
 )
 
@@ -41,7 +44,7 @@ func (data Of) All() []local.Process { return local.In(string(data), "postgres",
 // Working are those that may still do something. The kernel is taking the memory from the others,
 // which lasts seconds with large shared buffers.
 func (data Of) Working() []local.Process {
-	return slices.DeleteFunc(data.All(), func(p local.Process) bool { return read(p).exiting })
+	return slices.DeleteFunc(data.All(), func(p local.Process) bool { return gauge.StatOf(p.ID).Exiting })
 }
 
 // Emptied reports whether a shutdown has left only the postmaster, which frees the shared memory
@@ -63,7 +66,7 @@ func (data Of) Stopping() bool {
 }
 
 // Stopped reports whether a signal has stopped the postmaster.
-func (data Of) Stopped() bool { return read(data.First()).state == "T" }
+func (data Of) Stopped() bool { return gauge.StatOf(data.First().ID).State == "T" }
 
 // Process says whether the server runs. The children of a dead postmaster don't count: they end at
 // their next wait. A process without a child's title may be a postmaster that has no pid file yet.
@@ -110,7 +113,7 @@ type Knock struct {
 // Knock is called just before a login.
 func (data Of) Knock() Knock {
 	first := data.First()
-	return Knock{uptime(), first, read(first).used}
+	return Knock{uptime(), first, ticks(gauge.StatOf(first.ID).Used)}
 }
 
 // deafAfter is how long a postmaster may take to accept a connection.
@@ -123,8 +126,77 @@ func (data Of) Ignores(k Knock) bool {
 	if k.at == 0 || uptime()-k.at < deafAfter || !k.first.Runs() {
 		return false
 	}
-	if now := read(k.first); now.state == "R" && now.used-k.used < deafAfter {
+	if now := gauge.StatOf(k.first.ID); now.State == "R" && ticks(now.Used)-k.used < deafAfter {
 		return false
 	}
-	return !slices.ContainsFunc(data.All(), func(p local.Process) bool { return read(p).born >= k.at })
+	return !slices.ContainsFunc(data.All(), func(p local.Process) bool { return ticks(gauge.StatOf(p.ID).Born) >= k.at })
+}
+
+// ticks are the unit of times in /proc, which is the same on every machine.
+type ticks int64
+
+const tick = 10 * time.Millisecond
+
+// uptime is 0 where it isn't known.
+func uptime() ticks {
+	text, _ := os.ReadFile("/proc/uptime")
+	seconds, _, _ := strings.Cut(string(text), " ")
+	n, _ := strconv.ParseInt(strings.Replace(seconds, ".", "", 1), 10, 64)
+	return ticks(n)
+}
+
+func file(p local.Process, name string) string {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", p.ID, name))
+	return string(text)
+}
+
+// untitled is false of a child, and of a process that is ending. A child names its job only when
+// its client has spoken.
+func untitled(p local.Process) bool {
+	if gauge.StatOf(p.ID).Forked {
+		return false
+	}
+	title := file(p, "cmdline")
+	return title != "" && !strings.HasPrefix(title, "postgres: ")
+}
+
+// collectsLog is true of the logging collector, which outlives the postmaster and has no part in the data.
+func collectsLog(p local.Process) bool {
+	return strings.HasSuffix(strings.TrimRight(file(p, "cmdline"), " \x00"), ": logger")
+}
+
+// Sleep is a process at one instant.
+type Sleep struct {
+	process  local.Process
+	asleep   bool
+	switches string // how often it has left the processor
+}
+
+// SleepOf notes whether a process sleeps now. A signal would have woken it.
+func SleepOf(p local.Process) Sleep {
+	s := Sleep{process: p}
+	for line := range strings.Lines(file(p, "status")) {
+		s.asleep = s.asleep || strings.HasPrefix(line, "State:\tS")
+		if strings.Contains(line, "ctxt_switches:") {
+			s.switches += line
+		}
+	}
+	return s
+}
+
+// Lasts reports whether the process has slept ever since.
+func (s Sleep) Lasts() bool { return s.asleep && SleepOf(s.process) == s }
+
+// Title is a process's command line, or "" if it has ended. It may hold a secret.
+func Title(p local.Process) string { return strings.ReplaceAll(file(p, "cmdline"), "\x00", " ") }
+
+// Command is the child of one of the server's processes, such as the shell of restore_command. It
+// is zero where there is none.
+func Command(parent int) local.Process {
+	for _, id := range gauge.Processes() {
+		if parent > 0 && gauge.StatOf(id).Parent == parent {
+			return local.ProcessOf(id)
+		}
+	}
+	return local.Process{}
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
-	"github.com/solevip/solevip/database/postgresql/internal/shutdown"
 )
 
 // TornWatch detects WAL that ends in a torn record. A primary sends whole pages, so it may die in
@@ -80,7 +79,7 @@ func (w *RestoreWatch) Hangs(now time.Time, f Facts) bool {
 		return false
 	}
 	applier, _ := strconv.Atoi(f.Activity["applier"])
-	if p := shutdown.Command(applier); p != w.command || !p.Runs() || strings.Contains(shutdown.Title(p), autoconf.NoArchive) {
+	if p := postmaster.Command(applier); p != w.command || !p.Runs() || strings.Contains(postmaster.Title(p), autoconf.NoArchive) {
 		w.command, w.since = p, now
 	}
 	w.asked = now

@@ -1,6 +1,4 @@
-// Package shutdown ends a PostgreSQL server by signals, and finds the commands that its processes
-// wait for. It needs no connection: a server that stops accepts none.
-package shutdown
+package postmaster
 
 import (
 	"context"
@@ -27,9 +25,9 @@ const (
 	cleanEvery = 200 * time.Millisecond
 )
 
-// Fast is a fast shutdown. By itself that waits for each reader of the log, and for the archiver,
+// Shutdown is a fast shutdown. By itself that waits for each reader of the log, and for the archiver,
 // however long they take.
-type Fast struct {
+type Shutdown struct {
 	Postmaster local.Process
 	// Processes lists all of the server's.
 	Processes func() []local.Process
@@ -46,7 +44,7 @@ type Fast struct {
 }
 
 // Run returns when the server has ended.
-func (s Fast) Run(ctx context.Context) error {
+func (s Shutdown) Run(ctx context.Context) error {
 	if err := s.signal(syscall.SIGINT); err != nil {
 		return err
 	}
@@ -76,11 +74,11 @@ func (s Fast) Run(ctx context.Context) error {
 	})
 }
 
-func (s Fast) runs() bool {
+func (s Shutdown) runs() bool {
 	return (s.Postmaster.Runs() || len(s.Processes()) > 0) && (s.Done == nil || !s.Done())
 }
 
-func (s Fast) signal(sig syscall.Signal) error {
+func (s Shutdown) signal(sig syscall.Signal) error {
 	if !s.Postmaster.Runs() {
 		return nil
 	}
@@ -88,7 +86,7 @@ func (s Fast) signal(sig syscall.Signal) error {
 }
 
 // dismissReaders is repeated: a sender whose socket is full blocks again while it reports its end.
-func (s Fast) dismissReaders(all []local.Process) {
+func (s Shutdown) dismissReaders(all []local.Process) {
 	for _, p := range all {
 		if !slices.Contains(s.Partner, p) && strings.Contains(Title(p), " walsender ") {
 			_ = p.Signal(syscall.SIGTERM) // one that stays only delays the stop
@@ -98,7 +96,7 @@ func (s Fast) dismissReaders(all []local.Process) {
 
 // quit is the immediate shutdown. The archiver ignores it while its command runs, and the command
 // may ignore it, too.
-func (s Fast) quit(ctx context.Context, all []local.Process, why string) error {
+func (s Shutdown) quit(ctx context.Context, all []local.Process, why string) error {
 	s.Log.Warn("stopping the server with an immediate shutdown", "reason", why)
 	if err := s.signal(syscall.SIGQUIT); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -18,7 +19,7 @@ func TestOnlyPeersGetSettings(t *testing.T) {
 	if err := stranger.GetContents(t.Context(), "db1", "orders", &got); err == nil || strings.Contains(err.Error(), "too old") {
 		t.Errorf("a node of another cluster asked for the contents: %v", err)
 	}
-	if _, err := asks.request(t.Context(), "db1", "settings", "/v1/unknown"); err == nil || !strings.Contains(err.Error(), "too old") {
+	if _, err := asks.send(t.Context(), "db1", "settings", http.MethodGet, "/v1/unknown", nil); err == nil || !strings.Contains(err.Error(), "too old") {
 		t.Errorf("a route that the peer lacks: %v", err)
 	}
 }

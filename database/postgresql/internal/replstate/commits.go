@@ -1,6 +1,4 @@
-// Package commits finds out whether commits end on a PostgreSQL writer, and what one waits for. It
-// has the questions and reads their answers; the caller has the connection.
-package commits
+package replstate
 
 import (
 	"fmt"
@@ -11,8 +9,9 @@ import (
 	"github.com/solevip/solevip/database"
 )
 
-// Watch compares each answer with the one before. Its zero value is ready.
-type Watch struct {
+// CommitWatch finds out whether commits end on a primary, and what one waits for. It compares each
+// answer with the one before. Its zero value is ready.
+type CommitWatch struct {
 	mu       sync.Mutex
 	snapshot string // of the transactions that had ended
 	flushed  string // the end of the log on the disk
@@ -31,14 +30,14 @@ const question = `SELECT now::text AS snapshot, pg_current_wal_flush_lsn() AS fl
 	LEFT JOIN pg_stat_get_activity(%d) AS a ON true`
 
 // Question has one row for an answer. The heartbeat is the number of its process, or 0.
-func (w *Watch) Question(heartbeat uint32) string {
+func (w *CommitWatch) Question(heartbeat uint32) string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return fmt.Sprintf(question, w.snapshot, heartbeat)
 }
 
 // Read returns [database.State.Commits] and [database.State.Stall].
-func (w *Watch) Read(answer map[string]string) (string, database.Stall) {
+func (w *CommitWatch) Read(answer map[string]string) (string, database.Stall) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	advances := w.flushed != answer["flushed"]

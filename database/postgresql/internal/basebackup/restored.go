@@ -1,6 +1,4 @@
-// Package restored makes a data directory of what a backup tool has left, and reads from it what it
-// is a backup of. It asks no server, and starts none.
-package restored
+package basebackup
 
 import (
 	"cmp"
@@ -18,7 +16,7 @@ import (
 	"github.com/solevip/solevip/database/local"
 )
 
-// Backup is what the files say.
+// Backup is what the files that a backup tool has left say about their origin.
 type Backup struct {
 	System uint64 // the identifier of its database
 	// Timeline and Checkpoint are where its recovery begins. They are zero without a backup label.
