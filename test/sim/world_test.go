@@ -222,6 +222,7 @@ func (w *World) end() {
 	for _, n := range w.nodes {
 		n.kill("")
 	}
+	time.Sleep(time.Minute) // a daemon that was already stopping notices its end only at its next timer
 }
 
 func (w *World) after(d time.Duration, do func()) { w.queue.add(w.now+max(d, 0), do) }

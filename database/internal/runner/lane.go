@@ -60,14 +60,18 @@ func (l *Lane) StartThen(ctx context.Context, name string, work func(context.Con
 	l.jobs[name] = job
 	go func() {
 		defer close(job.done)
+		defer then()
+		defer l.remove(name)
+		defer cancel()
 		work(ctx)
-		cancel()
-		l.mu.Lock()
-		delete(l.jobs, name)
-		l.mu.Unlock()
-		then()
 	}()
 	return job, true
+}
+
+func (l *Lane) remove(name string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.jobs, name)
 }
 
 // Running returns the job of a name, or nil.
