@@ -230,7 +230,8 @@ func (p *probe) examine(ctx context.Context) (database.State, error) {
 	}
 	c.Close() // the queries of other nodes need it
 	if f.Standby() {
-		state.Acknowledges = state.Acknowledges && !p.nameOutdated(ctx, f)
+		state.Renamed = state.Acknowledges && p.nameOutdated(ctx, f)
+		state.Acknowledges = state.Acknowledges && !state.Renamed
 	} else {
 		a := p.replicas.identify(ctx, f)
 		acks := a.Acks()

@@ -105,6 +105,7 @@ func TestProof(t *testing.T) {
 		{"42 a backup of the partner is started, never alone", onAll, 0, options{alone: "never"}, backup},
 		{"43 a stranger acknowledges", onAll, 0, options{alone: patient}, answering},
 		{"43 a stranger acknowledges, never alone", onAll, 0, options{alone: "never"}, answering},
+		{"43 a stranger acknowledges during maintenance", onAll, 0, options{alone: "never"}, evictedInMaintenance},
 		{"44 readers of the log, and host names", onAll, 0, options{names: true}, readersChangeNothing},
 		{"45 a filter on the partner", withBinaryLog, 0, options{}, filterOnPartner},
 		{"45 a filter on the partner, never alone", withBinaryLog, 0, options{alone: "never"}, filterWhileNeverAlone},

@@ -156,6 +156,20 @@ func neverStandsIn(start func(b *bed, writer, partner string) (end func())) befa
 	}
 }
 
+// evictedInMaintenance has a foreign replica connect during maintenance. Commits go on, and only the
+// standby acknowledges them.
+func evictedInMaintenance(b *bed, primary, standby string) {
+	b.mustAsk(primary, "maintenance", "on", "--reason", "a replica is added")
+	defer b.startAnswering(primary, standby)()
+	b.heartbeats(primary, 6)
+	b.must(b.Cut(lab.Between(primary, standby)...))
+	time.Sleep(time.Second) // what was acknowledged before the cut arrives
+	b.still(2*time.Second, "by a foreign replica, with the standby cut off")
+	b.must(b.Heal())
+	b.mustAsk(primary, "maintenance", "off")
+	b.keepsPairing(primary)
+}
+
 // failsOver cuts the writer's power, and waits until the partner takes writes. With alone_after:
 // never it does so only when the former writer is back, and follows.
 func (b *bed) failsOver(writer, partner string) {

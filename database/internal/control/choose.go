@@ -78,7 +78,7 @@ func (m *Machine) choose(now time.Duration, own proof.Facts) (Step, string) {
 		return nothing, "failing over to " + g.Data.Partner + ", because " + m.failover.why
 	case backsOff && !(serves && s.Writable && m.steps.last != DropStandby && g.Data.Partner != ""): // no other failure delays a drop
 		return nothing, ""
-	case g.Aside && !(s.Up && serves):
+	case g.Aside && !(s.Up && serves) && !m.completesEviction():
 		return nothing, "solevip doesn't manage this server during maintenance"
 	case !s.Up:
 		return m.chooseWhileDown(now)

@@ -93,6 +93,13 @@ func (m *Machine) chooseAsReplica(now time.Duration) (Step, string) {
 	return Follow, fmt.Sprintf("replication has been interrupted for %v", interrupted.Round(time.Second))
 }
 
+// completesEviction reports whether this standby only has to take the new name that an eviction gave
+// it. Commits wait until it does, so maintenance must not delay that.
+func (m *Machine) completesEviction() bool {
+	s := m.server
+	return s.Renamed && s.Connected && m.ledger.isStandby() && s.Source == m.Primary().Address
+}
+
 // ShouldAcknowledge reports whether this replica is the one to acknowledge commits. That is the
 // ledger's standby, even a silent one: it would lack what another replica acknowledged. Without a
 // standby it is the first member with a trusted copy and a running server, preferably a healthy one.

@@ -31,6 +31,8 @@ type State struct {
 	Replay    Replay
 	// Acknowledges says that its source may wait for it: see Follow.
 	Acknowledges bool
+	// Renamed says that it doesn't acknowledge only because its source now waits for it under another name.
+	Renamed bool
 	// Lag is how far it is behind its source, or negative where that isn't known.
 	Lag time.Duration
 	// Waits says that commits wait for a replica exactly as solevip set it, Waiting how many do now.
