@@ -80,17 +80,17 @@ func (t *Tracker) Observe(now time.Duration, s dbstate.State) Verdict {
 
 // noteCauses records why commits may have ended without the standby since the last observation.
 func (t *Tracker) noteCauses(now time.Duration, seen dbstate.Acks) {
-	changed := func(is, was uint64) bool { return is != 0 && is != was }
-	if changed(seen.Interrupted, t.last.Interrupted) {
+	// FLUSH STATUS resets the counters behind these two marks, which may hide an increase.
+	if seen.Interrupted != t.last.Interrupted {
 		t.raise(now, "the wait of some commits was interrupted (by KILL QUERY or a client timeout)", false)
 		t.unconfirmed.interrupted = true
 	}
 	// A mark that an earlier process or an asynchronous phase has left sets no deadline.
-	if changed(seen.Asynchronous, t.last.Asynchronous) {
+	if seen.Asynchronous != t.last.Asynchronous {
 		t.raise(now, "transactions committed while synchronous replication was off", t.synchronous)
 	}
 	// A replica that has left since the last observation could acknowledge until it left.
-	if foreign := cmp.Or(seen.Foreign, t.last.Foreign); foreign != "" || changed(seen.Evicted, t.last.Evicted) {
+	if foreign := cmp.Or(seen.Foreign, t.last.Foreign); foreign != "" || seen.Evicted != 0 && seen.Evicted != t.last.Evicted {
 		t.raise(now, cmp.Or(foreign, "another replica")+" acknowledged commits", seen.Displaces && (t.synchronous || seen.Foreign != ""))
 	}
 }

@@ -53,3 +53,22 @@ func TestWhichProofSettlesUnconfirmedCommits(t *testing.T) {
 		}
 	}
 }
+
+// A commit may have ended unacknowledged between the last check and FLUSH STATUS.
+func TestAResetCounterNeedsAConfirmation(t *testing.T) {
+	primary := func(acks dbstate.Acks) dbstate.State {
+		return dbstate.State{Up: true, Writable: true, Waits: true, Acks: &acks}
+	}
+	for _, before := range []dbstate.Acks{{Interrupted: 3}, {Asynchronous: 3}} {
+		var tracker Tracker
+		tracker.Observe(0, primary(before))
+		tracker.Proved(tracker.BeginQuery(0))
+		if v := tracker.Observe(time.Second, primary(dbstate.Acks{})); v.Unsure == "" {
+			t.Errorf("after a reset of %+v: %+v", before, v)
+		}
+		tracker.Proved(tracker.BeginQuery(time.Second))
+		if v := tracker.Observe(time.Hour, primary(dbstate.Acks{})); v.Unsure != "" {
+			t.Errorf("after the confirmation: %+v", v)
+		}
+	}
+}
