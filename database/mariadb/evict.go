@@ -37,7 +37,7 @@ func (re *replication) evict(ctx context.Context, f facts) error {
 	case !f.waits() || len(members) == 0:
 		return errors.New("commits wait for no known member, so no replica is evicted")
 	}
-	err := re.replicas.exclusively(ctx, func() error {
+	err := re.replicas.turn.Do(ctx, func() error {
 		if re.replicas.current().ended.After(began) { // an unreachable member would delay another one
 			return re.evictIdentified(ctx)
 		}
@@ -270,5 +270,5 @@ func (re *replication) unlockAccounts(ctx context.Context, all bool) error {
 		}
 		return errors.Join(c.unlock(ctx, lockouts), re.replicas.loadLockouts(ctx, c))
 	})
-	return re.replicas.exclusively(ctx, func() error { return unlock(ctx) })
+	return re.replicas.turn.Do(ctx, func() error { return unlock(ctx) })
 }

@@ -115,7 +115,7 @@ func (pr *probe) identify(ctx context.Context, f facts) {
 		return
 	}
 	read := pr.background(func(ctx context.Context) error {
-		return pr.replicas.exclusively(ctx, func() error { return pr.replicas.identify(ctx, members) })
+		return pr.replicas.turn.Do(ctx, func() error { return pr.replicas.identify(ctx, members) })
 	})
 	awaitBriefly(ctx, pr.tasks.start(context.Background(), "identify", read))
 }

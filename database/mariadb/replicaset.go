@@ -18,7 +18,7 @@ import (
 // which are locked out. Its methods only read from servers.
 type replicaSet struct {
 	db   *connections
-	turn chan struct{} // held during an identification, an eviction or an unlocking of accounts
+	turn mysqlbase.Mutex // held during an identification, an eviction or an unlocking of accounts
 
 	mu         sync.Mutex
 	expected   database.Expected
@@ -26,17 +26,6 @@ type replicaSet struct {
 	identified identification   // changed only by the holder of the turn
 	logins     map[string]login // with which each member was last seen to acknowledge
 	lockouts   []lockout
-}
-
-// exclusively runs a function with the turn.
-func (rs *replicaSet) exclusively(ctx context.Context, do func() error) error {
-	select {
-	case rs.turn <- struct{}{}:
-		defer func() { <-rs.turn }()
-		return do()
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }
 
 func (rs *replicaSet) current() identification {

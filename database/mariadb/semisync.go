@@ -31,7 +31,7 @@ func (re *replication) enableSync(ctx context.Context, standby database.Peer) er
 	err = mysqlbase.Until(ctx, func() (bool, error) {
 		alone, err := c.acknowledgesAlone(ctx, there, standby)
 		if err == nil || errors.Is(err, errOthersAcknowledge) {
-			if failed := re.replicas.exclusively(ctx, func() error { return re.identifyAndEvict(ctx, members) }); failed != nil {
+			if failed := re.replicas.turn.Do(ctx, func() error { return re.identifyAndEvict(ctx, members) }); failed != nil {
 				return false, errors.Join(err, failed)
 			}
 		}

@@ -2,7 +2,9 @@ package mysql
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/database"
@@ -45,23 +47,23 @@ func (r *replication) evictForeign(ctx context.Context, c session, f facts) erro
 	}
 	brief, cancel := mysqlbase.Soon(ctx, evictTime)
 	defer cancel()
+	queried := r.replicas.entitled()
 	_ = r.replicas.queryAll(brief) // a member that doesn't answer can't vouch for a connection
-	who, err := r.replicas.list(ctx, c)
-	if err != nil {
-		return err
-	}
-	return r.disconnect(ctx, c, f, who.foreign)
+	return r.evicting.Do(ctx, func() error {
+		who, err := r.replicas.list(ctx, c)
+		if err != nil {
+			return err
+		}
+		if !slices.Equal(queried, r.replicas.entitled()) { // the next standby was not queried
+			return errors.New("the synchronous standby changed during the eviction")
+		}
+		return r.disconnect(ctx, c, f, who.foreign)
+	})
 }
 
 // disconnect evicts replicas. After KILL a replica would reconnect at once. It stops for good when
 // the server reports that another replica has connected with its UUID.
 func (r *replication) disconnect(ctx context.Context, c session, f facts, foreign []acknowledger) error {
-	select {
-	case r.evicting <- struct{}{}:
-		defer func() { <-r.evicting }()
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 	for _, a := range foreign {
 		if r.replicas.isLeaving(a) { // the standby may be connecting with that UUID just now
 			continue

@@ -21,7 +21,7 @@ type replication struct {
 	errant    *errantCheck
 	relaySync *relaysync.Leftover
 	role      *role
-	evicting  chan struct{} // a lock: a step and a task may both evict
+	evicting  mysqlbase.Mutex // held from the classification of replicas until their eviction
 }
 
 func (r *replication) expect(e database.Expected) { r.replicas.expect(e) }

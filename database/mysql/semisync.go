@@ -67,7 +67,15 @@ func (r *replication) synchronize(ctx context.Context, c, there session, f facts
 
 // acknowledgesAlone fails unless the standby replicates from this server, and no foreign replica
 // acknowledges. It evicts those. It returns false with an error that may be temporary.
-func (r *replication) acknowledgesAlone(ctx context.Context, c, there session, f facts, standby database.Peer) (bool, error) {
+func (r *replication) acknowledgesAlone(ctx context.Context, c, there session, f facts, standby database.Peer) (done bool, err error) {
+	err = r.evicting.Do(ctx, func() (err error) { // the Evict task must not take the standby for foreign meanwhile
+		done, err = r.identifyAndEvict(ctx, c, there, f, standby)
+		return err
+	})
+	return done, err
+}
+
+func (r *replication) identifyAndEvict(ctx context.Context, c, there session, f facts, standby database.Peer) (bool, error) {
 	if err := r.replicas.identify(ctx, c, there, standby); err != nil {
 		return !errors.Is(err, errNotReceiving) && !errors.Is(err, errNotAcknowledging), err
 	}

@@ -5,9 +5,12 @@ package mysql
 import (
 	"context"
 	"errors"
+	"net"
+	"net/netip"
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/tier"
@@ -74,5 +77,32 @@ func TestAcceptOffersEndsWhileItsCommitWaits(t *testing.T) {
 	a.await("the task ends", func() bool { return len(ended) > 0 })
 	if err := <-ended; !errors.Is(err, context.Canceled) {
 		t.Errorf("the task ended with %v", err)
+	}
+}
+
+// The ledger names the next standby while an eviction still waits for the previous one's answer.
+func TestEvictSparesTheNextStandby(t *testing.T) {
+	tier.Lab(t)
+	a, b, _ := newPair(t, "")
+	a.upkeep.Stop()
+	hung, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	defer hung.Close()
+	previous := database.Peer{Node: "previous", Address: netip.MustParseAddrPort(hung.Addr().String())}
+	members := []database.Peer{previous, b.peer}
+	a.probe.lane.Close()
+	for _, m := range members {
+		a.probe.replicas.learn(m, identity{uuid: "before a rebuild"})
+	}
+	a.Expect(database.Expected{Partner: previous, Members: members})
+	go func() {
+		if conn, err := hung.Accept(); err == nil {
+			a.Expect(database.Expected{Partner: b.peer, Members: members})
+			conn.Close()
+		}
+	}()
+	err = a.Upkeep(a.ctx, dbstate.Evict)
+	if evicted := a.probe.replicas.evictionProblems(); err == nil || evicted != nil {
+		t.Errorf("the eviction ended with %v, and reports %v", err, evicted)
 	}
 }

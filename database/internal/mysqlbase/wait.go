@@ -38,3 +38,17 @@ func InBackground[T any](log *slog.Logger, lane *runner.Lane, cache *runner.Cach
 		return found, err
 	})
 }
+
+// Mutex is a lock whose wait ends with a context. It must have a capacity of 1.
+type Mutex chan struct{}
+
+// Do runs a function with the lock.
+func (m Mutex) Do(ctx context.Context, do func() error) error {
+	select {
+	case m <- struct{}{}:
+		defer func() { <-m }()
+		return do()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
