@@ -32,46 +32,39 @@ func (ro *role) demote(ctx context.Context, patient bool) error {
 var errWaits = errors.New("a commit is waiting for a semi-sync acknowledgement, and no replica is responding")
 
 func (ro *role) demoteGracefully(ctx context.Context, patient bool) error {
-	c, err := ro.db.session(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	f, err := ro.beginDemotion(ctx, c)
-	if err != nil {
-		return err
-	}
-	if f.set["read_only"] == "OFF" {
-		if err := c.readOnly(ctx, patient); err != nil {
+	return ro.db.withFacts(ctx, func(c *session, f facts) error {
+		err := ro.beginDemotion(ctx, c, f)
+		if err != nil {
 			return err
 		}
-		if f.threads, err = c.threads(ctx, f); err != nil {
-			return err
+		if f.set["read_only"] == "OFF" {
+			if err := c.readOnly(ctx, patient); err != nil {
+				return err
+			}
+			if f.threads, err = c.threads(ctx, f); err != nil {
+				return err
+			}
 		}
-	}
-	if patient && f.waits() {
-		if _, off, _ := ro.probe.readLogStatus(ctx, f, binlog{}); off { // the last check may have been too early
-			return errors.New("the database server turned its binary log off, so the synchronous standby is missing the last writes")
+		if patient && f.waits() {
+			if _, off, _ := ro.probe.readLogStatus(ctx, f, binlog{}); off { // the last check may have been too early
+				return errors.New("the database server turned its binary log off, so the synchronous standby is missing the last writes")
+			}
 		}
-	}
-	// Administrators write despite read_only, so all sessions are killed. Later ones can't write,
-	// unless they are administrators', too.
-	before := c.clients(f)
-	return mysqlbase.Until(ctx, func() (bool, error) {
-		n, err := c.killSessions(ctx, before)
-		if err == nil && n > 0 {
-			return false, fmt.Errorf("%d client sessions could not be terminated", n)
-		}
-		return !patient || !errors.Is(err, errWaits), err
+		// Administrators write despite read_only, so all sessions are killed. Later ones can't write,
+		// unless they are administrators', too.
+		before := c.clients(f)
+		return mysqlbase.Until(ctx, func() (bool, error) {
+			n, err := c.killSessions(ctx, before)
+			if err == nil && n > 0 {
+				return false, fmt.Errorf("%d client sessions could not be terminated", n)
+			}
+			return !patient || !errors.Is(err, errWaits), err
+		})
 	})
 }
 
 // beginDemotion records what undoDemote must restore, and stops scheduled events and the heartbeat.
-func (ro *role) beginDemotion(ctx context.Context, c *session) (facts, error) {
-	f, err := c.facts(ctx)
-	if err != nil {
-		return f, err
-	}
+func (ro *role) beginDemotion(ctx context.Context, c *session, f facts) error {
 	if f.writable() {
 		ro.mu.Lock()
 		ro.demoted = demotion{process: f.process, events: f.set["event_scheduler"] == "ON" || ro.demoted.process == f.process && ro.demoted.events}
@@ -79,10 +72,10 @@ func (ro *role) beginDemotion(ctx context.Context, c *session) (facts, error) {
 	}
 	if f.set["event_scheduler"] == "ON" {
 		if err := c.Exec(ctx, "SET GLOBAL event_scheduler = OFF"); err != nil {
-			return f, err
+			return err
 		}
 	}
-	return f, c.endHeartbeat(ctx, f)
+	return c.endHeartbeat(ctx, f)
 }
 
 // endHeartbeat releases an unacknowledged heartbeat, which has no client to mislead. That releases
@@ -170,7 +163,7 @@ func (c *session) killSessions(ctx context.Context, which []string) (int, error)
 		if t["command"] == "Killed" {
 			continue
 		}
-		if err := c.Exec(ctx, "KILL "+t["id"]); err != nil && !mysqlbase.Is(err, mysqlbase.ErrNoSuchThread) {
+		if err := c.Kill(ctx, t["id"]); err != nil {
 			return n, err
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
@@ -39,9 +38,6 @@ func (in *installer) detach(ctx context.Context, server database.Server, primary
 	return steps, err
 }
 
-// receiverTime is how long the restart of a replica's receiver may take.
-const receiverTime = 30 * time.Second
-
 // endSemiSync makes the server neither wait nor acknowledge. A replica keeps replicating.
 func (in *installer) endSemiSync(ctx context.Context, c *session, f facts) error {
 	if err := in.db.setSemiSync(ctx, false); err != nil {
@@ -53,14 +49,12 @@ func (in *installer) endSemiSync(ctx context.Context, c *session, f facts) error
 	off := []string{"SET GLOBAL rpl_semi_sync_slave_enabled = OFF"}
 	if f.replica != nil && f.replica["slave_sql_running"] == "Yes" {
 		// A receiver says whether it acknowledges when it connects.
-		if err := in.host.AwaitUnpaired(ctx, c.Session, f.replica.source(), "rpl_semi_sync_master_enabled"); err != nil {
+		if err := in.host.AwaitAsync(ctx, c.Session, f.replica.source(), "rpl_semi_sync_master_enabled"); err != nil {
 			return err
 		}
 		off = []string{"SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1", "STOP SLAVE IO_THREAD", off[0], "START SLAVE IO_THREAD"}
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), receiverTime) // Ctrl-C must not leave the receiver stopped
-	defer cancel()
-	return c.Do(ctx, append(off, "SET GLOBAL rpl_semi_sync_master_timeout = DEFAULT")...)
+	return c.DoUninterrupted(ctx, append(off, "SET GLOBAL rpl_semi_sync_master_timeout = DEFAULT")...)
 }
 
 // detachFiles returns the steps that rewrite solevip's option file, under each name that a release

@@ -191,7 +191,7 @@ func (c *session) mayLockOut(f facts, one reader) bool {
 
 // disconnect kills a reader's connection, and reports whether fewer replicas acknowledge without it.
 func (c *session) disconnect(ctx context.Context, before facts, one reader) (fewer bool, err error) {
-	if err := c.Exec(ctx, "KILL "+one.id); err != nil && !mysqlbase.Is(err, mysqlbase.ErrNoSuchThread) {
+	if err := c.Kill(ctx, one.id); err != nil {
 		return false, err
 	}
 	err = mysqlbase.Until(ctx, func() (bool, error) {

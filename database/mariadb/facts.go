@@ -199,33 +199,19 @@ func (f facts) committing() []map[string]string {
 	if f.firstWaiting() == nil {
 		return nil
 	}
-	var out []map[string]string
-	for _, t := range f.threads {
-		if t["state"] == "Commit" || strings.Contains(t["state"], "semi-sync ACK") {
-			out = append(out, t)
-		}
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(f.threads), func(t map[string]string) bool {
+		return t["state"] != "Commit" && !mysqlbase.AwaitsAck(t)
+	})
 }
 
 // firstWaiting is the client for whose commit the others wait, too, or nil.
 func (f facts) firstWaiting() map[string]string {
-	for _, t := range f.threads {
-		if strings.Contains(t["state"], "semi-sync ACK") {
-			return t
-		}
-	}
-	return nil
+	return mysqlbase.First(f.threads, mysqlbase.AwaitsAck)
 }
 
 // applierThread is the number of the applier's session, or "".
 func (f facts) applierThread() string {
-	for _, t := range f.threads {
-		if t["command"] == "Slave_SQL" {
-			return t["id"]
-		}
-	}
-	return ""
+	return mysqlbase.First(f.threads, func(t map[string]string) bool { return t["command"] == "Slave_SQL" })["id"]
 }
 
 // inEngineLog reports the binary log of 12.3 that InnoDB keeps.
@@ -236,9 +222,7 @@ func (f facts) inEngineLog() bool {
 // replica is a row of SHOW SLAVE STATUS. It is nil on a server without a source.
 type replica map[string]string
 
-func (r replica) source() netip.AddrPort {
-	return mysqlbase.Source(r["master_host"], r["master_port"])
-}
+func (r replica) source() netip.AddrPort { return mysqlbase.Source(r) }
 
 // left reports whether something was received and isn't applied.
 func (r replica) left(applied string) bool {

@@ -219,7 +219,7 @@ func (c *session) receives(ctx context.Context, isNew bool) error {
 			return true, fmt.Errorf("%s (the server reports: %s)", why, text)
 		}
 		if r["slave_io_running"] == "Connecting" && r["slave_sql_running"] == "Yes" {
-			if err := c.db.host.SqueezeReceiverIn(ctx, c.Session, r["last_io_errno"], r.source(), "STOP SLAVE IO_THREAD", "START SLAVE IO_THREAD"); err != nil {
+			if err := c.db.host.SqueezeReceiverIn(ctx, c.Session, r, "STOP SLAVE IO_THREAD", "START SLAVE IO_THREAD"); err != nil {
 				return true, err
 			}
 		}

@@ -1,6 +1,7 @@
 package mariadb
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -53,18 +54,10 @@ func (p position) String() string {
 
 // last is the highest transaction of each domain, in order of domains.
 func (p position) last() position {
-	var out position
-	for _, g := range p {
-		i := slices.IndexFunc(out, func(o gtid) bool { return o.domain == g.domain })
-		switch {
-		case i < 0:
-			out = append(out, g)
-		case out[i].number < g.number:
-			out[i] = g
-		}
-	}
-	slices.SortFunc(out, func(a, b gtid) int { return int(int64(a.domain) - int64(b.domain)) })
-	return out
+	out := slices.SortedStableFunc(slices.Values(p), func(a, b gtid) int {
+		return cmp.Or(cmp.Compare(a.domain, b.domain), cmp.Compare(b.number, a.number))
+	})
+	return slices.CompactFunc(out, func(a, b gtid) bool { return a.domain == b.domain })
 }
 
 // reaches reports whether a server that has applied up to p has all that was received up to the

@@ -125,7 +125,13 @@ func (id identification) explains(f facts) bool {
 
 // identify finds out which members acknowledge. It needs the turn.
 func (rs *replicaSet) identify(ctx context.Context, members []database.Peer) error {
-	before, password, err := rs.db.factsAndPassword(ctx)
+	var before facts
+	var password string
+	err := rs.db.withFacts(ctx, func(c *session, f facts) (err error) {
+		before = f
+		password, err = c.Password(ctx)
+		return err
+	})
 	if err != nil {
 		return err
 	}

@@ -182,8 +182,8 @@ func (c *session) refuseOmissions(ctx context.Context, f facts) error {
 	if overdue(f.firstWaiting()) { // the log may be locked; the daemon reports its filters
 		return nil
 	}
-	filters, err := c.LeftOut(ctx, logStatus)
-	if len(filters) > 0 {
+	log, err := c.Row(ctx, logStatus)
+	if filters := mysqlbase.LogFilters(log, false); len(filters) > 0 {
 		return fmt.Errorf("%s; %s", filters[0].Text, filters[0].Remedy)
 	}
 	return err
@@ -191,13 +191,10 @@ func (c *session) refuseOmissions(ctx context.Context, f facts) error {
 
 // unitSteps write the drop-in. Where a Control starts the server, its options are that program's.
 func (in *installer) unitSteps(ctx context.Context, p Plan) ([]database.Step, error) {
-	if in.o.Control != "" {
-		return nil, nil
-	}
-	if in.optionFile.path() == "" {
+	if in.o.Control == "" && in.optionFile.path() == "" {
 		return nil, errors.New("no directory for the server's option files was found (/etc/mysql/mariadb.conf.d or /etc/my.cnf.d)")
 	}
-	return in.host.WriteDropIn(ctx, in.dropIn(p), p.Program, p.Group, p.RunDir, p.File, p.Node)
+	return in.host.WriteDropIn(ctx, p, in.dropIn(p))
 }
 
 // apply puts into effect the settings that the write steps store. It restarts only if necessary.
@@ -257,10 +254,6 @@ func (in *installer) dropIn(p Plan) string {
 ExecStartPre=+/bin/sh -c 'mkdir -p %[2]s && { mv -f %[5]s %[1]s 2>/dev/null || exec %[3]s db role %[4]s >%[1]s; }'
 `, in.o.RoleFile, filepath.Dir(in.o.RoleFile), p.Program, p.Group, keepFile(in.o))
 	return in.host.Unit().Text(p, unit.Parts{Start: start, Asks: true})
-}
-
-func (in *installer) contents(ctx context.Context) ([]database.Content, error) {
-	return in.host.Contents(ctx)
 }
 
 func (in *installer) cautions(ctx context.Context, p database.Plan) ([]database.Problem, error) {

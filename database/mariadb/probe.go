@@ -101,7 +101,7 @@ func (pr *probe) check(ctx context.Context) database.State {
 		state.Unsure = cmp.Or(state.Unsure, mysqlbase.BlockedApplier(f.threads))
 		state.Replay = mysqlbase.Replay(f.replica, f.threads, f.replica.paused())
 	}
-	state.Problems = slices.Concat(state.Problems, log.problems(f), pr.problems(ctx, f), pr.host.AccountProblems(ctx, state), pr.unitProblems(), pr.data.exchange().Kept())
+	state.Problems = slices.Concat(state.Problems, log.problems(f), pr.problems(f), pr.host.AccountProblems(ctx, state), pr.unitProblems(), pr.data.exchange().Kept())
 	state.Problems = append(state.Problems, pr.host.LoginProblems(f.set, f.counts, f.threads)...)
 	return state
 }
@@ -125,13 +125,9 @@ func (pr *probe) background(read func(context.Context) error) func(context.Conte
 	return func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, readTime)
 		defer cancel()
-		pr.logFailure(read(ctx))
-	}
-}
-
-func (pr *probe) logFailure(err error) {
-	if err != nil {
-		pr.o.Log.Debug("a background check of the server failed", "err", err)
+		if err := read(ctx); err != nil {
+			pr.o.Log.Debug("a background check of the server failed", "err", err)
+		}
 	}
 }
 
@@ -233,19 +229,11 @@ func (pr *probe) logPosition(f facts) *lag.Position {
 	if f.writable() {
 		return pr.host.PrimaryPosition(f.position().String(), f.set["log_bin_index"])
 	}
-	return &lag.Position{
-		GTID:     f.position().String(),
-		At:       mysqlbase.Offset(f.replica["relay_master_log_file"], f.replica["exec_master_log_pos"]),
-		Received: mysqlbase.Offset(f.replica["master_log_file"], f.replica["read_master_log_pos"]),
-	}
+	return mysqlbase.ReplicaPosition(f.position().String(), f.replica)
 }
 
 func (pr *probe) progress(ctx context.Context) (database.Progress, error) {
 	return pr.host.Progress(ctx, "Rpl_semi_sync_master_")
-}
-
-func (pr *probe) lastHeartbeat(ctx context.Context) (database.Heartbeat, error) {
-	return pr.host.LastHeartbeat(ctx)
 }
 
 func (pr *probe) hasReceived(ctx context.Context, at string) (bool, error) {
@@ -253,23 +241,10 @@ func (pr *probe) hasReceived(ctx context.Context, at string) (bool, error) {
 	if err != nil || len(want) == 0 {
 		return false, fmt.Errorf("%q is not a valid heartbeat position", at)
 	}
-	c, err := pr.db.wrap(pr.host.Watch(ctx))
-	if err != nil {
-		return false, err
-	}
-	defer c.Close()
-	r, err := c.replica(ctx)
+	r, err := mysqlbase.Once(ctx, pr.host.Watch, "SHOW SLAVE STATUS")
 	if err != nil {
 		return false, err
 	}
 	received, err := parsePosition(r["gtid_io_pos"])
 	return received.reaches(want), err
 }
-
-func (pr *probe) unfinished(ctx context.Context) ([]database.Work, error) {
-	return pr.db.mover().Unfinished(ctx)
-}
-
-func (pr *probe) stopped() database.Stop { return pr.host.Unit().Stopped() }
-
-func (pr *probe) awaitExit(ctx context.Context) error { return pr.host.Find().AwaitExit(ctx) }

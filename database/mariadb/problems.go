@@ -7,12 +7,10 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/relaysync"
-	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -91,7 +89,7 @@ func (f facts) timedOut() bool {
 	return f.set["rpl_semi_sync_master_enabled"] == "ON" && f.counts["rpl_semi_sync_master_status"] == "OFF"
 }
 
-func (pr *probe) problems(ctx context.Context, f facts) []database.Problem {
+func (pr *probe) problems(f facts) []database.Problem {
 	var out []database.Problem
 	add := func(code problem.Code, remedy, text string) {
 		out = append(out, database.Problem{Code: code, Text: text, Remedy: remedy, Breaks: true})
@@ -112,13 +110,10 @@ func (pr *probe) problems(ctx context.Context, f facts) []database.Problem {
 	out = append(out, pr.installationProblems(f)...)
 	out = append(out, pr.replicaProblems(f)...)
 	out = append(out, pr.optionFile.relaySync.Problems(f.set[relaysync.Variable], pr.optionFile.storesRelaySync)...)
-	return append(out, pr.schema.Get(ctx, &pr.reads, schemaQuery, pr.schemaProblems)...)
+	return append(out, mysqlbase.InBackground(pr.o.Log, &pr.reads, &pr.schema, "schema", mysqlbase.SurveyEvery, pr.schemaProblems)...)
 }
 
-var schemaQuery = runner.Query{Name: "schema", Every: 10 * time.Minute, Limit: 30 * time.Second}
-
-func (pr *probe) schemaProblems(ctx context.Context) (_ []database.Problem, err error) {
-	defer func() { pr.logFailure(err) }()
+func (pr *probe) schemaProblems(ctx context.Context) ([]database.Problem, error) {
 	c, err := pr.db.wrap(pr.host.Watch(ctx))
 	if err != nil {
 		return nil, err

@@ -13,7 +13,6 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
 )
 
@@ -94,10 +93,7 @@ func (ps *process) launch(ctx context.Context, role database.Role) error {
 				return err
 			}
 		}
-		if err := tool.Control(ctx, ps.o.Control, append([]string{"start"}, options(role)...)...); err != nil {
-			return err
-		}
-		return ps.host.ComesUp(ctx)
+		return ps.host.Launch(ctx, options(role)...)
 	}
 	if err := os.MkdirAll(filepath.Dir(ps.o.RoleFile), 0o755); err != nil {
 		return err
@@ -105,7 +101,7 @@ func (ps *process) launch(ctx context.Context, role database.Role) error {
 	if err := os.WriteFile(ps.o.RoleFile, []byte(ps.environment(role)), 0o644); err != nil {
 		return err
 	}
-	return ps.host.StartUnit(ctx)
+	return ps.host.Launch(ctx)
 }
 
 // reachedServer reports whether a start that failed got as far as the server. The unit leaves the
@@ -113,7 +109,7 @@ func (ps *process) launch(ctx context.Context, role database.Role) error {
 // meanwhile.
 func (ps *process) reachedServer() bool {
 	role, _ := os.ReadFile(ps.o.RoleFile)
-	return ps.o.Control != "" || len(role) > 0 && !ps.probe.stopped().Ordered
+	return ps.o.Control != "" || len(role) > 0 && !ps.host.Unit().Stopped().Ordered
 }
 
 // launchUntruncated starts the server with its whole log, whichever role the ledger gives its unit.
@@ -130,8 +126,6 @@ func (ps *process) launchUntruncated(ctx context.Context) error {
 // keepFile is taken by the unit once instead of the ledger's answer.
 func keepFile(o *Options) string { return o.RoleFile + ".keep" }
 
-func (ps *process) kill(ctx context.Context) error { return ps.host.Kill(ctx) }
-
 func (ps *process) testDisks(ctx context.Context) error {
 	return ps.host.TestDisks(ctx, ps.probe.lastSettings())
 }
@@ -143,5 +137,3 @@ func (ps *process) diskFault(ctx context.Context) error {
 	}
 	return ps.testDisks(ctx)
 }
-
-func (ps *process) killCommand() string { return ps.host.Find().KillCommand() }

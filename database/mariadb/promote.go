@@ -13,36 +13,32 @@ import (
 
 // catchUp stops the receiver only when the applier is known to work. The server discards the relay
 // log when it starts one of these threads after both were stopped.
-func (ro *role) catchUp(ctx context.Context) (database.State, error) {
-	c, err := ro.db.session(ctx)
-	if err != nil {
-		return database.State{}, err
-	}
-	defer c.Close()
-	f, err := c.facts(ctx)
-	if err != nil {
-		return database.State{}, err
-	}
-	if f.set["read_only"] == "OFF" {
-		if err := ro.demote(ctx, false); err != nil {
-			return database.State{}, err
+func (ro *role) catchUp(ctx context.Context) (state database.State, err error) {
+	err = ro.db.withFacts(ctx, func(c *session, f facts) (err error) {
+		if f.writable() {
+			if err := ro.demote(ctx, false); err != nil {
+				return err
+			}
 		}
-	}
-	if f.replica == nil {
-		f, err = c.facts(ctx)
-		return ro.probe.state(f), err
-	}
-	incarnation := ro.probe.incarnation(f)
-	if err := ro.host.TakeOver(ctx, c.Session, writesLocked, func() error { return ro.applyAll(ctx, c, f) }); err != nil {
-		return database.State{}, err
-	}
-	if f, err = c.facts(ctx); err != nil {
-		return database.State{}, err
-	}
-	if now := ro.probe.incarnation(f); now != incarnation {
-		return database.State{}, errors.New("the replica lost its relay log: the server or its replication threads were restarted during the promotion")
-	}
-	return ro.probe.state(f), nil
+		if f.replica == nil {
+			f, err = c.facts(ctx)
+			state = ro.probe.state(f)
+			return err
+		}
+		incarnation := ro.probe.incarnation(f)
+		if err := ro.host.TakeOver(ctx, c.Session, writesLocked, func() error { return ro.applyAll(ctx, c, f) }); err != nil {
+			return err
+		}
+		if f, err = c.facts(ctx); err != nil {
+			return err
+		}
+		if now := ro.probe.incarnation(f); now != incarnation {
+			return errors.New("the replica lost its relay log: the server or its replication threads were restarted during the promotion")
+		}
+		state = ro.probe.state(f)
+		return nil
+	})
+	return state, err
 }
 
 // applyAll ends with the receiver stopped and all that it had received applied.

@@ -59,22 +59,18 @@ func (ps *process) saveUncommitted(index string, fork position) error {
 		if err := ps.data.noteCrash(newest); err != nil {
 			return err
 		}
-		if _, err := ps.saveTail(log, cut.tails[0]); err != nil {
+		saved, err := logfile.Keep(ps.o.Data, log, cut.tails[0])
+		if err != nil {
 			return err
+		}
+		if saved != "" {
+			ps.o.Log.Info("saved a copy of the last transactions in the binary log, in case they never reached the standby", "saved", saved)
 		}
 		if cut.bounded || filepath.Base(path) == newest.Checkpoint || log.Encrypted && i < len(paths)-1 {
 			return nil
 		}
 	}
 	return nil
-}
-
-func (ps *process) saveTail(log logfile.Log, tail logfile.Tail) (string, error) {
-	path, err := logfile.Keep(ps.o.Data, log, tail)
-	if path != "" && err == nil {
-		ps.o.Log.Info("saved a copy of the last transactions in the binary log, in case they never reached the standby", "saved", path)
-	}
-	return path, err
 }
 
 // cuttable finds the end of one log that crash recovery may cut, and that no other server is known
@@ -244,7 +240,7 @@ func (db *connections) endRefetch(ctx context.Context, id, lastSession string) e
 	}
 	newer, err := c.Rows(ctx, "SELECT id FROM information_schema.processlist WHERE id <> CONNECTION_ID() AND user <> 'system user' AND id > "+lastSession)
 	for _, t := range newer {
-		if err := c.Exec(ctx, "KILL "+t["id"]); err != nil && !mysqlbase.Is(err, mysqlbase.ErrNoSuchThread) {
+		if err := c.Kill(ctx, t["id"]); err != nil {
 			return err
 		}
 	}

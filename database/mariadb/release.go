@@ -27,11 +27,7 @@ func (re *replication) releaseCommits(ctx context.Context, f facts) error {
 	if !f.stuck() {
 		return nil
 	}
-	standby, known := re.replicas.awaitedStandby(f)
-	if !known {
-		return errNoStandby
-	}
-	there, err := re.db.dial(ctx, standby)
+	there, standby, err := re.dialStandby(ctx, f)
 	if err != nil {
 		return err
 	}

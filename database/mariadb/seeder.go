@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/backup"
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
@@ -119,15 +120,7 @@ func optionValue(text string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(text) + `"`
 }
 
-func (se *seeder) checkReplace(ctx context.Context) (string, error) {
-	return se.o.Data, se.host.FitsCopy(ctx)
-}
-
-func (se *seeder) replace(ctx context.Context, server database.Server, from io.Reader) error {
-	return se.replaceData(ctx, server, from, se.host.IsEmpty)
-}
-
-func (se *seeder) replaceData(ctx context.Context, server database.Server, from io.Reader, needless func(context.Context) bool) error {
+func (se *seeder) replace(ctx context.Context, server database.Server, from io.Reader, needless func(context.Context) bool) error {
 	swap := se.beginExchange(ctx)
 	return se.host.Replace(ctx, server, swap, needless, func() error {
 		h, err := receive(ctx, swap, from)
@@ -226,24 +219,15 @@ const unblockAfter = 2 * time.Second
 func (se *seeder) unblockBackup(ctx context.Context) {
 	ctx, cancel := mysqlbase.Soon(ctx, 5*time.Second)
 	defer cancel()
-	c, err := se.db.session(ctx)
-	if err != nil {
-		return // it is tried again
-	}
-	defer c.Close()
-	f, err := c.facts(ctx)
-	if ms, _ := strconv.ParseFloat(f.firstWaiting()["time_ms"], 64); err == nil && ms > float64(unblockAfter.Milliseconds()) {
-		err = c.endHeartbeat(ctx, f)
-	}
-	if err != nil {
+	err := se.db.withFacts(ctx, func(c *session, f facts) error {
+		if ms, _ := strconv.ParseFloat(f.firstWaiting()["time_ms"], 64); ms > float64(unblockAfter.Milliseconds()) {
+			return c.endHeartbeat(ctx, f)
+		}
+		return nil
+	})
+	if err != nil { // it is tried again
 		se.o.Log.Debug("could not release a heartbeat write from its semi-sync wait", "err", err)
 	}
-}
-
-func (se *seeder) received() uint64 { return se.data.exchange().Received() }
-
-func (*seeder) isTail(errant database.Extra, fork string) bool {
-	return tailBegins(errant, fork) != nil
 }
 
 // tailBegins is the first transaction after the fork in each domain that has errant ones. It is nil
@@ -262,10 +246,62 @@ func tailBegins(errant database.Extra, fork string) (first position) {
 }
 
 func (se *seeder) renew(ctx context.Context, server database.Server, from io.Reader, errant database.Extra, fork string) error {
-	return se.replaceData(ctx, server, from, func(ctx context.Context) bool {
+	return se.replace(ctx, server, from, func(ctx context.Context) bool {
 		first := tailBegins(errant, fork)
 		return first != nil && !slices.ContainsFunc(first, func(g gtid) bool {
 			return !se.host.KeepTail(ctx, "STOP SLAVE", func(t logfile.Transaction) bool { return gtidOf(t) == g })
 		})
 	})
+}
+
+func (se *seeder) describe(ctx context.Context) (any, error) {
+	se.db.admitMembers(ctx, se.replicas.configured())
+	row, err := mysqlbase.Once(ctx, se.host.Session, "SELECT @@global.gtid_binlog_state AS state, @@log_bin_index AS logs")
+	if err != nil {
+		return nil, err
+	}
+	logs, err := logfile.Index(row["logs"], se.o.Data)
+	if len(logs) == 0 {
+		return nil, cmp.Or(err, errors.New("the server has no binary log"))
+	}
+	oldest, err := mysqlbase.Once(ctx, se.host.Session, "SELECT BINLOG_GTID_POS("+mysqlbase.Quote(filepath.Base(logs[0]))+", 4) AS at")
+	if err != nil {
+		return nil, err
+	}
+	return se.host.Describe(ctx, row["state"], oldest["at"])
+}
+
+func (se *seeder) restore(ctx context.Context, server database.Server, b database.Backup) error {
+	swap := se.beginExchange(ctx)
+	ready := func(dir *os.Root, o mysqlbase.Origin) error {
+		if mysqlbase.Unprepared(dir) {
+			if err := prepare(ctx, swap); err != nil {
+				return err
+			}
+		}
+		return cmp.Or(backup.Remove(dir, "*master*.info", "relay-log*.info", "*.pid"), dropLinks(dir), noteOrigin(dir, o.Has, ""))
+	}
+	stop := func(ctx context.Context) error {
+		_, err := mysqlbase.Once(ctx, se.host.Session, "STOP SLAVE")
+		return err
+	}
+	return se.host.Restore(ctx, server, swap, b, mysqlbase.Restoring{Ready: ready, Compare: se.compareBackup, Stop: stop})
+}
+
+// compareBackup can't detect a transaction that the primary lacks while it has later ones of the
+// same server. The primary's log has a hole there, so it refuses to send from that position.
+func (se *seeder) compareBackup(ctx context.Context, o mysqlbase.Origin) error {
+	f, err := se.db.facts(ctx)
+	at, err1 := parsePosition(f.set["gtid_slave_pos"])
+	has, err2 := parsePosition(o.Has)
+	purged, err3 := parsePosition(o.Purged)
+	switch err := cmp.Or(err, err1, err2, err3); {
+	case err != nil:
+		return err
+	case !at.reaches(purged):
+		return mysqlbase.ErrPurged
+	case len(at.beyond(has)) > 0 || f.replica["last_io_errno"] == "1236":
+		return database.ErrNoAncestor
+	}
+	return nil
 }

@@ -77,18 +77,18 @@ func (s *Server) HasReceived(ctx context.Context, at string) (bool, error) {
 
 // LastHeartbeat implements [database.Prover].
 func (s *Server) LastHeartbeat(ctx context.Context) (database.Heartbeat, error) {
-	return s.probe.lastHeartbeat(ctx)
+	return s.host.LastHeartbeat(ctx)
 }
 
 // Stopped implements [database.Stoppable].
-func (s *Server) Stopped() database.Stop { return s.probe.stopped() }
+func (s *Server) Stopped() database.Stop { return s.host.Unit().Stopped() }
 
 // AwaitExit implements [database.ExitWatcher].
-func (s *Server) AwaitExit(ctx context.Context) error { return s.probe.awaitExit(ctx) }
+func (s *Server) AwaitExit(ctx context.Context) error { return s.host.Find().AwaitExit(ctx) }
 
 // Unfinished implements [database.Mover].
 func (s *Server) Unfinished(ctx context.Context) ([]database.Work, error) {
-	return s.probe.unfinished(ctx)
+	return s.probe.db.mover().Unfinished(ctx)
 }
 
 // Start implements [database.Server].
@@ -97,10 +97,10 @@ func (s *Server) Start(ctx context.Context, role database.Role) error {
 }
 
 // Kill implements [database.Server].
-func (s *Server) Kill(ctx context.Context) error { return s.process.kill(ctx) }
+func (s *Server) Kill(ctx context.Context) error { return s.host.Kill(ctx) }
 
 // KillCommand implements [database.Killable].
-func (s *Server) KillCommand() string { return s.process.killCommand() }
+func (s *Server) KillCommand() string { return s.host.Find().KillCommand() }
 
 // Environment is the line of the environment file with which the server's unit starts it in a role.
 func (s *Server) Environment(role database.Role) string { return s.process.environment(role) }
@@ -131,8 +131,8 @@ func (s *Server) WatchPartner(ctx context.Context, standby database.Peer) (datab
 	return s.role.watchStandby(ctx, standby)
 }
 
-// StepDown implements [database.Swapper].
-func (s *Server) StepDown(ctx context.Context) { s.role.stepDown(ctx) }
+// StepDown implements [database.Swapper]. It has nothing to do: this server can follow at once.
+func (s *Server) StepDown(ctx context.Context) {}
 
 // PrepareSwap implements [database.Swapper].
 func (s *Server) PrepareSwap(ctx context.Context) error { return s.role.prepareSwap(ctx) }
@@ -156,11 +156,11 @@ func (s *Server) Pair(ctx context.Context, standby database.Peer) error {
 func (s *Server) Unpair(ctx context.Context) error { return s.replication.disableSync(ctx) }
 
 // Expect implements [database.Prover].
-func (s *Server) Expect(e database.Expected) { s.replication.expect(e) }
+func (s *Server) Expect(e database.Expected) { s.replication.replicas.expect(e) }
 
 // Admit implements [account.Admitter].
 func (s *Server) Admit(ctx context.Context, node string, seen netip.Addr, m account.Message) (account.Message, error) {
-	return s.replication.admit(ctx, node, seen, m)
+	return s.host.Admit(ctx, node, seen, m)
 }
 
 // Mend implements [database.Prover].
@@ -174,7 +174,7 @@ func (s *Server) Upkeep(ctx context.Context, task dbstate.Task) error {
 
 // MarkGap implements [database.GapMarker].
 func (s *Server) MarkGap(ctx context.Context, name string) error {
-	return s.replication.markGap(ctx, name)
+	return s.host.MarkGap(ctx, name)
 }
 
 // Send implements [database.Server].
@@ -182,14 +182,14 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error { return s.seeder
 
 // Replace implements [database.Server].
 func (s *Server) Replace(ctx context.Context, from io.Reader) error {
-	return s.seeder.replace(ctx, s, from)
+	return s.seeder.replace(ctx, s, from, s.host.IsEmpty)
 }
 
 // CheckReplace implements [database.ReplaceChecker].
-func (s *Server) CheckReplace(ctx context.Context) (string, error) { return s.seeder.checkReplace(ctx) }
+func (s *Server) CheckReplace(ctx context.Context) (string, error) { return s.host.CheckReplace(ctx) }
 
 // Received implements [database.Inspector].
-func (s *Server) Received() uint64 { return s.seeder.received() }
+func (s *Server) Received() uint64 { return s.seeder.data.exchange().Received() }
 
 // Describe implements [database.Restorer].
 func (s *Server) Describe(ctx context.Context) (any, error) { return s.seeder.describe(ctx) }
@@ -201,7 +201,7 @@ func (s *Server) Restore(ctx context.Context, b database.Backup) error {
 
 // IsTail implements [database.Renewer].
 func (s *Server) IsTail(errant database.Extra, fork string) bool {
-	return s.seeder.isTail(errant, fork)
+	return tailBegins(errant, fork) != nil
 }
 
 // Renew implements [database.Renewer].
@@ -211,7 +211,7 @@ func (s *Server) Renew(ctx context.Context, from io.Reader, errant database.Extr
 
 // Contents implements [database.Inspector].
 func (s *Server) Contents(ctx context.Context) ([]database.Content, error) {
-	return s.installer.contents(ctx)
+	return s.host.Contents(ctx)
 }
 
 // Cautions implements [database.Inspector].

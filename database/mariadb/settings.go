@@ -173,7 +173,7 @@ func (in *installer) planAdoption(ctx context.Context, wanted []database.Setting
 	}
 	path := filepath.Join(filepath.Dir(in.optionFile.path()), "zz-solevip_adopted.cnf") // the last file counts
 	written, _ := os.ReadFile(path)
-	change, write := mysqlbase.Assignments("GLOBAL", can), mysqlbase.Write(path, adoptedFile(string(written), can))
+	change, write := mysqlbase.Assignments("GLOBAL", can), setup.Write(path, adoptedFile(string(written), can))
 	step := database.Step{
 		Text: strings.Join(change, "; ") + "; write these values to " + path,
 		Do: in.db.with(func(c *session, ctx context.Context) error {

@@ -32,30 +32,22 @@ func (db *connections) mover() mysqlbase.Mover {
 // drain leaves the server read-only.
 func (ro *role) drain(ctx context.Context) error {
 	ro.tasks.suspend()
-	c, err := ro.db.session(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	if _, err := ro.beginDemotion(ctx, c); err != nil {
-		return err
-	}
-	return ro.db.mover().Drain(ctx, c.Session, func() error { return c.Exec(ctx, "SET GLOBAL read_only = ON") })
+	return ro.db.withFacts(ctx, func(c *session, f facts) error {
+		if err := ro.beginDemotion(ctx, c, f); err != nil {
+			return err
+		}
+		return ro.db.mover().Drain(ctx, c.Session, func() error { return c.Exec(ctx, "SET GLOBAL read_only = ON") })
+	})
 }
 
 func (ro *role) watchStandby(ctx context.Context, standby database.Peer) (database.PartnerWatch, error) {
-	c, err := ro.db.session(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-	there, err := ro.db.remote(ctx, c, standby)
+	there, err := ro.host.Dial(ctx, standby)
 	if err != nil {
 		return nil, err
 	}
 	// Other domains may end with what this server once applied, or with an old primary's last write.
 	written := "SELECT REGEXP_SUBSTR(@@global.gtid_binlog_pos, CONCAT('(?<![0-9-])', @@global.gtid_domain_id, '-[0-9]+-[0-9]+')) AS at"
-	return &mysqlbase.PartnerWatch{Host: ro.host, There: there.Session, Written: written, Applied: func(ctx context.Context, at string) (bool, error) {
+	return &mysqlbase.PartnerWatch{Host: ro.host, There: there, Written: written, Applied: func(ctx context.Context, at string) (bool, error) {
 		row, err := there.Row(ctx, "SELECT MASTER_GTID_WAIT(?, 1) AS late", at)
 		return row["late"] == "0", err
 	}}, nil
@@ -64,6 +56,3 @@ func (ro *role) watchStandby(ctx context.Context, standby database.Peer) (databa
 func (ro *role) prepareSwap(ctx context.Context) error {
 	return ro.host.PrepareSwap(ctx, "SHOW MASTER STATUS")
 }
-
-// stepDown has nothing to do: this server can follow at once.
-func (*role) stepDown(context.Context) {}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/internal/db/dbstate"
 )
@@ -49,7 +50,6 @@ func (t *primaryTasks) resume() {
 
 var (
 	errNotPrimary   = errors.New("the database server is not a writable primary")
-	errNoStandby    = errors.New("the synchronous standby is not known")
 	errUnidentified = errors.New("a foreign or unidentified replica acknowledges commits")
 )
 
@@ -108,11 +108,7 @@ func (re *replication) confirm(ctx context.Context, f facts) error {
 	if !re.replicas.current().explains(f) {
 		return errUnidentified
 	}
-	standby, known := re.replicas.awaitedStandby(f)
-	if !known {
-		return errNoStandby
-	}
-	there, err := re.db.dial(ctx, standby)
+	there, standby, err := re.dialStandby(ctx, f)
 	if err != nil {
 		return err
 	}
@@ -125,4 +121,13 @@ func (re *replication) confirm(ctx context.Context, f facts) error {
 		return fmt.Errorf("synchronous standby %s hasn't confirmed receipt of %s: %w", standby.Node, written, err)
 	}
 	return nil
+}
+
+func (re *replication) dialStandby(ctx context.Context, f facts) (*session, database.Peer, error) {
+	standby, known := re.replicas.awaitedStandby(f)
+	if !known {
+		return nil, standby, errors.New("the synchronous standby is not known")
+	}
+	there, err := re.db.wrap(re.host.Dial(ctx, standby))
+	return there, standby, err
 }

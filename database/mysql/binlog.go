@@ -9,6 +9,7 @@ import (
 	"io"
 	"regexp"
 
+	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
@@ -18,7 +19,6 @@ import (
 const (
 	logMagic   = "\xfebin" // an encrypted log has another one
 	headerSize = 19        // time 4, type 1, server_id 4, size 4, next position 4, flags 2
-	gtidSize   = 25        // flags 1, UUID 16, number 8
 	createdAt  = 52        // in the first event, after two versions: 4 bytes, zero unless a start of the server began the log
 	inUse      = 1         // flag of the first event: the server didn't close this log
 
@@ -57,7 +57,7 @@ func findTail(log io.Reader, uuid [16]byte, last uint64) (tail, error) {
 	r := bufio.NewReaderSize(log, 1<<16)
 	first, err := r.Peek(len(logMagic) + headerSize)
 	if err != nil {
-		return tail{}, unlessEOF(err)
+		return tail{}, logfile.UnlessEOF(err)
 	}
 	if e, plain := bytes.CutPrefix(first, []byte(logMagic)); !plain || e[4] != formatEvent || e[17]&inUse == 0 {
 		return tail{}, nil
@@ -72,8 +72,8 @@ func findTail(log io.Reader, uuid [16]byte, last uint64) (tail, error) {
 		if err != nil {
 			// A transaction that the crash tore was never committed. One that ends with a statement
 			// may be whole: DDL, XA, or a change of a MyISAM table.
-			if previous == queryEvent || previous == rotateEvent || previous == prepareEvent || t.from == 0 || unmanaged || unlessEOF(err) != nil {
-				return tail{}, unlessEOF(err)
+			if previous == queryEvent || previous == rotateEvent || previous == prepareEvent || t.from == 0 || unmanaged || logfile.UnlessEOF(err) != nil {
+				return tail{}, logfile.UnlessEOF(err)
 			}
 			return t, nil
 		}
@@ -125,34 +125,18 @@ func (e event) gtid() string { return fmt.Sprintf("%s:%d", e.origin(), e.number)
 
 // readEvent returns io.EOF at the end of the log, and for a torn event.
 func readEvent(r *bufio.Reader) (e event, err error) {
-	b, err := r.Peek(headerSize + gtidSize)
-	if len(b) == 0 || unlessEOF(err) != nil {
+	start, size, err := logfile.PeekEvent(r, 2048)
+	if err != nil {
 		return e, err
 	}
-	if len(b) < headerSize {
-		return e, io.EOF
-	}
-	e.kind, e.size = b[4], int64(binary.LittleEndian.Uint32(b[9:]))
-	if e.kind == gtidEvent && err == nil {
-		e.uuid, e.number = [16]byte(b[headerSize+1:]), binary.LittleEndian.Uint64(b[headerSize+17:])
-	}
-	e.server = binary.LittleEndian.Uint32(b[5:])
-	start, _ := r.Peek(int(min(e.size, 2048)))
+	head := start.Transaction(0)
+	e = event{kind: start[4], size: int64(size), uuid: head.UUID, number: head.Number, server: head.Server}
 	if e.kind == queryEvent && e.size < 1024 && isBegin(start) {
 		e.kind = beginEvent
 	}
 	e.harmless = isHarmless(e.kind, start)
-	if _, err = r.Discard(int(e.size)); e.size < headerSize {
-		err = io.EOF
-	}
+	_, err = r.Discard(size)
 	return e, err
-}
-
-func unlessEOF(err error) error {
-	if err == io.EOF {
-		return nil
-	}
-	return err
 }
 
 // isBegin tests the end of a query event: the schema's terminator, the text, perhaps a checksum.
@@ -170,7 +154,7 @@ const heartbeatTable = "\x07solevip\x00\x09heartbeat\x00"
 
 // isHarmless judges an event by its first bytes. The insert of the very first heartbeat isn't
 // harmless, because another primary would insert that row again.
-func isHarmless(kind byte, start []byte) bool {
+func isHarmless(kind byte, start logfile.Event) bool {
 	body := start[min(len(start), headerSize):]
 	switch kind {
 	case beginEvent, gtidEvent, xidEvent, commentEvent, updateEvent, rotateEvent, stopEvent, formatEvent, previousEvent:
@@ -178,16 +162,7 @@ func isHarmless(kind byte, start []byte) bool {
 	case tableEvent:
 		return len(body) > 8 && bytes.HasPrefix(body[8:], []byte(heartbeatTable))
 	case queryEvent:
-		return harmlessStatement.Match(statement(body))
+		return harmlessStatement.Match(start.Statement())
 	}
 	return false
-}
-
-// statement is the text in a query event's body. Before it come 13 bytes with the lengths of the
-// schema's name and of the session's variables, then those two, and a terminator.
-func statement(body []byte) []byte {
-	if len(body) < 13 {
-		return nil
-	}
-	return body[min(len(body), 13+int(binary.LittleEndian.Uint16(body[11:]))+int(body[8])+1):]
 }

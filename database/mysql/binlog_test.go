@@ -108,3 +108,5 @@ func FuzzParseSet(f *testing.F) {
 		}
 	})
 }
+
+const gtidSize = 25 // flags 1, UUID 16, number 8

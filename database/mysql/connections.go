@@ -41,11 +41,3 @@ func (c session) value(ctx context.Context, expression string, args ...any) (str
 	row, err := c.Row(ctx, "SELECT "+expression+" AS value", args...)
 	return row["value"], err
 }
-
-// kill disconnects a session, unless it is gone.
-func (c session) kill(ctx context.Context, id string) error {
-	if err := c.Exec(ctx, "KILL "+id); err != nil && !mysqlbase.Is(err, mysqlbase.ErrNoSuchThread) {
-		return err
-	}
-	return nil
-}

@@ -122,11 +122,11 @@ func (d dataDir) readLog(path string, offset int64, next func(event) bool) error
 	defer file.Close()
 	magic := make([]byte, len(logMagic))
 	if _, err := file.ReadAt(magic, 0); err != nil || string(magic) != logMagic {
-		return unlessEOF(err)
+		return logfile.UnlessEOF(err)
 	}
 	for r := bufio.NewReaderSize(io.NewSectionReader(file, offset, math.MaxInt64-offset), 1<<16); ; {
 		if e, err := readEvent(r); err != nil || !next(e) {
-			return unlessEOF(err)
+			return logfile.UnlessEOF(err)
 		}
 	}
 }

@@ -18,9 +18,6 @@ const heartbeatGrace = 100 * time.Millisecond
 // demote must kill a server on which a client's commit waits in vain: super_read_only waits for
 // that commit, and KILL only disconnects its client.
 func (r *role) demote(ctx context.Context, patient bool) error {
-	if r.host.Gone() {
-		return nil
-	}
 	return r.host.CloseOrKill(ctx, patient, r.demoteGracefully)
 }
 
@@ -69,7 +66,7 @@ func (r *role) disconnectClients(ctx context.Context, c session, f facts) error 
 		case t["user"] == "system user" || t["user"] == mysqlbase.Account || r.host.Owns(t["id"], f.process):
 		case t["command"] == "Daemon" || t["command"] == "Killed" || strings.HasPrefix(t["command"], "Binlog Dump"):
 		default:
-			if err := c.kill(ctx, t["id"]); err != nil {
+			if err := c.Kill(ctx, t["id"]); err != nil {
 				return err
 			}
 		}
@@ -80,9 +77,6 @@ func (r *role) disconnectClients(ctx context.Context, c session, f facts) error 
 // prepareStop demotes or kills the server, because an orderly stop acknowledges waiting commits.
 // Clients stay locked out until the next start, even if the daemon promotes the server before that.
 func (r *role) prepareStop(ctx context.Context) error {
-	if r.host.Gone() {
-		return nil
-	}
 	return r.host.CloseOrKill(ctx, false, func(ctx context.Context, patient bool) error {
 		// Demote first: offline_mode also disconnects the standby, which commits may need.
 		if err := r.demoteGracefully(ctx, patient); err != nil {

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/solevip/solevip/database"
 )
@@ -42,19 +41,14 @@ func (i *installer) endSemiSync(ctx context.Context) error {
 		off := []string{"SET GLOBAL rpl_semi_sync_replica_enabled = OFF"}
 		if f.replica != nil && f.replica["replica_sql_running"] == "Yes" {
 			// A receiver says whether it acknowledges when it connects.
-			if err := i.host.AwaitUnpaired(ctx, c.Session, f.source(), "rpl_semi_sync_source_enabled"); err != nil {
+			if err := i.host.AwaitAsync(ctx, c.Session, f.source(), "rpl_semi_sync_source_enabled"); err != nil {
 				return err
 			}
 			off = []string{"STOP REPLICA IO_THREAD FOR CHANNEL ''", off[0], "START REPLICA IO_THREAD FOR CHANNEL ''"}
 		}
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), receiverTime) // Ctrl-C must not leave the receiver stopped
-		defer cancel()
-		return c.Do(ctx, append(off, "SET GLOBAL rpl_semi_sync_source_timeout = DEFAULT")...)
+		return c.DoUninterrupted(ctx, append(off, "SET GLOBAL rpl_semi_sync_source_timeout = DEFAULT")...)
 	})
 }
-
-// receiverTime is how long the restart of a replica's receiver may take.
-const receiverTime = 30 * time.Second
 
 // ordinaryStart lists the statements after which the primary starts writable, and a replica starts
 // read-only and replicating. The settings for server_id, GTIDs and durability are still needed.

@@ -167,13 +167,12 @@ const errantWords = 150
 func (d dataDir) describeErrant(ctx context.Context, c session, set string) *database.Extra {
 	out := &database.Extra{Positions: set}
 	path := d.keptPath(fmt.Sprintf("%08x.sql", crc32.ChecksumIEEE([]byte(set))))
-	if _, err := os.Stat(path); err != nil {
-		if err := d.saveErrant(ctx, c, set, path); err != nil {
-			out.Detail = "the errant transactions can't be shown: " + err.Error()
-			return out
+	file, err := os.Open(path)
+	if err != nil && !exists(path) {
+		if err = d.saveErrant(ctx, c, set, path); err == nil {
+			file, err = os.Open(path)
 		}
 	}
-	file, err := os.Open(path)
 	if err != nil {
 		out.Detail = "the errant transactions can't be shown: " + err.Error()
 		return out

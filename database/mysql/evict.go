@@ -70,7 +70,7 @@ func (r *replication) disconnect(ctx context.Context, c session, f facts, foreig
 		}
 		r.log.Warn("disconnecting a replica that acknowledges commits but is not the synchronous standby", "host", a.host, "uuid", a.uuid)
 		if a.uuid == "" || r.displace(ctx, f, a.uuid) != nil {
-			if err := c.kill(ctx, a.session); err != nil {
+			if err := c.Kill(ctx, a.session); err != nil {
 				return err
 			}
 		}

@@ -103,12 +103,7 @@ func (c session) activity(ctx context.Context, f facts) (_ facts, err error) {
 const filterChanges = "com_change_repl_filter"
 
 func (c session) counts(ctx context.Context) (map[string]string, error) {
-	rows, err := c.Rows(ctx, `SHOW GLOBAL STATUS WHERE variable_name LIKE 'Rpl\_semi\_sync%' OR variable_name IN ('Threads_connected', 'Com_reset', 'Com_change_replication_source', 'Com_change_repl_filter')`)
-	out := map[string]string{}
-	for _, r := range rows {
-		out[strings.ToLower(r["variable_name"])] = r["value"]
-	}
-	return out, err
+	return c.Pairs(ctx, `SHOW GLOBAL STATUS WHERE variable_name LIKE 'Rpl\_semi\_sync%' OR variable_name IN ('Threads_connected', 'Com_reset', 'Com_change_replication_source', 'Com_change_repl_filter')`)
 }
 
 // replica returns the status of the default channel, and that of the others.
@@ -168,7 +163,7 @@ func (f facts) waiting() int {
 	first, behind := 0, 0
 	for _, t := range f.threads {
 		switch {
-		case strings.Contains(t["state"], "semi-sync ACK"):
+		case mysqlbase.AwaitsAck(t):
 			first++
 		case strings.Contains(t["state"], "handler commit"):
 			behind++
@@ -201,9 +196,7 @@ func (f facts) incarnation() string {
 	return strconv.FormatUint(h.Sum64(), 16)
 }
 
-func (f facts) source() netip.AddrPort {
-	return mysqlbase.Source(f.replica["source_host"], f.replica["source_port"])
-}
+func (f facts) source() netip.AddrPort { return mysqlbase.Source(f.replica) }
 
 // before reports whether the server is older than a version.
 func (f facts) before(version ...int) bool {

@@ -131,7 +131,7 @@ func (r *replication) startReplica(ctx context.Context, c session, f facts, stan
 			return true, fmt.Errorf("%s (the server reports: %s)", needsRebuild, status["last_io_error"])
 		case status["replica_io_running"] == "Connecting":
 			const receiver = " REPLICA IO_THREAD FOR CHANNEL ''"
-			if err := r.host.SqueezeReceiverIn(ctx, c.Session, status["last_io_errno"], facts{replica: status}.source(), "STOP"+receiver, "START"+receiver); err != nil {
+			if err := r.host.SqueezeReceiverIn(ctx, c.Session, status, "STOP"+receiver, "START"+receiver); err != nil {
 				return true, err
 			}
 		}

@@ -25,10 +25,6 @@ type installer struct {
 	db   connections
 }
 
-func (i *installer) contents(ctx context.Context) ([]database.Content, error) {
-	return i.host.Contents(ctx)
-}
-
 func (i *installer) cautions(ctx context.Context, p database.Plan) ([]database.Problem, error) {
 	tables, err := i.host.MemoryTables(ctx, p)
 	return slices.Concat(missingPrograms(), tables, i.host.AccountCautions(ctx, p)), err
@@ -54,7 +50,7 @@ func (i *installer) setup(ctx context.Context, server database.Server, p databas
 			return err
 		}
 		account, err1 := i.accountSteps(ctx, c, p)
-		unit, err2 := i.unitSteps(ctx, p)
+		unit, err2 := i.host.WriteDropIn(ctx, p, dropIn(i.host.Unit(), p))
 		listen, err3 := i.listenSteps(server, p, f)
 		readOnly, err4 := i.readOnlyStartSteps(ctx, c, in)
 		readOnly = append(readOnly, unit...)
@@ -202,13 +198,6 @@ func (i *installer) accountSteps(ctx context.Context, c session, p database.Plan
 	return i.step(text, func(c session, ctx context.Context) error { return do(ctx, c.Session) }), nil
 }
 
-func (i *installer) unitSteps(ctx context.Context, p database.Plan) ([]database.Step, error) {
-	if i.o.Control != "" {
-		return nil, nil
-	}
-	return i.host.WriteDropIn(ctx, dropIn(i.host.Unit(), p), p.Program, p.Group, p.RunDir, p.File, p.Node)
-}
-
 // listenSteps let other machines connect. Debian's and Ubuntu's packages only listen on loopback,
 // and bind_address can't be persisted. Files are read in the order of their names.
 func (i *installer) listenSteps(server database.Server, p database.Plan, f facts) ([]database.Step, error) {
@@ -223,7 +212,7 @@ func (i *installer) listenSteps(server database.Server, p database.Plan, f facts
 	if path == "" {
 		return nil, fmt.Errorf("the server only listens on %s; set bind_address = * in its option file, and restart the server", f.set["bind_address"])
 	}
-	write := mysqlbase.Write(path, "# Written by solevip db init.\n[mysqld]\nbind_address = *\n")
+	write := setup.Write(path, "# Written by solevip db init.\n[mysqld]\nbind_address = *\n")
 	return i.host.Restart(server, p, []string{"bind_address"}, i.restoreWritable(server, p, f)).After(p, write), nil
 }
 

@@ -243,11 +243,7 @@ func (p *probe) logPosition(f facts) *lag.Position {
 	if !f.on("read_only") {
 		return p.host.PrimaryPosition(partOf(executed, f.set["server_uuid"]), f.set["log_bin_index"])
 	}
-	return &lag.Position{
-		GTID:     partOf(executed, cmp.Or(f.replica["source_uuid"], f.set["server_uuid"])),
-		At:       mysqlbase.Offset(f.replica["relay_source_log_file"], f.replica["exec_source_log_pos"]),
-		Received: mysqlbase.Offset(f.replica["source_log_file"], f.replica["read_source_log_pos"]),
-	}
+	return mysqlbase.ReplicaPosition(partOf(executed, cmp.Or(f.replica["source_uuid"], f.set["server_uuid"])), f.replica)
 }
 
 // metered is what [probe.progress] remembers between two calls.
@@ -293,25 +289,8 @@ func (p *probe) checkForeign(ctx context.Context) error {
 	return err
 }
 
-func (p *probe) lastHeartbeat(ctx context.Context) (database.Heartbeat, error) {
-	return p.host.LastHeartbeat(ctx)
-}
-
 func (p *probe) hasReceived(ctx context.Context, position string) (bool, error) {
-	c, err := p.host.Watch(ctx)
-	if err != nil {
-		return false, err
-	}
-	defer c.Close()
-	has, err := session{c}.value(ctx, `GTID_SUBSET(?, CONCAT_WS(',', @@global.gtid_executed,
-		(SELECT received_transaction_set FROM performance_schema.replication_connection_status WHERE channel_name = '')))`, position)
-	return has == "1" && position != "", err
+	row, err := mysqlbase.Once(ctx, p.host.Watch, `SELECT GTID_SUBSET(?, CONCAT_WS(',', @@global.gtid_executed,
+		(SELECT received_transaction_set FROM performance_schema.replication_connection_status WHERE channel_name = ''))) AS value`, position)
+	return row["value"] == "1" && position != "", err
 }
-
-func (p *probe) unfinished(ctx context.Context) ([]database.Work, error) {
-	return mysqlbase.Mover{Host: p.host, Backup: backupRuns}.Unfinished(ctx)
-}
-
-func (p *probe) stopped() database.Stop { return p.host.Unit().Stopped() }
-
-func (p *probe) awaitExit(ctx context.Context) error { return p.host.Find().AwaitExit(ctx) }

@@ -109,7 +109,7 @@ func (p *probe) problems(f facts) []database.Problem {
 		mysqlbase.InBackground(p.o.Log, &p.lane, &p.tables, "tables", mysqlbase.SurveyEvery, p.checkTables),
 		missingPrograms(), p.relaySync.Problems(f.set[relaysync.Variable], p.files.storesRelaySync))
 	if p.o.Control == "" {
-		for _, found := range unitProblems(p.o.Unit, p.host.DropInFile()) { // only a primary's stop acknowledges
+		for _, found := range unitProblems(p.o.Unit, p.host.Unit().DropIn()) { // only a primary's stop acknowledges
 			found.Warns, found.Breaks = f.on("read_only"), !f.on("read_only")
 			out = append(out, found)
 		}

@@ -5,23 +5,18 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/database/internal/tool"
 )
 
 // process starts and kills the server.
 type process struct {
-	o     *Options
 	host  *mysqlbase.Host
 	db    connections
 	files dataDir
 	probe *probe
 }
 
-func (p *process) environment(database.Role) string { return "" }
-
-func (p *process) start(ctx context.Context, _ database.Role) error {
+func (p *process) start(ctx context.Context) error {
 	if p.host.Gone() {
 		if err := p.launch(ctx); err != nil {
 			return err
@@ -47,22 +42,12 @@ func (p *process) launch(ctx context.Context) error {
 	if err := p.files.matchLogs(); err != nil {
 		return err
 	}
-	if p.o.Control == "" {
-		return p.host.StartUnit(ctx)
-	}
-	if err := tool.Control(ctx, p.o.Control, "start", "--super-read-only=ON", "--skip-replica-start=ON"); err != nil {
-		return err
-	}
-	return p.host.ComesUp(ctx)
+	return p.host.Launch(ctx, "--super-read-only=ON", "--skip-replica-start=ON")
 }
-
-func (p *process) kill(ctx context.Context) error { return p.host.Kill(ctx) }
 
 func (p *process) testDisks(ctx context.Context) error {
 	return p.host.TestDisks(ctx, p.probe.lastFacts().set)
 }
-
-func (p *process) killCommand() string { return p.host.Find().KillCommand() }
 
 // defaultUnit is mysqld.service where packages call it so, as Red Hat's do.
 func defaultUnit() string {

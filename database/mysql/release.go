@@ -127,7 +127,7 @@ func (db connections) releaseHeartbeat(ctx context.Context, c session, f facts) 
 		}
 	}
 	for _, id := range ours {
-		if err := c.kill(ctx, id); err != nil {
+		if err := c.Kill(ctx, id); err != nil {
 			return err
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/backup"
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
@@ -122,15 +123,7 @@ func (s *seeder) cloneTo(ctx context.Context, c session, dir string) error {
 	return c.Exec(ctx, "CLONE LOCAL DATA DIRECTORY = ?", dir)
 }
 
-func (s *seeder) checkReplace(ctx context.Context) (string, error) {
-	return s.o.Data, s.host.FitsCopy(ctx)
-}
-
-func (s *seeder) replace(ctx context.Context, server database.Server, from io.Reader) error {
-	return s.replaceData(ctx, server, from, s.host.IsEmpty)
-}
-
-func (s *seeder) replaceData(ctx context.Context, server database.Server, from io.Reader, needless func(context.Context) bool) error {
+func (s *seeder) replace(ctx context.Context, server database.Server, from io.Reader, needless func(context.Context) bool) error {
 	swap := s.beginExchange(ctx)
 	defer s.probe.tables.Expire()
 	return s.host.Replace(ctx, server, swap, needless, func() error {
@@ -160,8 +153,6 @@ func (s *seeder) beginExchange(ctx context.Context) local.Exchange {
 	return s.files.exchange()
 }
 
-func (s *seeder) received() uint64 { return s.files.exchange().Received() }
-
 // oneRange matches a GTID set with one server's transactions, without a gap.
 var oneRange = regexp.MustCompile(`^([0-9a-f-]{36}):(\d+)(?:-\d+)?$`)
 
@@ -174,7 +165,7 @@ func (s *seeder) isTail(errant database.Extra, fork string) bool {
 func (s *seeder) renew(ctx context.Context, server database.Server, from io.Reader, errant database.Extra, fork string) error {
 	former, _, _ := strings.Cut(errant.Positions, ":")
 	first, uuid := lastOf(fork, former)+1, strings.ReplaceAll(former, "-", "")
-	return s.replaceData(ctx, server, from, func(ctx context.Context) bool {
+	return s.replace(ctx, server, from, func(ctx context.Context) bool {
 		return s.isTail(errant, fork) && s.host.KeepTail(ctx, "STOP REPLICA", func(t logfile.Transaction) bool {
 			return t.Number == first && hex.EncodeToString(t.UUID[:]) == uuid
 		})
@@ -240,4 +231,55 @@ func extract(from io.Reader, entry *tar.Header, dir *os.Root) error {
 	}
 	_, err = io.Copy(file, from)
 	return errors.Join(err, file.Sync(), file.Close())
+}
+
+func (s *seeder) describe(ctx context.Context) (any, error) {
+	if err := s.db.with(ctx, func(c session, _ facts) error { return c.clonable(ctx) }); err != nil { // a backup would lack those rows too
+		return nil, err
+	}
+	row, err := mysqlbase.Once(ctx, s.host.Session, "SELECT @@global.gtid_purged AS purged")
+	if err != nil {
+		return nil, err
+	}
+	return s.host.Describe(ctx, "", row["purged"]) // follow finds errant transactions
+}
+
+func (s *seeder) restore(ctx context.Context, server database.Server, b database.Backup) error {
+	swap := s.beginExchange(ctx)
+	defer s.probe.tables.Expire()
+	var holds string // per xtrabackup; the data lack the last GTIDs unless the server finds its log
+	ready := func(dir *os.Root, _ mysqlbase.Origin) error {
+		if mysqlbase.Unprepared(dir) {
+			return errors.New("the backup isn't prepared: end rebuild_command with xtrabackup --prepare --target-dir=$SOLEVIP_TARGET")
+		}
+		text, _ := dir.ReadFile("xtrabackup_binlog_info")
+		if fields := strings.Fields(string(text)); len(fields) > 2 {
+			holds = strings.Join(fields[2:], "")
+		}
+		return cmp.Or(backup.Remove(dir, "auto.cnf", persistedFile, "*.pid", freshMark), s.files.prepareFirstStart(dir))
+	}
+	compare := func(ctx context.Context, o mysqlbase.Origin) error {
+		return s.db.with(ctx, func(c session, _ facts) error { return c.compareBackup(ctx, holds, o.Purged) })
+	}
+	stop := func(ctx context.Context) error {
+		defer s.probe.gaps.skipLog() // this server's id in the replayed log doesn't mean a skip
+		_, err := mysqlbase.Once(ctx, s.host.Session, "STOP REPLICA")
+		return err
+	}
+	return s.host.Restore(ctx, server, swap, b, mysqlbase.Restoring{Ready: ready, Compare: compare, Stop: stop})
+}
+
+func (c session) compareBackup(ctx context.Context, holds, purged string) error {
+	own, err1 := c.executed(ctx)
+	unknown, err2 := c.lacking(ctx, holds, own)
+	gone, err3 := c.lacking(ctx, purged, own, holds)
+	switch err := cmp.Or(err1, err2, err3); {
+	case err != nil:
+		return err
+	case gone != "":
+		return mysqlbase.ErrPurged
+	case unknown != "":
+		return c.Exec(ctx, "SET GLOBAL gtid_purged = ?", "+"+unknown)
+	}
+	return nil
 }

@@ -16,7 +16,8 @@ import (
 // Options say where the server is. Empty fields are detected.
 type Options = mysqlbase.Options
 
-// Server is the MySQL server on this machine. It forwards each call to one of its six parts.
+// Server is the MySQL server on this machine. It forwards each call to one of its six parts, or
+// to the host where MariaDB and MySQL need the same.
 type Server struct {
 	host        *mysqlbase.Host
 	probe       *probe
@@ -39,7 +40,7 @@ func New(o Options) (*Server, error) {
 	known, errant, relaySync := &replicas{db: db}, &errantCheck{db: db, files: files}, &relaysync.Leftover{}
 	s := &Server{host: host}
 	s.probe = &probe{o: &o, host: host, db: db, files: files, replicas: known, errant: errant, relaySync: relaySync}
-	s.process = &process{o: &o, host: host, db: db, files: files, probe: s.probe}
+	s.process = &process{host: host, db: db, files: files, probe: s.probe}
 	s.role = &role{log: o.Log, host: host, db: db, files: files, replicas: known, probe: s.probe}
 	s.replication = &replication{log: o.Log, host: host, db: db, files: files, replicas: known, errant: errant, relaySync: relaySync,
 		role: s.role, evicting: make(chan struct{}, 1)}
@@ -70,31 +71,31 @@ func (s *Server) HasReceived(ctx context.Context, position string) (bool, error)
 
 // LastHeartbeat implements [database.Prover].
 func (s *Server) LastHeartbeat(ctx context.Context) (database.Heartbeat, error) {
-	return s.probe.lastHeartbeat(ctx)
+	return s.host.LastHeartbeat(ctx)
 }
 
 // Stopped implements [database.Stoppable].
-func (s *Server) Stopped() database.Stop { return s.probe.stopped() }
+func (s *Server) Stopped() database.Stop { return s.host.Unit().Stopped() }
 
 // AwaitExit implements [database.ExitWatcher].
-func (s *Server) AwaitExit(ctx context.Context) error { return s.probe.awaitExit(ctx) }
+func (s *Server) AwaitExit(ctx context.Context) error { return s.host.Find().AwaitExit(ctx) }
 
 // Unfinished implements [database.Mover].
 func (s *Server) Unfinished(ctx context.Context) ([]database.Work, error) {
-	return s.probe.unfinished(ctx)
+	return s.probe.db.mover().Unfinished(ctx)
 }
 
 // Start implements [database.Server].
-func (s *Server) Start(ctx context.Context, as database.Role) error { return s.process.start(ctx, as) }
+func (s *Server) Start(ctx context.Context, as database.Role) error { return s.process.start(ctx) }
 
 // Kill implements [database.Server].
-func (s *Server) Kill(ctx context.Context) error { return s.process.kill(ctx) }
+func (s *Server) Kill(ctx context.Context) error { return s.host.Kill(ctx) }
 
 // KillCommand implements [database.Killable].
-func (s *Server) KillCommand() string { return s.process.killCommand() }
+func (s *Server) KillCommand() string { return s.host.Find().KillCommand() }
 
 // Environment is empty: the server starts alike in every role, with the settings that it persisted.
-func (s *Server) Environment(as database.Role) string { return s.process.environment(as) }
+func (s *Server) Environment(as database.Role) string { return "" }
 
 // TestDisks implements [database.DiskTester].
 func (s *Server) TestDisks(ctx context.Context) error { return s.process.testDisks(ctx) }
@@ -150,11 +151,11 @@ func (s *Server) Pair(ctx context.Context, standby database.Peer) error {
 func (s *Server) Unpair(ctx context.Context) error { return s.replication.disableSync(ctx) }
 
 // Expect implements [database.Prover].
-func (s *Server) Expect(e database.Expected) { s.replication.expect(e) }
+func (s *Server) Expect(e database.Expected) { s.replication.replicas.expect(e) }
 
 // Admit implements [account.Admitter].
 func (s *Server) Admit(ctx context.Context, node string, seen netip.Addr, m account.Message) (account.Message, error) {
-	return s.replication.admit(ctx, node, seen, m)
+	return s.host.Admit(ctx, node, seen, m)
 }
 
 // Mend implements [database.Prover].
@@ -168,7 +169,7 @@ func (s *Server) Upkeep(ctx context.Context, task dbstate.Task) error {
 
 // MarkGap implements [database.GapMarker].
 func (s *Server) MarkGap(ctx context.Context, name string) error {
-	return s.replication.markGap(ctx, name)
+	return s.host.MarkGap(ctx, name)
 }
 
 // Send implements [database.Server].
@@ -176,14 +177,14 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error { return s.seeder
 
 // Replace implements [database.Server].
 func (s *Server) Replace(ctx context.Context, from io.Reader) error {
-	return s.seeder.replace(ctx, s, from)
+	return s.seeder.replace(ctx, s, from, s.host.IsEmpty)
 }
 
 // CheckReplace implements [database.ReplaceChecker].
-func (s *Server) CheckReplace(ctx context.Context) (string, error) { return s.seeder.checkReplace(ctx) }
+func (s *Server) CheckReplace(ctx context.Context) (string, error) { return s.host.CheckReplace(ctx) }
 
 // Received implements [database.Inspector].
-func (s *Server) Received() uint64 { return s.seeder.received() }
+func (s *Server) Received() uint64 { return s.seeder.files.exchange().Received() }
 
 // Describe implements [database.Restorer].
 func (s *Server) Describe(ctx context.Context) (any, error) { return s.seeder.describe(ctx) }
@@ -208,7 +209,7 @@ func (s *Server) Renew(ctx context.Context, from io.Reader, errant database.Extr
 
 // Contents implements [database.Inspector].
 func (s *Server) Contents(ctx context.Context) ([]database.Content, error) {
-	return s.installer.contents(ctx)
+	return s.host.Contents(ctx)
 }
 
 // Cautions implements [database.Inspector].

@@ -50,23 +50,22 @@ func instanceLocked(ctx context.Context, c *mysqlbase.Session) (bool, error) {
 	return false, err
 }
 
+func (db connections) mover() mysqlbase.Mover {
+	return mysqlbase.Mover{Host: db.host, Backup: backupRuns}
+}
+
 // drain leaves the server read-only.
 func (r *role) drain(ctx context.Context) error {
 	return r.db.with(ctx, func(c session, f facts) error {
 		if _, err := r.beginDemotion(ctx, c, f); err != nil {
 			return err
 		}
-		return mysqlbase.Mover{Host: r.host, Backup: backupRuns}.Drain(ctx, c.Session, func() error { return c.Exec(ctx, "SET GLOBAL super_read_only = ON") })
+		return r.db.mover().Drain(ctx, c.Session, func() error { return c.Exec(ctx, "SET GLOBAL super_read_only = ON") })
 	})
 }
 
 func (r *role) watchStandby(ctx context.Context, standby database.Peer) (database.PartnerWatch, error) {
-	c, err := r.host.Session(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-	there, err := r.db.remote(ctx, session{c}, standby)
+	there, err := r.host.Dial(ctx, standby)
 	if err != nil {
 		return nil, err
 	}
@@ -75,14 +74,14 @@ func (r *role) watchStandby(ctx context.Context, standby database.Peer) (databas
 		if !asked {
 			asked = true
 			// This account can't find out more, so the standby's daemon has to report it.
-			if may, err := mayBeLocked(ctx, there.Session); may || err != nil {
+			if may, err := mayBeLocked(ctx, there); may || err != nil {
 				return false, cmp.Or(err, errors.New("a backup may be running on the standby"))
 			}
 		}
-		late, err := there.value(ctx, "WAIT_FOR_EXECUTED_GTID_SET(?, 1)", at)
+		late, err := session{there}.value(ctx, "WAIT_FOR_EXECUTED_GTID_SET(?, 1)", at)
 		return late == "0", err
 	}
-	return &mysqlbase.PartnerWatch{Host: r.host, There: there.Session, Written: "SELECT @@global.gtid_executed AS at", Applied: applied}, nil
+	return &mysqlbase.PartnerWatch{Host: r.host, There: there, Written: "SELECT @@global.gtid_executed AS at", Applied: applied}, nil
 }
 
 func (r *role) prepareSwap(ctx context.Context) error {

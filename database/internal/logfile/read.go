@@ -80,18 +80,18 @@ func read(file io.Reader, log Log, each func(Log, Transaction)) (Log, error) {
 	r := bufio.NewReaderSize(file, 1<<16)
 	if first, err := r.Peek(len(magic)); string(first) != magic {
 		log.Encrypted = string(first) == encryptedMagic
-		return log, unlessEOF(err)
+		return log, UnlessEOF(err)
 	}
 	r.Discard(len(magic))
 	var t Transaction
 	for at := int64(len(magic)); ; {
-		e, size, err := peekEvent(r)
+		e, size, err := PeekEvent(r, readOfEvent)
 		if t.Offset != 0 && (err != nil || e.beginsTransaction()) {
 			each(log, t)
 		}
 		switch {
 		case err != nil:
-			return log, unlessEOF(err)
+			return log, UnlessEOF(err)
 		case e.kind() == formatEvent && at == int64(len(magic)):
 			log.Server, log.InUse = e.uint32(5), e[17]&inUse != 0
 			log.AtStart = e.uint32(headerSize+2+50) != 0 // a time, after the versions of the format and the server
@@ -101,63 +101,71 @@ func read(file io.Reader, log Log, each func(Log, Transaction)) (Log, error) {
 		case e.kind() == checkpointEvent:
 			log.Checkpoint = string(e.part(headerSize+4, int(e.uint32(headerSize))))
 		case e.beginsTransaction():
-			if t = e.transaction(at); log.head == 0 {
+			if t = e.Transaction(at); log.head == 0 {
 				log.head = at
 			}
 		default:
 			t.add(e)
 		}
-		if _, err := r.Discard(size); unlessEOF(err) != nil {
+		if _, err := r.Discard(size); UnlessEOF(err) != nil {
 			return log, err
 		}
 		at += int64(size)
 	}
 }
 
-func unlessEOF(err error) error {
+// UnlessEOF drops the error for the end of a log.
+func UnlessEOF(err error) error {
 	if err == io.EOF {
 		return nil
 	}
 	return err
 }
 
-// event is the beginning of an event, with at least its header.
-type event []byte
+// Event is the beginning of an event, with at least its header.
+type Event []byte
 
-// peekEvent returns io.EOF at the end of the log, and where no event follows.
-func peekEvent(r *bufio.Reader) (e event, size int, err error) {
+// PeekEvent returns io.EOF at the end of the log, and where no event follows.
+func PeekEvent(r *bufio.Reader, limit int) (e Event, size int, err error) {
 	if e, err = r.Peek(headerSize); err != nil {
 		return nil, 0, err
 	}
 	if size = int(e.uint32(9)); size < headerSize {
 		return nil, 0, io.EOF
 	}
-	e, err = r.Peek(min(size, readOfEvent))
+	e, err = r.Peek(min(size, limit))
 	return e, size, err
 }
 
-func (e event) kind() byte { return e[4] }
+func (e Event) kind() byte { return e[4] }
 
 // part returns so many bytes from an offset, or fewer where the event ends.
-func (e event) part(at, length int) []byte {
+func (e Event) part(at, length int) []byte {
 	rest := e[min(at, len(e)):]
 	return rest[:max(0, min(length, len(rest)))]
 }
 
-func (e event) number(at, length int) uint64 {
+func (e Event) number(at, length int) uint64 {
 	var b [8]byte
 	copy(b[:], e.part(at, length))
 	return binary.LittleEndian.Uint64(b[:])
 }
 
-func (e event) uint32(at int) uint32 { return uint32(e.number(at, 4)) }
+func (e Event) uint32(at int) uint32 { return uint32(e.number(at, 4)) }
 
-func (e event) beginsTransaction() bool {
+func (e Event) beginsTransaction() bool {
 	k := e.kind()
 	return k == mariadbGTIDEvent || k == mysqlGTIDEvent || k == anonymousEvent || k == taggedEvent
 }
 
-func (e event) transaction(at int64) Transaction {
+// Statement is the text of a query event. Before it come: thread 4, duration 4, schema's length 1,
+// error 2, status's length 2, status, schema, 0.
+func (e Event) Statement() []byte {
+	return e.part(headerSize+13+int(e.number(headerSize+11, 2)+e.number(headerSize+8, 1))+1, len(e))
+}
+
+// Transaction reads the header of the event at an offset, and its GTID if it has one.
+func (e Event) Transaction(at int64) Transaction {
 	t := Transaction{Offset: at, Time: e.uint32(0), Server: e.uint32(5)}
 	switch e.kind() {
 	case mariadbGTIDEvent: // number 8, domain 4
@@ -177,15 +185,15 @@ var (
 )
 
 // add notes what an event changes.
-func (t *Transaction) add(e event) {
+func (t *Transaction) add(e Event) {
 	var own [][]byte
 	switch e.kind() {
 	case tableMapEvent: // table's number 6, flags 2, then schema and table, each between its length and a 0
 		if !t.OfUsers {
 			own = ownTable.FindSubmatch(e.part(headerSize+8, readOfEvent))
 		}
-	case queryEvent: // thread 4, duration 4, schema's length 1, error 2, status's length 2, status, schema, 0
-		text := e.part(headerSize+13+int(e.number(headerSize+11, 2)+e.number(headerSize+8, 1))+1, readOfEvent)
+	case queryEvent:
+		text := e.Statement()
 		if t.OfUsers || framing.Match(text) {
 			return
 		}

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -143,12 +141,25 @@ func (h *Host) AccountCautions(ctx context.Context, p database.Plan) []database.
 }
 
 // Remote is a connection to another node's server, with the account for replication.
-func (h *Host) Remote(ctx context.Context, c *Session, peer database.Peer) (*Session, error) {
+func (h *Host) Remote(ctx context.Context, c *Session, peer database.Peer, first ...string) (*Session, error) {
 	tabled, err := c.Password(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return h.LogIn(ctx, tabled, peer)
+	return h.LogIn(ctx, tabled, peer, first...)
+}
+
+// Dial is [Host.Remote], but holds no connection to this server while the login takes place.
+func (h *Host) Dial(ctx context.Context, member database.Peer) (*Session, error) {
+	c, err := h.Session(ctx)
+	if err != nil {
+		return nil, err
+	}
+	tabled, err := c.Password(ctx)
+	if c.Close(); err != nil {
+		return nil, err
+	}
+	return h.LogIn(ctx, tabled, member)
 }
 
 // Login is what a server let a member in with.
@@ -240,10 +251,4 @@ func (c *Session) BeginMarker(ctx context.Context) error {
 		err = c.Exec(ctx, "INSERT INTO solevip.marker (id) VALUES (UUID())")
 	}
 	return err
-}
-
-// Source is the address in a replica's status. It is invalid where that is a name.
-func Source(host, port string) netip.AddrPort {
-	at, _ := netip.ParseAddrPort(net.JoinHostPort(host, port))
-	return at
 }

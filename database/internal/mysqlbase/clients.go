@@ -1,6 +1,7 @@
 package mysqlbase
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -35,14 +36,10 @@ func (t thread) isApplier() bool { return t.user == "system user" }
 
 // awaitedLock is the kind of lock that it waits for, or "".
 func (t thread) awaitedLock() string {
-	lock, waits := strings.CutPrefix(t.state, "Waiting for ")
-	switch {
-	case waits && (strings.HasSuffix(lock, " lock") || lock == "table flush"):
-		return lock
-	case t.waits:
-		return "row lock"
+	if t.waits {
+		return cmp.Or(lockIn(t.state), "row lock")
 	}
-	return ""
+	return lockIn(t.state)
 }
 
 // threads lists the server's sessions, and apart from that the clients': those that aren't the
@@ -107,9 +104,17 @@ func those(threads []thread, is func(thread) bool) []thread {
 // disconnect ends sessions, unless they are gone.
 func (c *Session) disconnect(ctx context.Context, threads []thread) error {
 	for _, t := range threads {
-		if err := c.Exec(ctx, "KILL "+t.id); err != nil && !Is(err, ErrNoSuchThread) {
+		if err := c.Kill(ctx, t.id); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// Kill disconnects a session, unless it is gone.
+func (c *Session) Kill(ctx context.Context, id string) error {
+	if err := c.Exec(ctx, "KILL "+id); err != nil && !Is(err, errNoSuchThread) {
+		return err
 	}
 	return nil
 }

@@ -3,21 +3,24 @@ package mysqlbase
 import (
 	"context"
 	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/demote"
+	"github.com/solevip/solevip/database/internal/poll"
 )
 
-// Mover does the work of [database.Mover] for the writer's own sessions.
+// Mover does the work of [database.Mover] for the primary's own sessions.
 type Mover struct {
 	Host *Host
 	// Backup is the lock that a physical backup holds while it runs.
 	Backup Lock
 	// PauseCommits are statements after which no commit is under way until ResumeCommits. They are
-	// for a server on which KILL could end a commit's wait for the partner.
+	// for a server on which KILL could end a commit's wait for the standby.
 	PauseCommits  []string
 	ResumeCommits string
 }
@@ -71,7 +74,7 @@ func (m Mover) unfinished(ctx context.Context, c *Session) ([]thread, []database
 const (
 	// briefWork is how long statements get to end before clients are kept out for them.
 	briefWork = 50 * time.Millisecond
-	// drainPause is between two looks at the transactions that are waited for.
+	// drainPause is between two checks of the transactions that are waited for.
 	drainPause = 5 * time.Millisecond
 	// shutAttempts is how often a lock may keep the server from being read-only. Writes wait meanwhile.
 	shutAttempts = 2
@@ -215,4 +218,66 @@ func (d *drain) openGate(ctx context.Context) {
 	if err != nil {
 		d.Host.o.Log.Info("could not remove solevip's statement from init_connect; it has no effect on clients", "error", err)
 	}
+}
+
+// CloseOrKill is [demote.OrKill] for this server, if it runs.
+func (h *Host) CloseOrKill(ctx context.Context, patient bool, politely func(context.Context, bool) error) error {
+	if h.Gone() {
+		return nil
+	}
+	return demote.OrKill(ctx, h.o.Log, patient, politely, h.Kill)
+}
+
+// ReadOnly switches on a variable that makes the server refuse writes. That waits for the statements
+// that write. So cutOff is called to end their sessions after the first attempt, unless it is patient.
+func (c *Session) ReadOnly(ctx context.Context, variable string, patient bool, cutOff func() error) error {
+	for {
+		err := c.Exec(ctx, "SET GLOBAL "+variable+" = ON")
+		if !Is(err, ErrLockWait) {
+			return err
+		}
+		if patient {
+			if !poll.Sleep(ctx, time.Second) { // for the writers that queued up behind it
+				return fmt.Errorf("running writes did not finish in time: %w", context.Cause(ctx))
+			}
+			continue
+		}
+		if err := cutOff(); err != nil {
+			return err
+		}
+	}
+}
+
+// PartnerWatch implements [database.PartnerWatch] with a connection to the standby's server.
+type PartnerWatch struct {
+	Host  *Host
+	There *Session
+	// Written is a query for the primary's position, as the column "at".
+	Written string
+	// Applied has the standby wait a while for that position, and reports whether it is applied.
+	Applied func(ctx context.Context, at string) (bool, error)
+}
+
+// AwaitApplied implements [database.PartnerWatch].
+func (w *PartnerWatch) AwaitApplied(ctx context.Context) error {
+	c, err := w.Host.Session(ctx)
+	if err != nil {
+		return err
+	}
+	written, err := c.Row(ctx, w.Written)
+	c.Close()
+	for applied := false; !applied && err == nil; {
+		applied, err = w.Applied(ctx, written["at"])
+	}
+	if err != nil {
+		return fmt.Errorf("read the synchronous standby's applied position: %w", err)
+	}
+	return nil
+}
+
+// Close implements [database.PartnerWatch]. The connection is parked, so that this server can follow
+// the standby without a new login.
+func (w *PartnerWatch) Close() {
+	w.There.again = true
+	w.There.Close()
 }

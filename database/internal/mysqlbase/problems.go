@@ -85,12 +85,6 @@ func ReplicaProblems(r map[string]string, word string) []database.Problem {
 	return out
 }
 
-// LeftOut finds databases whose changes aren't logged, in the answer to a statement.
-func (c *Session) LeftOut(ctx context.Context, status string) ([]database.Problem, error) {
-	log, err := c.Row(ctx, status)
-	return LogFilters(log, false), err
-}
-
 // LogFilters finds databases whose changes aren't logged, in the status of the log. On the writer
 // that is a gap.
 func LogFilters(status map[string]string, writer bool) []database.Problem {

@@ -3,7 +3,6 @@ package mysqlbase
 import (
 	"context"
 	"fmt"
-	"net/netip"
 	"strconv"
 	"sync"
 	"time"
@@ -142,14 +141,14 @@ func (h *Host) knock(ctx, caller context.Context, peer database.Peer, config *my
 // SqueezeReceiverIn has a replica's receiver connect at once after its source has made room, if
 // that was full. It would try again only in a second, and clients are faster. Stop and start are the
 // statements for the receiver alone: with its applier running, a replica keeps what it has received.
-func (h *Host) SqueezeReceiverIn(ctx context.Context, c *Session, errno string, source netip.AddrPort, stop, start string) error {
-	if errno != strconv.Itoa(errTooManyConnections) {
+func (h *Host) SqueezeReceiverIn(ctx context.Context, c *Session, status map[string]string, stop, start string) error {
+	if status["last_io_errno"] != strconv.Itoa(errTooManyConnections) {
 		return nil
 	}
 	if err := c.Exec(ctx, stop); err != nil {
 		return err
 	}
-	unasked := h.accounts.AskForRoom(ctx, source)
+	unasked := h.accounts.AskForRoom(ctx, Source(status))
 	starting, cancel := Soon(context.WithoutCancel(ctx), time.Second) // also for a caller that has given up
 	defer cancel()
 	err := c.Exec(starting, start)

@@ -87,7 +87,7 @@ func (h *Host) OnTrial() bool { return h.onTrial.Load() }
 // Restoring is what differs between the two servers in a restore.
 type Restoring struct {
 	// Ready makes a data directory of what the command left, without the identity of its source.
-	Ready func(context.Context, Origin) error
+	Ready func(*os.Root, Origin) error
 	// Compare fails unless the writer's log goes on from the running server's data.
 	Compare func(context.Context, Origin) error
 	// Stop ends replication.
@@ -107,7 +107,12 @@ func (h *Host) Restore(ctx context.Context, server database.Server, swap local.E
 		if err := b.Describe(ctx, &o); err != nil { // the old server runs on if the writer is gone by now
 			return err
 		}
-		return r.Ready(ctx, o)
+		return swap.InFresh(func(dir *os.Root) error {
+			if err := cmp.Or(backup.Need(dir, swap.Vital, h.kind.Name), NeedWhole(dir)); err != nil {
+				return err
+			}
+			return r.Ready(dir, o)
+		})
 	}
 	err := h.replace(ctx, server, swap, h.IsEmpty, receive, func() error {
 		h.onTrial.Store(true)
@@ -142,15 +147,11 @@ func (h *Host) catchUp(ctx context.Context, b database.Backup, r Restoring) erro
 	if err != nil {
 		return err
 	}
-	become := func(id string) error {
+	for _, id := range []string{strconv.FormatUint(uint64(rand.Uint32()|1<<31), 10), own["id"]} {
 		if err := r.Stop(ctx); err != nil {
 			return err
 		}
-		_, err := Once(ctx, h.Session, "SET GLOBAL server_id = "+id)
-		return err
-	}
-	for _, id := range []string{strconv.FormatUint(uint64(rand.Uint32()|1<<31), 10), own["id"]} {
-		if err := become(id); err != nil {
+		if _, err := Once(ctx, h.Session, "SET GLOBAL server_id = "+id); err != nil {
 			return err
 		}
 		if err := b.CatchUp(ctx); err != nil {

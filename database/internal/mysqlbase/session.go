@@ -1,6 +1,7 @@
 package mysqlbase
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"database/sql/driver"
@@ -8,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/go-sql-driver/mysql"
 
@@ -21,7 +23,7 @@ const lockWait = 1
 // Error numbers, which are the same on both servers.
 const (
 	ErrLockWait     = 1205
-	ErrNoSuchThread = 1094
+	errNoSuchThread = 1094
 	errNoSchema     = 1049
 	errNoTable      = 1146
 )
@@ -53,7 +55,7 @@ func (c *Session) Unlogged(ctx context.Context) error {
 	return c.Exec(ctx, "SET SESSION sql_log_bin = 0")
 }
 
-// Owns reports whether a session is ours. Another life of the server counts from the beginning.
+// Owns reports whether a session is ours. Another incarnation of the server counts from the beginning.
 func (h *Host) Owns(id string, of local.Process) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -163,12 +165,12 @@ func read(ctx context.Context, from *sql.Conn, query string, args ...any) ([]map
 	return out, rows.Err()
 }
 
-// Pairs are two columns as names, in lower case, and values.
+// Pairs maps names, in lower case, to values. It also reads SHOW STATUS and SHOW VARIABLES.
 func (c *Session) Pairs(ctx context.Context, query string, args ...any) (map[string]string, error) {
 	rows, err := c.Rows(ctx, query, args...)
 	out := map[string]string{}
 	for _, r := range rows {
-		out[strings.ToLower(r["name"])] = r["value"]
+		out[strings.ToLower(cmp.Or(r["name"], r["variable_name"]))] = r["value"]
 	}
 	return out, err
 }
@@ -201,4 +203,122 @@ func OnOff(on bool) string {
 		return "ON"
 	}
 	return "OFF"
+}
+
+const (
+	// killTime is how long a step waits for the end of a statement that it has given up.
+	killTime = 500 * time.Millisecond
+	// strayTime is how long a step's statement that was given up may hold its connection.
+	strayTime = 30 * time.Second
+)
+
+// run runs a statement until it ends or ctx does. The driver would close the connection then, so a
+// kept one gets a context that lives on. The results of do are the caller's only without an error.
+func (c *Session) run(ctx context.Context, do func(context.Context) error) error {
+	if c.host == nil {
+		return do(ctx)
+	}
+	if c.stray != nil {
+		select {
+		case <-c.stray:
+		case <-ctx.Done():
+		}
+	}
+	if ctx.Err() != nil { // no statement is sent late
+		return context.Cause(ctx)
+	}
+	var err error
+	ended := make(chan struct{})
+	running, abort := context.WithCancel(c.host.kept.life)
+	c.host.kept.start(func() {
+		defer close(ended)
+		defer abort()
+		err = do(running)
+	})
+	select {
+	case <-ended:
+		return err
+	case <-ctx.Done():
+		c.giveUp(ended, abort)
+		return context.Cause(ctx)
+	}
+}
+
+// giveUp leaves a statement to the background, which ends it in the server where that is wanted.
+func (c *Session) giveUp(ended <-chan struct{}, abort func()) {
+	stray, l := make(chan struct{}), c.link.lane
+	c.stray = stray
+	c.host.kept.start(func() {
+		defer close(stray)
+		if l.yields {
+			defer time.AfterFunc(strayTime, abort).Stop()
+		}
+		for c.kills {
+			c.killQuery(ended)
+			select {
+			case <-ended:
+				return
+			case <-time.After(time.Second): // it may not have begun yet
+			}
+		}
+		<-ended
+	})
+	if c.kills && l.yields { // a check has no time
+		select {
+		case <-stray:
+		case <-time.After(killTime):
+		}
+	}
+}
+
+// killQuery waits for the server's answer however long that takes: a late KILL would end a later statement.
+func (c *Session) killQuery(ended <-chan struct{}) {
+	life := c.host.kept.life
+	ctx, cancel := context.WithTimeout(life, time.Second)
+	defer cancel()
+	second, err := c.host.take(ctx, c.host.lanes.quick, false)
+	if err != nil {
+		return
+	}
+	defer second.Close()
+	select {
+	case <-ended: // perhaps with the server, and the next one uses the number again
+	default:
+		_ = second.Exec(life, fmt.Sprintf("KILL QUERY %d", c.link.id)) // if it fails, the session is gone
+	}
+}
+
+// Close gives the connection back, as soon as its statement has ended and its transaction is rolled
+// back: the server would refuse to change read_only within one.
+func (c *Session) Close() {
+	if c.closed {
+		return
+	}
+	c.closed = true
+	switch {
+	case c.host == nil && (c.again || c.link.hard):
+		c.park(c.link)
+		return
+	case c.host == nil:
+		c.link.close()
+		return
+	}
+	k, l := c.host.kept, c.link.lane
+	if c.stray == nil && (!c.began || c.spent) {
+		k.giveBack(c.link, !c.spent)
+		<-l.turns
+		return
+	}
+	if l.yields {
+		<-l.turns
+	}
+	k.start(func() {
+		if c.stray != nil {
+			<-c.stray
+		}
+		_, err := c.ExecContext(k.life, "ROLLBACK AND NO CHAIN NO RELEASE") // it also takes a KILL that came too late
+		if k.giveBack(c.link, err == nil && !c.spent); !l.yields {
+			<-l.turns
+		}
+	})
 }

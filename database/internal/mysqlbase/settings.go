@@ -58,13 +58,9 @@ func (h *Host) Settings(ctx context.Context, tlsQuestion string) ([]database.Set
 	for i, name := range names {
 		quoted[i] = Quote(name)
 	}
-	rows, err := c.Rows(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name IN ("+strings.Join(quoted, ", ")+", 'ssl_ca', 'ssl_capath', 'bind_address')")
+	values, err := c.Pairs(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name IN ("+strings.Join(quoted, ", ")+", 'ssl_ca', 'ssl_capath', 'bind_address')")
 	if err != nil {
 		return nil, err
-	}
-	values := map[string]string{}
-	for _, r := range rows {
-		values[r["variable_name"]] = r["value"]
 	}
 	if limit, err := strconv.Atoi(values["max_connections"]); err == nil {
 		values["max_connections"] = strconv.Itoa(h.operatorsLimit(limit))

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/runner"
-	"github.com/solevip/solevip/database/local"
 )
 
 const (
@@ -64,17 +62,13 @@ type logSize struct {
 
 // sizeOfLog is that of the newest binary log. The server would tell it only with the log's lock.
 func (h *Host) sizeOfLog(index string) logSize {
-	resolve := func(path string) string {
-		if filepath.IsAbs(path) {
-			return path
-		}
-		return filepath.Join(h.o.Data, path)
+	files, _ := h.logs(index) // without them, no commit counts as large
+	if len(files) == 0 {
+		return logSize{}
 	}
-	list, _ := local.OwnerOf(h.o.Data).ReadFile(resolve(index)) // without it, no commit counts as large
-	files := strings.TrimSpace(string(list))
-	newest := files[strings.LastIndexByte(files, '\n')+1:]
-	info, err := os.Stat(resolve(newest))
-	if err != nil || newest == "" {
+	newest := files[len(files)-1]
+	info, err := os.Stat(newest)
+	if err != nil {
 		return logSize{}
 	}
 	return logSize{newest, info.Size()}
@@ -116,22 +110,22 @@ func (s *stalls) judge(now time.Time, a Activity, log logSize) database.Stall {
 	if now.Sub(s.failedAt) > failureLasts {
 		failed = database.OnUnknown
 	}
-	own := find(a.Threads, func(t map[string]string) bool { return t["id"] == s.session && t["command"] != "Sleep" })
-	inQueue := find(a.Threads, func(t map[string]string) bool { return t["info"] == HeartbeatCommit && lockOf(t) == "" }) != nil
+	own := First(a.Threads, func(t map[string]string) bool { return t["id"] == s.session && t["command"] != "Sleep" })
+	inQueue := First(a.Threads, func(t map[string]string) bool { return t["info"] == HeartbeatCommit && lockIn(t["state"]) == "" }) != nil
 	// The queue comes before a lock: a backup's lock waits for the commits in it, and the heartbeat
 	// for that lock.
 	switch queues := inQueue || stands; {
 	case own == nil && !inQueue && failed == database.OnUnknown:
 		return database.Stall{}
-	case queues && find(a.Threads, awaitsPartner) != nil:
+	case queues && First(a.Threads, AwaitsAck) != nil:
 		return database.Stall{On: database.OnPartner, Detail: "no acknowledgement from the synchronous standby"}
-	case a.FullDisk != "" && (queues || lockOf(own) == "" && failed != database.OnLock):
+	case a.FullDisk != "" && (queues || lockIn(own["state"]) == "" && failed != database.OnLock):
 		return database.Stall{On: database.OnStorage, Detail: "no free space on the disk of " + a.FullDisk}
 	case queues && large:
 		return database.Stall{On: database.OnQueue, Detail: "a large commit is ahead in the queue"}
 	case queues || failed == database.OnStorage:
 		return database.Stall{On: database.OnStorage, Detail: "a write to the binary log or the redo log has not finished"}
-	case lockOf(own) != "" || failed == database.OnLock:
+	case lockIn(own["state"]) != "" || failed == database.OnLock:
 		return database.Stall{On: database.OnLock, Detail: "a lock is held by " + cmp.Or(s.holder, "another session, such as a backup")}
 	}
 	return database.Stall{On: database.OnServer, Detail: "no lock wait is visible in the server"}
@@ -157,7 +151,7 @@ func (s *stalls) noteQueue(a Activity) (stands bool) {
 	before, same := s.queued, s.commits == a.Commits
 	s.queued, s.commits = nil, a.Commits
 	for _, t := range a.Threads {
-		if state := strings.ToLower(t["state"]); state == "commit" || state == "waiting for handler commit" || awaitsPartner(t) {
+		if state := strings.ToLower(t["state"]); state == "commit" || state == "waiting for handler commit" || AwaitsAck(t) {
 			s.queued = append(s.queued, t["id"])
 			// Reads pass through these states, too, but in no time.
 			stands = stands || same && slices.Contains(before, t["id"]) && t["time"] != "0"
@@ -166,20 +160,22 @@ func (s *stalls) noteQueue(a Activity) (stands bool) {
 	return stands
 }
 
-func find(threads []map[string]string, is func(map[string]string) bool) map[string]string {
+// First returns the first row that matches, or nil.
+func First(threads []map[string]string, is func(map[string]string) bool) map[string]string {
 	if i := slices.IndexFunc(threads, is); i >= 0 {
 		return threads[i]
 	}
 	return nil
 }
 
-func awaitsPartner(thread map[string]string) bool {
+// AwaitsAck reports whether a session waits for a replica's acknowledgement.
+func AwaitsAck(thread map[string]string) bool {
 	return strings.Contains(thread["state"], "semi-sync ACK")
 }
 
-// lockOf is the lock for which a session waits, or "". A wait for a row shows no such state.
-func lockOf(thread map[string]string) string {
-	lock, waits := strings.CutPrefix(thread["state"], "Waiting for ")
+// lockIn is the lock that a session's state names, or "". A wait for a row shows no such state.
+func lockIn(state string) string {
+	lock, waits := strings.CutPrefix(state, "Waiting for ")
 	if waits && (strings.HasSuffix(lock, " lock") || lock == "table flush") {
 		return lock
 	}
@@ -211,7 +207,7 @@ func (h *Host) findHolder(ctx context.Context) error {
 		if err != nil && !Refused(err) {
 			return err
 		}
-		if holder := find(rows, func(r map[string]string) bool { return r["id"] != "" && !h.Owns(r["id"], process) }); holder != nil {
+		if holder := First(rows, func(r map[string]string) bool { return r["id"] != "" && !h.Owns(r["id"], process) }); holder != nil {
 			h.stalls.mu.Lock()
 			defer h.stalls.mu.Unlock()
 			h.stalls.holder = "session " + holder["id"]

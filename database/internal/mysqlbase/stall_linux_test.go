@@ -21,7 +21,7 @@ func TestTheLogsIndexIsReadAsTheServersUser(t *testing.T) {
 		t.Fatal(err)
 	}
 	h := &Host{o: &Options{Data: at("data")}}
-	for index, want := range map[string]logSize{"own.index": {"./log.000002", 7}, "linked.index": {}} {
+	for index, want := range map[string]logSize{"own.index": {at("data/log.000002"), 7}, "linked.index": {}} {
 		if got := h.sizeOfLog(index); got != want {
 			t.Errorf("%s gives %v, not %v", index, got, want)
 		}

@@ -10,9 +10,6 @@ import (
 	"github.com/solevip/solevip/database/internal/runner"
 )
 
-// pause is between two looks at something that will happen soon.
-const pause = poll.Longest
-
 // Until is [poll.Until].
 func Until(ctx context.Context, try func() (bool, error)) error { return poll.Until(ctx, try) }
 

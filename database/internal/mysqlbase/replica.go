@@ -2,11 +2,60 @@ package mysqlbase
 
 import (
 	"cmp"
+	"net"
+	"net/netip"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/text/private"
 )
+
+// smallBacklog is about 10,000 small transactions, which a replica that syncs each commit applies
+// within half a minute.
+const smallBacklog = 4 << 20
+
+// slowDDL matches statements whose size in the log says nothing about how long they take.
+var slowDDL = regexp.MustCompile(`(?is)^(\s|/\*.*?\*/)*(ALTER|OPTIMIZE|REPAIR|CREATE\s+(\w+\s+)?INDEX)\b`)
+
+// Replay says what a promotion would find on a replica, from its status and its process list.
+// Paused says that the SQL thread was stopped without an error, and can be started again.
+func Replay(status map[string]string, threads []map[string]string, paused bool) (r database.Replay) {
+	runsDDL := func(t map[string]string) bool { return t["user"] == "system user" && slowDDL.MatchString(t["info"]) }
+	if status == nil || slices.ContainsFunc(threads, runsDDL) {
+		return r
+	}
+	if r.Blocked = BlockedApplier(threads); paused {
+		r.Blocked = "the replication SQL thread was stopped"
+	}
+	bytes, known := unappliedBytes(status)
+	r.SmallBacklog = known && bytes <= smallBacklog
+	return r
+}
+
+// unappliedBytes is an upper bound on the part of the relay log that is not applied yet.
+func unappliedBytes(status map[string]string) (bytes int64, known bool) {
+	end, at := column(status, "read_source_log_pos"), column(status, "exec_source_log_pos")
+	if column(status, "source_log_file") != column(status, "relay_source_log_file") {
+		end, at = status["relay_log_space"], status["relay_log_pos"]
+	}
+	received, err1 := strconv.ParseInt(end, 10, 64)
+	applied, err2 := strconv.ParseInt(at, 10, 64)
+	return received - applied, err1 == nil && err2 == nil
+}
+
+// column reads a replica's status by MySQL's name. MariaDB has "master" for "source".
+func column(status map[string]string, name string) string {
+	return cmp.Or(status[name], status[strings.Replace(name, "source", "master", 1)])
+}
+
+// Source is the address in a replica's status. It is invalid where that is a name.
+func Source(status map[string]string) netip.AddrPort {
+	at, _ := netip.ParseAddrPort(net.JoinHostPort(column(status, "source_host"), column(status, "source_port")))
+	return at
+}
 
 // An applier's error quotes the statement or the value that it failed on. So no row of a [Session]
 // has such a message in its column: see [withholdErrors].

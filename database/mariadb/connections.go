@@ -84,45 +84,16 @@ func (db *connections) forWriting(ctx context.Context, take func(context.Context
 	return c, nil
 }
 
-func (db *connections) factsAndPassword(ctx context.Context) (f facts, password string, err error) {
-	c, err := db.session(ctx)
-	if err != nil {
-		return f, "", err
-	}
-	defer c.Close()
-	if password, err = c.Password(ctx); err == nil {
-		f, err = c.facts(ctx)
-	}
-	return f, password, err
-}
-
 // logIn connects to the primary as a member. While the password is in the table, a primary of an
 // older release has no such account, and neither has a member that connects from another address.
 func (db *connections) logIn(ctx context.Context, c *session, primary database.Peer) (*session, error) {
-	tabled, err := c.Password(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return db.wrap(db.host.LogIn(ctx, tabled, primary, memberAccount))
+	return db.wrap(db.host.Remote(ctx, c.Session, primary, memberAccount))
 }
 
 // facts reads them without using the connections that are reserved for checks.
 func (db *connections) facts(ctx context.Context) (out facts, err error) {
 	err = db.withFacts(ctx, func(_ *session, f facts) error { out = f; return nil })
 	return out, err
-}
-
-// dial connects to a member. It holds no connection to this server while the login takes place.
-func (db *connections) dial(ctx context.Context, member database.Peer) (*session, error) {
-	c, err := db.session(ctx)
-	if err != nil {
-		return nil, err
-	}
-	password, err := c.Password(ctx)
-	if c.Close(); err != nil {
-		return nil, err
-	}
-	return db.wrap(db.host.LogIn(ctx, password, member))
 }
 
 // meanwhile runs do, and calls other periodically until do returns.

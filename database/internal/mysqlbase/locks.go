@@ -3,13 +3,84 @@ package mysqlbase
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/solevip/solevip/database/internal/poll"
 )
 
+// Lock is a kind of lock that backups take on the whole server.
+type Lock struct {
+	// Holders is a query for the ids of the sessions that hold it, or wait for it. The server may
+	// lack that table, or leave it empty.
+	Holders string
+	// Probe finds out in any case whether it is held, and leaves nothing behind.
+	Probe func(context.Context, *Session) (held bool, err error)
+}
+
+// Blocked is a [Lock.Probe] by statements that wait for the lock. Their table need not exist.
+func Blocked(statements ...string) func(context.Context, *Session) (bool, error) {
+	return func(ctx context.Context, c *Session) (bool, error) {
+		err := c.Do(ctx, statements...)
+		if Is(err, ErrLockWait) || Missing(err) {
+			return !Missing(err), nil
+		}
+		c.spent = c.spent || err != nil && !Refused(err) // it may have got the lock, and not released it
+		return false, err
+	}
+}
+
+// holders finds the clients that hold a lock, or else those that may. It may be held although there are none.
+func (c *Session) holders(ctx context.Context, l Lock, clients []thread) (out []thread, held bool, err error) {
+	if out = c.shown(ctx, l.Holders, clients); len(out) > 0 {
+		return out, true, nil
+	}
+	if held, err = l.Probe(ctx, c); !held {
+		return nil, false, err
+	}
+	return c.mayBackUp(ctx, clients), true, nil
+}
+
+// shown are the clients that a query names by id. Without an answer there are none.
+func (c *Session) shown(ctx context.Context, query string, clients []thread) []thread {
+	rows, _ := c.Rows(ctx, query)
+	return those(clients, func(t thread) bool {
+		return slices.ContainsFunc(rows, func(r map[string]string) bool { return r["id"] == t.id })
+	})
+}
+
+// mayBackUp are the clients whose account has a right to lock the server, other than by a role.
+func (c *Session) mayBackUp(ctx context.Context, clients []thread) []thread {
+	rows, _ := c.Rows(ctx, "SELECT grantee FROM information_schema.user_privileges WHERE privilege_type IN ('RELOAD', 'FLUSH_TABLES', 'BACKUP_ADMIN')") // it is only a guess
+	return those(clients, func(t thread) bool {
+		return slices.ContainsFunc(rows, func(r map[string]string) bool { return strings.HasPrefix(r["grantee"], "'"+t.user+"'@") })
+	})
+}
+
+// Backup names the session that holds a lock, or is "" while none does. It doesn't guess, so the
+// text stays while the lock does.
+func (h *Host) Backup(ctx context.Context, c *Session, l Lock) (string, error) {
+	if held, err := l.Probe(ctx, c); !held {
+		return "", err
+	}
+	_, clients, err := h.threads(ctx, c)
+	return oneOf(c.shown(ctx, l.Holders, clients)), err
+}
+
+// oneOf names the session that holds a lock, as far as the server shows it.
+func oneOf(suspects []thread) string {
+	var names []string
+	for _, t := range suspects[:min(len(suspects), 3)] {
+		names = append(names, t.String())
+	}
+	if len(suspects) == 0 || len(suspects) > len(names) {
+		names = append(names, "another session")
+	}
+	return strings.Join(names, " or ")
+}
+
 const (
-	// unblockEvery is how often a take-over looks for sessions in its way. It ends them when it has
+	// unblockEvery is how often a promotion looks for sessions in its way. It ends them when it has
 	// found itself blocked twice in a row, so a short query goes unharmed.
 	unblockEvery = 200 * time.Millisecond
 	// guessTime is how long it only ends the sessions that are likely to hold the lock.
@@ -34,7 +105,7 @@ const tableHolders = `SELECT holder.processlist_id AS id FROM performance_schema
 	WHERE wanted.lock_status = 'PENDING' AND (wanted.lock_type <> 'SHARED_WRITE' OR held.lock_type <> 'SHARED_READ')`
 
 // TakeOver runs apply on a replica, and meanwhile ends the clients' sessions that block its applier.
-// It also ends the holders of a lock that would keep the server from opening, or from writing.
+// It also ends the holders of a lock that would block the promotion, or later writes.
 func (h *Host) TakeOver(ctx context.Context, c *Session, inTheWay Lock, apply func() error) error {
 	watching, stop := context.WithCancel(ctx)
 	done := make(chan struct{})
@@ -46,8 +117,8 @@ func (h *Host) TakeOver(ctx context.Context, c *Session, inTheWay Lock, apply fu
 	if err := apply(); err != nil {
 		return err
 	}
-	for began := time.Now(); time.Since(began) < lockTime && ctx.Err() == nil; time.Sleep(pause) {
-		if held, _ := inTheWay.Probe(ctx, c); !held { // the server has all writes, so it opens even if this fails
+	for began := time.Now(); time.Since(began) < lockTime && ctx.Err() == nil; time.Sleep(poll.Longest) {
+		if held, _ := inTheWay.Probe(ctx, c); !held { // the server has all writes, so it is promoted even if this fails
 			break
 		}
 	}
@@ -91,7 +162,7 @@ func (h *Host) unblockOnce(ctx context.Context, inTheWay Lock, since *time.Time)
 	return c.disconnect(ctx, suspects)
 }
 
-// blockers names the lock that a take-over waits for, or "", and the clients that may hold it.
+// blockers names the lock that a promotion waits for, or "", and the clients that may hold it.
 func (c *Session) blockers(ctx context.Context, inTheWay Lock, all, clients []thread) (lock string, suspects []thread) {
 	for _, t := range those(all, thread.isApplier) {
 		switch lock = t.awaitedLock(); {

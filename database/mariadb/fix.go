@@ -1,0 +1,62 @@
+package mariadb
+
+import (
+	"context"
+	"errors"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/relaysync"
+)
+
+// fix stops both threads of a replica only for a new login.
+func (re *replication) fix(ctx context.Context) error {
+	return re.db.withFacts(ctx, func(c *session, f facts) (err error) {
+		for _, r := range f.brokenRules() {
+			if r.fixable {
+				err = errors.Join(err, c.Exec(ctx, r.statement()))
+			}
+		}
+		if f.waitsAsReplica() {
+			err = errors.Join(err, re.db.setSemiSync(ctx, false))
+		}
+		return errors.Join(err, re.fixApplier(ctx, c, f), re.fixAccount(ctx, c, f),
+			re.optionFile.relaySync.Mend(ctx, func() error { return re.fixRelaySync(ctx, c, f) }))
+	})
+}
+
+func (re *replication) fixApplier(ctx context.Context, c *session, f facts) error {
+	switch r := f.replica; {
+	case !r.receives() || len(f.filters()) > 0:
+		return nil
+	case re.sqlThread.mayStepOver(f):
+		return re.sqlThread.stepOver(ctx, c, f)
+	case r.paused():
+		return c.Exec(ctx, "START SLAVE SQL_THREAD")
+	case r.limited():
+		return c.Do(ctx, "STOP SLAVE SQL_THREAD", "START SLAVE SQL_THREAD")
+	}
+	return nil
+}
+
+// fixRelaySync gives the running server the value of its next start, unless somebody has set
+// another.
+func (re *replication) fixRelaySync(ctx context.Context, c *session, f facts) error {
+	if err := re.optionFile.removeRelaySync(); err != nil || f.set[relaysync.Variable] != "1" {
+		return err
+	}
+	value, err := relaysync.Configured(ctx, f.process.ID, "--mysqld")
+	if err != nil {
+		return err
+	}
+	return c.Exec(ctx, "SET GLOBAL "+relaysync.Variable+" = "+value)
+}
+
+// fixAccount gives a replica a new login only while it has no lag, because the change discards its
+// relay log and starts a new incarnation.
+func (re *replication) fixAccount(ctx context.Context, c *session, f facts) error {
+	outdated, err := re.host.MendAccount(ctx, c.Session)
+	if err != nil || !outdated || !f.replica.receives() || f.replica["seconds_behind_master"] != "0" {
+		return err
+	}
+	return re.follow(ctx, database.Peer{Node: "the primary", Address: f.replica.source()}, f.set["rpl_semi_sync_slave_enabled"] == "ON")
+}
