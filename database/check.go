@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
@@ -14,7 +15,7 @@ func (k *Keeper) check(ctx context.Context) State {
 	defer cancel()
 	e := control.Observed{Observe: k.send(control.CheckBegan{}).(control.Observe)}
 	s := k.o.Server.Look(ctx)
-	if k.prover != nil && e.IsReplica(s) {
+	if e.State = s.forMachine(); k.prover != nil && e.IsReplica(e.State) {
 		e.Reading = k.readHeartbeats(ctx, e.Primary())
 	}
 	if ctx.Err() != nil && errors.Is(context.Cause(ctx), context.Canceled) {
@@ -23,7 +24,7 @@ func (k *Keeper) check(ctx context.Context) State {
 	if server, can := k.o.Server.(Killable); can && !s.Up && s.Process == ProcessRuns {
 		e.KillCommand = server.KillCommand()
 	}
-	e.State, e.Stop = s, k.stopped() // last, because a stop is noted before the server ends
+	e.Stop = dbstate.Stop(k.stopped()) // last, because a stop is noted before the server ends
 	k.send(e)
 	if s.Up {
 		k.responded.send()
@@ -48,7 +49,7 @@ func (k *Keeper) readHeartbeats(ctx context.Context, primary proof.Side) control
 	ctx, cancel := context.WithTimeout(ctx, control.SlowHeartbeat)
 	defer cancel()
 	row, err := k.prover.LastHeartbeat(ctx)
-	out := control.Reading{Applied: row, Received: row.Number, Err: err}
+	out := control.Reading{Applied: dbstate.Heartbeat(row), Received: row.Number, Err: err}
 	if err != nil || primary.Position == "" || primary.Applied <= row.Number {
 		return out
 	}

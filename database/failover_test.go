@@ -19,7 +19,7 @@ var ready = proof.Facts{Up: true, Source: "db1", Receiving: true, Acknowledges: 
 
 // partnerSays tells the keeper of a report of its partner.
 func (b *proving) partnerSays(f proof.Facts, change func(*Standing)) {
-	g := b.view().Standing()
+	g := *b.standing.Load()
 	g.Members = slices.Clone(g.Members)
 	g.Members[1].Told.Facts, g.Members[1].Fresh = f.String(), true
 	if change != nil {
@@ -428,5 +428,21 @@ func TestASilentWriterGetsItsPatienceAnewWhenItsWitnessWasInterrupted(t *testing
 				}
 			})
 		})
+	}
+}
+
+// The daemon asks from the loop that Changed posts to.
+func TestAskingForTheFaultNeverCallsBack(t *testing.T) {
+	now, calls, g := time.Hour, 0, serving
+	k := NewKeeper(Options{Server: &server{state: State{Process: ProcessRuns}}, Clock: func() time.Duration { return now }, Changed: func() { calls++ }})
+	g.Self, g.Members = "db1", []Member{one, two}
+	k.Tell(g)
+	k.Inherit(3)
+	k.check(t.Context())
+	for calls = 0; k.Fault() == "" && now < 2*time.Hour; {
+		now += time.Second
+	}
+	if k.Fault() == "" || calls > 0 {
+		t.Errorf("the fault is %q, after %d calls", k.Fault(), calls)
 	}
 }

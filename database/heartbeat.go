@@ -8,6 +8,7 @@ import (
 
 	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/database/internal/runner"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
@@ -56,7 +57,7 @@ func (k *Keeper) commitHeartbeat(ctx context.Context) {
 	if err != nil && ctx.Err() != nil {
 		err = context.Canceled
 	}
-	if k.send(control.HeartbeatEnded{Outcome: outcome(err), Row: row, Position: position}) == (control.LogFailure{}) {
+	if k.send(control.HeartbeatEnded{Outcome: outcome(err), Row: dbstate.Heartbeat(row), Position: position}) == (control.LogFailure{}) {
 		k.o.Log.Info("solevip's periodic test write (heartbeat) failed on the primary", "error", err)
 	}
 }
@@ -68,13 +69,13 @@ func (k *Keeper) lastRow(ctx context.Context) (Heartbeat, error) {
 	if err != nil {
 		return row, err
 	}
-	row, older := m.CompareRow(row)
+	last, older := m.CompareRow(dbstate.Heartbeat(row))
 	if older != "" {
-		if s := k.check(ctx); !s.Up || !m.SameServer(s) {
+		if s := k.check(ctx); !s.Up || !m.SameServer(s.forMachine()) {
 			return row, k.reject(s, older)
 		}
 	}
-	return row, nil
+	return Heartbeat(last), nil
 }
 
 // verifyRow rejects older data on a writable server. A row that can't be read delays nothing.

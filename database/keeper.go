@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"io"
 	"log/slog"
 	"sync"
@@ -99,7 +98,7 @@ func NewKeeper(o Options) *Keeper {
 
 // Tell passes on the group's state in the ledger.
 func (k *Keeper) Tell(g Standing) {
-	k.record(control.Recorded{Standing: g})
+	k.record(control.Recorded{Standing: g.forMachine()})
 	k.recorded.send()
 }
 
@@ -139,7 +138,7 @@ func (k *Keeper) dispatch(now time.Duration, e control.Event, start func(control
 		case control.SetTimer:
 			k.timers[a.Timer].Reset(a.After)
 		case control.Expect:
-			k.prover.Expect(a.Expected)
+			k.prover.Expect(expectedOf(a))
 		default:
 			start(a)
 		}
@@ -170,24 +169,4 @@ func (k *Keeper) tick() time.Duration {
 func (k *Keeper) enter(p control.Phase) (leave func()) {
 	k.record(control.Began{Phase: p})
 	return func() { k.record(control.Ended{Phase: p}) }
-}
-
-// outcome classifies an error for the machine.
-func outcome(err error) control.Outcome {
-	out := control.Outcome{Err: err}
-	switch _, refused := errors.AsType[*LoginError](err); {
-	case errors.Is(err, context.Canceled):
-		out.Cause = control.Cancelled
-	case errors.Is(err, ErrNotInForce):
-		out.Cause = control.NotInForce
-	case errors.Is(err, ErrUnconfirmed):
-		out.Cause = control.Unconfirmed
-	case errors.Is(err, ErrNotLogged):
-		out.Cause = control.NotLogged
-	case errors.Is(err, ErrNotSetUp):
-		out.Cause = control.NotSetUp
-	case refused:
-		out.Cause = control.LoginRefused
-	}
-	return out
 }

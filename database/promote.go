@@ -8,6 +8,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // swapTime is how long clients wait for the previous primary to become the standby.
@@ -100,7 +101,7 @@ func (k *Keeper) verifyComplete(ctx context.Context, s State) error {
 	if s.Copy == "" {
 		s.Copy = k.check(ctx).Copy
 	}
-	if why := k.view().WhyIncomplete(row, s.Copy); why != "" {
+	if why := k.view().WhyIncomplete(dbstate.Heartbeat(row), s.Copy); why != "" {
 		return k.reject(s, why)
 	}
 	return nil
@@ -111,14 +112,14 @@ func (k *Keeper) reject(s State, why string) error {
 	if !s.Up {
 		return errors.New("the database server is not responding")
 	}
-	k.send(control.DataRejected{State: s, Why: why})
+	k.send(control.DataRejected{State: s.forMachine(), Why: why})
 	return errors.New(why)
 }
 
 // promoteOrRestoreStandby promotes a server whose standby the ledger has just dropped; g is from before
 // that. Commits wait until the promotion is done. So if it fails, the standby still has every
 // acknowledged write, and the ledger names it again.
-func (k *Keeper) promoteOrRestoreStandby(ctx context.Context, g Standing, epoch uint64) error {
+func (k *Keeper) promoteOrRestoreStandby(ctx context.Context, g control.Standing, epoch uint64) error {
 	err := k.o.Server.Open(ctx, true)
 	switch {
 	case err == nil && k.o.Never:
@@ -169,7 +170,7 @@ func (k *Keeper) promoteWithStandby(ctx context.Context, epoch uint64, previous 
 }
 
 // awaitFollower returns the member that reports that it acknowledges this server's commits.
-func (k *Keeper) awaitFollower(ctx context.Context, epoch uint64, previous string) (*control.Machine, Member, error) {
+func (k *Keeper) awaitFollower(ctx context.Context, epoch uint64, previous string) (*control.Machine, control.Member, error) {
 	for {
 		now, m := k.o.Clock(), k.view()
 		switch follower, recheck, err := m.Follower(now, epoch, previous); {

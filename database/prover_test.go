@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -66,6 +67,13 @@ type proving struct {
 	mu     sync.Mutex
 	record arbiter.Record
 	newest arbiter.Heartbeat
+
+	standing atomic.Pointer[Standing] // the last that the keeper got
+}
+
+func (b *proving) Tell(g Standing) {
+	b.standing.Store(&g)
+	b.Keeper.Tell(g)
 }
 
 // newProving begins with the ledger's data, at epoch 3. Both copies are trusted, and have heartbeat 50.

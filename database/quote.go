@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/text/private"
 )
 
 // Quote is the message of a server or a program that may hold rows or statements.

@@ -75,7 +75,7 @@ func (k *Keeper) RebuildFrom(ctx context.Context, get func() (io.ReadCloser, err
 var errRebuilding = errors.New("another rebuild is running on this node; solevip db status shows its progress")
 
 // preparing is the phase before the first byte.
-func preparing(g Standing) string {
+func preparing(g control.Standing) string {
 	return g.Data.Writer + " is preparing the base backup (a checkpoint, or a local clone)"
 }
 
@@ -96,7 +96,7 @@ func (k *Keeper) endGap(ctx context.Context, get func() (io.ReadCloser, error)) 
 
 // rebuild has replace put a copy in place that began when the group stood so. Replace may
 // move that moment to when it has proved the copy whole.
-func (k *Keeper) rebuild(ctx context.Context, began *Standing, replace func(context.Context) error) error {
+func (k *Keeper) rebuild(ctx context.Context, began *control.Standing, replace func(context.Context) error) error {
 	if err := k.acquire(ctx); err != nil {
 		return err
 	}
@@ -139,7 +139,7 @@ func (k *Keeper) CheckRebuild(ctx context.Context, backup bool) (dataDir string,
 var ErrCopyNotTrusted = errors.New("the rebuild finished, but the ledger refused to register the new data")
 
 // trustNewCopy forgets what was known of the old data. The copy began when the group stood as g.
-func (k *Keeper) trustNewCopy(ctx context.Context, g Standing) error {
+func (k *Keeper) trustNewCopy(ctx context.Context, g control.Standing) error {
 	k.record(control.Rebuilt{Distrusts: g.Data.Distrusts})
 	k.check(ctx)
 	switch err := k.registerCopy(ctx); {
@@ -171,7 +171,7 @@ func (k *Keeper) rebuildByItself(ctx context.Context, m *control.Machine) error 
 	}
 	defer stream.Close()
 	fork, _ := m.Fork()
-	if err := k.o.Server.(Renewer).Renew(ctx, stream, *m.Errant(), fork); err != nil {
+	if err := k.o.Server.(Renewer).Renew(ctx, stream, *errantIn(m.Errant()), fork); err != nil {
 		return err
 	}
 	return k.trustNewCopy(ctx, g)
@@ -184,7 +184,7 @@ func (k *Keeper) Vouch(ctx context.Context) error {
 	}
 	defer k.release()
 	s := k.check(ctx)
-	if err := k.view().WhyNotVouch(s); err != nil {
+	if err := k.view().WhyNotVouch(s.forMachine()); err != nil {
 		return err
 	}
 	return k.registerCopy(ctx)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -45,10 +46,10 @@ func (k *Keeper) Report() Report {
 	}
 	// A hold also delays the server's greeting.
 	if h := s.Replies; h.Held || h.ReleasedAt != 0 && k.o.Clock() < h.ReleasedAt+loginsRecover {
-		s.Problems = slices.DeleteFunc(s.Problems, func(p Problem) bool { return p.Code == problem.LoginsSlow })
+		s.Problems = slices.DeleteFunc(s.Problems, func(p dbstate.Problem) bool { return p.Code == problem.LoginsSlow })
 	}
 	return Report{
-		State: s.State, At: s.At, Doing: s.Doing, Extra: s.Extra, Stop: s.Stop, Serves: s.Serves, Failed: s.Failed, NotSetUp: s.NotSetUp,
+		State: stateOf(s.State), At: s.At, Doing: s.Doing, Extra: errantIn(s.Errant), Stop: Stop(s.Stop), Serves: s.Serves, Failed: s.Failed, NotSetUp: s.NotSetUp,
 		AnswersHeld: s.Replies.Held, OldestWait: s.OldestWait, Copying: k.copies.progress(), Undecided: s.Undecided,
 	}
 }

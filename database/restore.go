@@ -61,7 +61,7 @@ func (k *Keeper) Restore(ctx context.Context, c RestoreCommand, describe func(ct
 	}
 	defer k.copies.requested.Unlock()
 	m := k.view()
-	began, primary := m.Standing(), m.Primary()
+	began, primary := m.Standing(), Peer(m.Primary())
 	return k.rebuild(ctx, &began, func(ctx context.Context) error {
 		if err := k.readyForBackup(ctx); err != nil {
 			return err
@@ -97,7 +97,7 @@ func (k *Keeper) readyForBackup(ctx context.Context) error {
 	return k.o.Agree(ctx, m.DistrustCommand())
 }
 
-func (k *Keeper) identify(ctx context.Context, g Standing) error {
+func (k *Keeper) identify(ctx context.Context, g control.Standing) error {
 	switch row, err := k.prover.LastHeartbeat(ctx); {
 	case err != nil:
 		return fmt.Errorf("the backup's heartbeat: %w", err)
@@ -140,7 +140,7 @@ func (k *Keeper) catchUp(ctx context.Context, primary Peer) error {
 			} else if err == nil && arrived {
 				return nil
 			} else if err == nil && s.Source.IsValid() && !s.Applying {
-				err = errors.New(cmp.Or(dbstate.FirstProblem(s, func(p Problem) bool { return p.Breaks }), "replay of the primary's log is stopped"))
+				err = errors.New(cmp.Or(dbstate.FirstProblem(s.forMachine(), func(p dbstate.Problem) bool { return p.Breaks }), "replay of the primary's log is stopped"))
 			}
 			if moved = k.o.Clock(); err == nil {
 				failures = 0

@@ -128,6 +128,8 @@ func (k *Keeper) watchTimers(ctx context.Context) {
 			fired = control.AloneAfterTimer
 		case <-k.timers[control.HeartbeatTimer].C:
 			fired = control.HeartbeatTimer
+		case <-k.timers[control.ConfirmTimer].C:
+			fired = control.ConfirmTimer
 		case <-k.timers[control.GapTimer].C:
 			fired = control.GapTimer
 		case <-ctx.Done():

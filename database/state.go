@@ -1,58 +1,188 @@
 package database
 
 import (
-	"github.com/solevip/solevip/database/internal/control"
+	"fmt"
+	"net/netip"
+	"time"
+
 	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/lag"
+	"github.com/solevip/solevip/internal/private"
+	"github.com/solevip/solevip/internal/problem"
 )
 
-// The values that a [Server] reports and takes. Their fields are documented in package dbstate,
-// which the pure packages can import.
-type (
-	// State is what one check found on a server.
-	State = dbstate.State
-	// Problem is something about a server that an operator should know.
-	Problem = dbstate.Problem
-	// Extra describes a server's errant transactions.
-	Extra = dbstate.Extra
-	// Replay is what a promotion would find on a replica.
-	Replay = dbstate.Replay
-	// Process is what the operating system knows of a server that doesn't respond.
-	Process = dbstate.Process
-	// Stall is what the running heartbeat waits for.
-	Stall = dbstate.Stall
-	// Obstacle is the cause of a [Stall].
-	Obstacle = dbstate.Obstacle
-	// Stop says that an operator has stopped the server.
-	Stop = dbstate.Stop
-	// Peer is another node's server.
-	Peer = dbstate.Peer
-	// Expected is what the ledger says of a server's place in its group.
-	Expected = dbstate.Expected
-	// Heartbeat is the row that the primary commits about once a second.
-	Heartbeat = dbstate.Heartbeat
-)
+// State is what one check found on a server.
+type State struct {
+	// Up says that it answers on a connection that solevip keeps. Logins may be slow or refused.
+	Up       bool
+	Writable bool // by clients
+	// Life is a text that changes when the server may have forgotten what it acknowledged as a replica. It holds
+	// neither spaces nor control characters.
+	Life string
+	// Copy identifies this copy of the data: one word that stays through restarts and rewinds, and
+	// changes when the files are replaced or restored. It is "" where that isn't known.
+	Copy string
+	// Position is the end of its log, in the server's notation.
+	Position string
+	// Received changes whenever a replica receives something, also while it applies nothing.
+	Received string
+	// Source is the server that it replicates from, or invalid; Connected says that it receives, Applying that it applies.
+	Source    netip.AddrPort
+	Connected bool
+	Applying  bool
+	Replay    Replay
+	// Acknowledges says that its source may wait for it: see Follow.
+	Acknowledges bool
+	// Renamed says that it doesn't acknowledge only because its source now waits for it under another name.
+	Renamed bool
+	// Lag is how far it is behind its source, or negative where that isn't known.
+	Lag time.Duration
+	// Waits says that commits wait for a replica exactly as solevip set it, Waiting how many do now.
+	Waits   bool
+	Waiting int
+	// Answering are the replicas whose acknowledgement ends a commit, by address. A member that was
+	// proved to connect from another address is listed with that of its [Peer].
+	Answering []netip.Addr
+	// Unsure says why commits may have ended that the standby lacks, until it has confirmed them; which
+	// lock the applier waits for; or which part of the state could not be read.
+	// The standby stays, and isn't shown as able to take over.
+	Unsure   string
+	Version  string
+	Problems []Problem
+	// FullDisk is a directory of the data or the log whose disk has no room left, or "". It is also
+	// set while the server is down.
+	FullDisk string
+	// Backup names a session on a replica whose lock lets the applier work, but would have to be
+	// ended for a promotion.
+	Backup string
+	// Process is set while it isn't up.
+	Process Process
+	// LockedOut says that it isn't up only because it rejects solevip's login. It may serve clients.
+	LockedOut bool
+	// Hangs says that the process runs and provably accepts no client, although old sessions may go on.
+	Hangs bool
+	// Exiting says that the process runs no more of its code, and that the kernel is taking it down.
+	// It has crashed as far as clients are concerned, and can't be started yet.
+	Exiting bool
+	// Stall is set on a primary while a heartbeat is under way.
+	Stall Stall
+	// Commits changes whenever a write was committed, and never without one. It is "" where that
+	// isn't known.
+	Commits string
+	// Log is the position that db status shows. It is nil unless this check has read it.
+	Log *lag.Position
+	// Acks is set on a primary whose replication connections could be read.
+	Acks *dbstate.Acks
+	// Due lists the housekeeping that the server needs and could run now. The tasks that concern
+	// acknowledgements are never listed here: package syncset derives them from Acks.
+	Due []dbstate.Task
+}
 
-// The values of [Process].
+// Replay is what a promotion would find on a replica. The zero value promises nothing.
+type Replay struct {
+	// Blocked names an obstacle to replay that Complete removes: a session, or a pause.
+	// [State.Unsure] may repeat it; any other text there counts as a second obstacle.
+	Blocked string
+	// SmallBacklog says that the received log would take at most about 30 s to replay.
+	SmallBacklog bool
+}
+
+// Process is what the machine knows of a server that doesn't answer.
+type Process int
+
+// What is known of the process. Only ProcessGone proves that a start harms nothing.
 const (
-	ProcessUnknown = dbstate.ProcessUnknown
-	ProcessRuns    = dbstate.ProcessRuns
-	ProcessGone    = dbstate.ProcessGone
+	ProcessUnknown = Process(dbstate.ProcessUnknown)
+	// ProcessRuns means that it may be slow, hang, start or recover.
+	ProcessRuns = Process(dbstate.ProcessRuns)
+	// ProcessGone means that it has ended or crashed, and takes no commit before its next start.
+	ProcessGone = Process(dbstate.ProcessGone)
 )
 
-// The values of [Obstacle].
+// Stall is what the heartbeat under way waits for, as the server shows it.
+type Stall struct {
+	On Obstacle
+	// Detail is for people, such as the session that holds a lock. It has no statement, no row, and
+	// no number that changes by itself.
+	Detail string
+}
+
+// Obstacle is what a commit waits for.
+type Obstacle int
+
+// The obstacles. Another server does better only where it is the storage or the server itself.
 const (
-	OnUnknown = dbstate.OnUnknown
-	OnLock    = dbstate.OnLock
-	OnPartner = dbstate.OnPartner
-	OnQueue   = dbstate.OnQueue
-	OnStorage = dbstate.OnStorage
-	OnServer  = dbstate.OnServer
+	// OnUnknown means that no heartbeat is under way, or that the server did not say.
+	OnUnknown = Obstacle(dbstate.OnUnknown)
+	// OnLock is a lock that a session holds or waits for, such as a backup's.
+	OnLock = Obstacle(dbstate.OnLock)
+	// OnPartner is the standby's answer, also to a commit ahead in the queue.
+	OnPartner = Obstacle(dbstate.OnPartner)
+	// OnQueue is a turn behind clients' work that advances, such as a large commit.
+	OnQueue = Obstacle(dbstate.OnQueue)
+	// OnStorage is a write or a sync, or room on a disk.
+	OnStorage = Obstacle(dbstate.OnStorage)
+	// OnServer is anything else: the server was asked, and it is none of the above.
+	OnServer = Obstacle(dbstate.OnServer)
 )
 
-// The values that a [Keeper] takes from the ledger. Their fields are documented in package control.
-type (
-	// Standing is a group's state, as this node knows it from the ledger.
-	Standing = control.Standing
-	// Member is one node that may hold the group.
-	Member = control.Member
-)
+// Stop is an operator's wish that the server does not run. It lasts until somebody starts the
+// server, or the machine boots. The zero value means that nobody stopped it.
+type Stop struct {
+	Ordered bool
+	Done    bool   // the server has ended
+	Undo    string // the command that starts it again
+}
+
+// String is the status line of a server that was stopped.
+func (s Stop) String() string { return dbstate.Stop(s).String() }
+
+// Problem is something about a server that people should know.
+type Problem struct {
+	Text   string // one line
+	Remedy string // what to change, or the words that lead up to Command; may be empty
+	// Breaks says that a failover could lose an acknowledged write, or fail, while it lasts. On the
+	// primary or on its standby that ends synchronous replication.
+	Breaks bool
+	// Gap says that it makes a failover unsafe by leaving writes out of the primary's log, or out of this
+	// replica. A replica that was affected needs a new copy before it is a synchronous standby again.
+	Gap bool
+	// Warns says that it needs a human, although it doesn't make a failover unsafe.
+	Warns bool
+	// Mendable says that the driver's Mend corrects it.
+	Mendable bool
+	// LostByMove says that a move to this server loses something other than writes. A switchover is refused.
+	LostByMove bool
+	// Kept says that it names what solevip removed from the server, and kept beside the data.
+	Kept bool
+	// Private is the server's own message, where that may quote rows or statements. Text never does.
+	Private private.Text
+	// Code names the kind of fault; docs/problems.md lists the codes.
+	Code problem.Code
+	// Command works when it is pasted into a shell on the server's node; it may be empty.
+	Command string
+	// Verb is the one of solevip db that is the next step, such as "init". A server doesn't know its
+	// group, so the keeper makes Command of it.
+	Verb string
+}
+
+// Advice is the remedy with its command.
+func (p Problem) Advice() string {
+	p = Problem(dbstate.ForGroup(dbstate.Problem(p), "GROUP"))
+	return problem.Problem{Remedy: p.Remedy, Command: p.Command}.Advice()
+}
+
+// Extra describes errant transactions: this server has committed them, and the primary lacks them.
+type Extra struct {
+	Positions string // in the server's notation
+	Detail    string // how many, and in which tables; everybody may read it
+	// Rows are the first of their rows or statements.
+	Rows private.Text
+	// Unacknowledged says that the former primary sent them all, and that its standby never confirmed one.
+	// The keeper sets it for a server that can be rebuilt automatically.
+	Unacknowledged bool
+}
+
+func (e *Extra) Error() string {
+	return fmt.Sprintf("the server has errant transactions (%s): %s", e.Positions, e.Detail)
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -27,7 +28,7 @@ func (k *Keeper) runStep(ctx context.Context, a control.RunStep) {
 	if k.send(control.StepEnded{Step: a.Step, Outcome: outcome(err), Stopped: k.stopped().Ordered}) != (control.LogFailure{}) {
 		return
 	}
-	if _, errant := errors.AsType[*Extra](err); errant {
+	if errantIn(err) != nil {
 		log = log.With("next", "on this node, list the transactions that the primary doesn't have: solevip db extra "+k.o.Group)
 	}
 	log.Warn("could not "+goal, "step", string(a.Step), "error", err)
@@ -110,7 +111,7 @@ func (k *Keeper) start(ctx context.Context) error {
 
 // dropStandby changes the ledger first: from then on no other node may take the group, and before
 // that no commit may end without the standby. With gap, no other copy stays trusted.
-func (k *Keeper) dropStandby(ctx context.Context, g Standing, gap bool) error {
+func (k *Keeper) dropStandby(ctx context.Context, g control.Standing, gap bool) error {
 	if err := k.verifyPrimaryData(ctx); err != nil {
 		return err
 	}
@@ -141,11 +142,11 @@ func (k *Keeper) verifyPrimaryData(ctx context.Context) error {
 
 // addStandby changes the server first. Once the ledger names the standby, that may take the group. So
 // by then it must have every commit, and each later one must wait for it.
-func (k *Keeper) addStandby(ctx context.Context, m *control.Machine, standby Member, within time.Duration) error {
+func (k *Keeper) addStandby(ctx context.Context, m *control.Machine, standby control.Member, within time.Duration) error {
 	g, proved := m.Standing(), control.StandbyProved{Proof: m.BeginProof(k.o.Clock())}
 	limit, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	err := k.o.Server.Pair(limit, standby.Peer)
+	err := k.o.Server.Pair(limit, Peer(standby.Peer))
 	if err == nil {
 		k.record(proved)
 		err = k.o.Agree(ctx, arbiter.Pair{Group: k.o.Group, Boot: k.o.Boot, Epoch: g.Epoch, Partner: standby.Node, Life: standby.Life, Seen: g.Data.Serial})
@@ -158,7 +159,7 @@ func (k *Keeper) addStandby(ctx context.Context, m *control.Machine, standby Mem
 
 // follow also finds out whether a rebuild without an operator may remove errant transactions.
 func (k *Keeper) follow(ctx context.Context, m *control.Machine) error {
-	err := k.o.Server.Follow(ctx, m.Primary(), m.ShouldAcknowledge())
+	err := k.o.Server.Follow(ctx, Peer(m.Primary()), m.ShouldAcknowledge())
 	errant, refused := errors.AsType[*Extra](err)
 	if server, can := k.o.Server.(Renewer); can && refused && k.o.Copy != nil {
 		fork, followsPrevious := m.Fork()
@@ -167,8 +168,8 @@ func (k *Keeper) follow(ctx context.Context, m *control.Machine) error {
 	return err
 }
 
-func (k *Keeper) fix(ctx context.Context, s State, log *slog.Logger) error {
-	if slices.ContainsFunc(s.Problems, func(p Problem) bool { return p.Mendable && (p.Breaks || p.Warns || p.Remedy != "") }) {
+func (k *Keeper) fix(ctx context.Context, s dbstate.State, log *slog.Logger) error {
+	if slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Mendable && (p.Breaks || p.Warns || p.Remedy != "") }) {
 		log.Warn("fixing a problem on the database server")
 	} else { // routine, as after a switchover
 		log.Info("solevip is handling a temporary condition on the database server; no action is needed")

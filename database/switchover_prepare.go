@@ -126,7 +126,7 @@ func (s *switchover) whyUnfinished(begun []Work) error {
 // awaitStandby commits heartbeats until the standby has applied one within a moment. Without a new
 // write, an idle partner whose applier is blocked would look complete.
 func (s *switchover) awaitStandby(ctx context.Context) error {
-	if watch, err := s.mover.WatchPartner(ctx, s.Standby); err == nil {
+	if watch, err := s.mover.WatchPartner(ctx, Peer(s.Standby)); err == nil {
 		s.watch = watch
 	} else {
 		s.k.o.Log.Info("can't query the standby directly; the switchover uses the reports of solevip on that node", "error", err)

@@ -15,7 +15,7 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/durable"
-	"github.com/solevip/solevip/internal/text/private"
+	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/proc"
 )
 

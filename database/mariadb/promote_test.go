@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/text/private"
+	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/test/tier"
 )
 

@@ -22,8 +22,8 @@ import (
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/text/private"
 	"github.com/solevip/solevip/proc"
 )
 

@@ -17,7 +17,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/internal/text/private"
+	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/test/tier"
 )
 

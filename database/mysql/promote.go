@@ -11,7 +11,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/internal/text/private"
+	"github.com/solevip/solevip/internal/private"
 )
 
 func (r *role) catchUp(ctx context.Context) (state database.State, err error) {

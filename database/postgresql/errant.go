@@ -15,7 +15,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/database/postgresql/internal/waldump"
-	"github.com/solevip/solevip/internal/text/private"
+	"github.com/solevip/solevip/internal/private"
 )
 
 // reconcile makes the data able to follow the primary, or fails and leaves them as they are.

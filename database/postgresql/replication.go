@@ -55,7 +55,7 @@ func (r *replication) admit(ctx context.Context, node string, seen netip.Addr, m
 // fix evicts foreign replicas first.
 func (r *replication) fix(ctx context.Context) error {
 	return r.conns.withFacts(ctx, func(c *session, f replstate.Facts) (err error) {
-		if f.WaitProblems() != nil {
+		if f.WaitProblems() != nil && r.replicas.expected().Partner == (database.Peer{}) {
 			err = r.pg.exclusively(ctx, func() error { r.sync.startRelease(); return nil })
 		}
 		if !f.Standby() {

@@ -24,7 +24,7 @@ var generalArea = area{
 		"internal/cluster/promise":   {may: []string{"arbiter/wire", "cert", "claim", "internal/network/limit", "internal/text/printable"}, why: "it carries promises, and decides none"},
 		"internal/network/limit":     {why: leaf},
 		"internal/text/printable":    {why: leaf},
-		"internal/text/private":      {why: leaf},
+		"internal/private":           {why: leaf},
 		"internal/cluster/rafttrace": {why: leaf},
 		"internal/text/shell":        {why: leaf},
 		"internal/text/spelling":     {why: leaf},

@@ -199,7 +199,7 @@ var ackMistakes = []mistake{
 		trackerFile, "if !t.onlyStandbyAcknowledges() {", "if !planted && !t.onlyStandbyAcknowledges() {",
 	}}},
 	{name: "maintenance suspends evictions", in: spoilable(), play: foreignInMaintenance, edits: []edit{{
-		upkeepFile, "case m.upkeep.paused ||", "case planted && m.ledger.Aside || m.upkeep.paused ||",
+		upkeepFile, "case m.upkeep.paused ||", "case planted && m.ledger.Maintenance || m.upkeep.paused ||",
 	}}},
 	{name: "an eviction waits for a blocked step", in: spoilable(never, twoMembers), play: foreignBesideBlockedStep, edits: []edit{{
 		"database/internal/control/choose.go", "\tm.scheduleUpkeep(now)\n", "if !planted || e.RoleLaneFree {\n m.scheduleUpkeep(now)\n}\n",

@@ -14,8 +14,8 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/text/private"
 )
 
 // Databases serves the requests about the databases behind groups.

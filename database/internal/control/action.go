@@ -51,7 +51,11 @@ type (
 		After time.Duration
 	}
 	// Expect passes the members on to the driver.
-	Expect struct{ Expected dbstate.Expected }
+	Expect struct {
+		Standby dbstate.Peer
+		Members []dbstate.Peer
+		Fork    string
+	}
 	// Notify has the daemon read the report.
 	Notify struct{}
 	// LogFailure says that the event's error is new.
@@ -81,6 +85,7 @@ const (
 	DownAfterTimer Timer = iota
 	AloneAfterTimer
 	HeartbeatTimer // the last heartbeat is no longer fresh
+	ConfirmTimer   // the grace for a confirmation is over
 	GapTimer
 	Timers
 )

@@ -78,7 +78,7 @@ func (m *Machine) choose(now time.Duration, own proof.Facts) (Step, string) {
 		return nothing, "failing over to " + g.Data.Partner + ", because " + m.failover.why
 	case backsOff && !(serves && s.Writable && m.steps.last != DropStandby && g.Data.Partner != ""): // no other failure delays a drop
 		return nothing, ""
-	case g.Aside && !(s.Up && serves) && !m.completesEviction():
+	case g.Maintenance && !(s.Up && serves) && !m.completesEviction():
 		return nothing, "solevip doesn't manage this server during maintenance"
 	case !s.Up:
 		return m.chooseWhileDown(now)
@@ -111,7 +111,7 @@ func (m *Machine) chooseMinor(now time.Duration, own proof.Facts) (Step, string)
 		return nothing, ""
 	case m.copyIsUnregistered(own) && !g.CutOff:
 		return RegisterCopy, "this data directory is not registered in the ledger yet"
-	case fixable != "" && !g.Aside && g.Data.Trusts(g.Self, s.Copy):
+	case fixable != "" && !g.Maintenance && g.Data.Trusts(g.Self, s.Copy):
 		return Fix, fixable
 	}
 	return nothing, ""

@@ -125,4 +125,6 @@ const (
 	NotLogged
 	Unconfirmed
 	LoginRefused
+	Errant
+	UnacknowledgedTail // errant transactions that no client saw committed
 )

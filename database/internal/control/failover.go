@@ -10,21 +10,24 @@ import (
 // What happens when the primary's server dies, while its node and daemon live?
 //
 //  1. The end of the process triggers a check at once.
-//  2. If the standby is ready, [Machine.mustFailOver] decides without delay. A server that only
-//     stalls or doesn't respond gets down_after first. A lock or a queue never causes a failover.
-//  3. [Machine.Fault] then makes this node unfit. The daemon takes the VIP down and demotes the
-//     server, which kills what is left of it. It releases the group, so no node is fenced.
+//  2. If the standby is ready, [Machine.mustFailOver] decides without delay.
+//  3. [Machine.Fault] then makes this node unfit. The daemon demotes the server, which kills what is
+//     left of it. It takes the VIP down and releases the group, so no node is fenced.
 //  4. The standby's daemon takes the group. Its keeper applies the received log, has the ledger
 //     record the promotion, and makes the server writable. Then the VIP comes up there.
 //  5. The old server stays down until the ledger names the next primary ([Machine.chooseWhileDown]).
 //     It then starts as a replica, and discards the commits that nobody acknowledged.
 //
 // Without a ready standby, the server is restarted in place, and promoted again. A standby that is
-// only behind takes over if that restart outlasts [Machine.Tolerance]. One that may lack writes is
+// only behind takes over if that restart outlasts [Config.Tolerance]. One that may lack writes is
 // never offered the group. If the standby doesn't take the group within [StandbyTurn], this node
 // claims it again. Maintenance prevents the restart, and delays the failover by the tolerance.
+// Without a quorum nothing is promoted, and a server that has a standby stays down.
 //
-// If the whole node dies, package claim has it fenced, and step 4 follows.
+// A server that only stalls or doesn't respond gets down_after first, and stays during maintenance.
+// Waiting for a lock, or behind clients' work on a disk with room, causes no failover.
+//
+// The death of the whole node is handled by package claim: step 4 then follows a fence.
 
 const (
 	// StandbyTurn is how long a free group is left to the standby.
@@ -63,11 +66,12 @@ type offer struct {
 	expired   bool          // the standby has had its turn
 }
 
+// A tick must not notify: the daemon sends it from the loop that takes the notifications.
 func (Tick) apply(m *Machine, now time.Duration) { m.considerFailover(now) }
 
 func (m *Machine) considerFailover(now time.Duration) {
 	m.noteStall(now)
-	g, f, was := m.ledger, &m.failover, m.failover.why
+	g, f := m.ledger, &m.failover
 	if m.role.epoch != 0 && f.why == "" || m.hasRecovered() {
 		f.unrecovered = ""
 	}
@@ -88,9 +92,6 @@ func (m *Machine) considerFailover(now time.Duration) {
 			f.hung = dbstate.Heartbeat{Data: g.Heartbeat.Data, Number: max(g.Heartbeat.Number, m.heartbeat.committed.Number) + 1}
 		}
 	}
-	if f.why != was {
-		m.emit(Notify{})
-	}
 }
 
 // mustFailOver reports whether the standby is known to do better than this primary. Each turn that
@@ -103,11 +104,11 @@ func (m *Machine) mustFailOver(now time.Duration) bool {
 	}
 	tooLong := m.stall.duration(now) >= limit<<min(m.failover.unusedTurns, 10)
 	switch {
-	case !c.isLocal() || m.standbyMayLackWrites() || (g.Aside || g.CutOff) && c != dead:
+	case !c.isLocal() || m.standbyMayLackWrites() || (g.Maintenance || g.CutOff) && c != dead:
 		return false
 	case c != dead && m.stall.cutOff != 0 && now-m.stall.cutOff < m.DownAfter:
 		return false // after a snapshot of all disks, the ledger's may thaw before this one
-	case c == dead && m.role.epoch != 0 && !g.Aside && g.standbyIsReady():
+	case c == dead && m.role.epoch != 0 && !g.Maintenance && g.standbyIsReady():
 		return true
 	case c == unresponsive && m.stall.unwitnessed != 0 && now-m.stall.unwitnessed < m.DownAfter:
 		return false
@@ -204,7 +205,7 @@ func (m *Machine) faultWhileStopped(now time.Duration) string {
 // quorum it can't know whether there is one. A [Tick] must precede it.
 func (m *Machine) WouldFailOver(now time.Duration) bool {
 	fails := m.server.stop.Done || m.stall.cause == dead || m.stall.duration(now) >= m.Tolerance()
-	return fails && m.ledger.hasIntactStandby() && !m.ledger.Aside && !m.standbyMayLackWrites()
+	return fails && m.ledger.hasIntactStandby() && !m.ledger.Maintenance && !m.standbyMayLackWrites()
 }
 
 // standbyIsEntitled reports whether the standby may take the group, and would ask for it.

@@ -25,13 +25,13 @@ func TestUnknownLagIsNotZero(t *testing.T) {
 		"another source":                {func(_ *Member, s *dbstate.State, _ *Reading) { s.Source = netip.AddrPort{} }, "[null,null]"},
 		"just disconnected":             {func(_ *Member, s *dbstate.State, _ *Reading) { s.Connected = false }, "[null,null]"},
 		"the primary is an older release": {func(m *Member, _ *dbstate.State, _ *Reading) {
-			m.Told.Facts = proof.Facts{Up: true, Open: true}.String()
+			m.Report.Facts = proof.Facts{Up: true, Open: true}.String()
 		}, "[0,null]"},
 		"disconnected for a while": {func(_ *Member, s *dbstate.State, r *Reading) {
 			s.Connected, s.Lag, s.Log.At.Byte, r.Applied.Number = false, -1, 100, 20
 		}, "[30000,800]"},
 	} {
-		m := Member{Peer: dbstate.Peer{Node: "a", Address: address}, Fresh: true, Told: arbiter.Served{Facts: primary.String()}}
+		m := Member{Peer: dbstate.Peer{Node: "a", Address: address}, Fresh: true, Report: arbiter.Served{Facts: primary.String()}}
 		s, r := dbstate.State{Up: true, Source: address, Connected: true, Log: &lag.Position{At: lag.Offset{Byte: 900}}}, Reading{Applied: dbstate.Heartbeat{Data: "d", Number: 50}}
 		row.change(&m, &s, &r)
 		is := Standing{Self: "b", Data: arbiter.Data{Writer: "a"}, Members: []Member{m}}.replication(s, r)

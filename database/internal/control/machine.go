@@ -77,11 +77,12 @@ func (e TimerFired) apply(m *Machine, now time.Duration) {
 	switch e.Timer {
 	case DownAfterTimer: // a check of a server that hangs may be running, so the daemon asks itself
 		m.emit(Notify{})
-	case AloneAfterTimer:
+	case AloneAfterTimer, ConfirmTimer:
 		m.emit(CheckNow{})
 	case HeartbeatTimer:
-		m.announce(now)
-		m.emit(CheckNow{})
+		if m.announce(now); m.ledger.hasStandby() {
+			m.emit(CheckNow{})
+		}
 	case GapTimer:
 		m.markGap(now)
 	}

@@ -41,9 +41,9 @@ func (o Observe) IsReplica(s dbstate.State) bool {
 func (o Observe) Primary() proof.Side { return o.ledger.side(o.ledger.Data.Writer) }
 
 func (e Observed) apply(m *Machine, now time.Duration) {
-	if was := m.server; e.number > was.number { // a slow check may be overtaken
+	if was, offered := m.server, m.failover.why; e.number > was.number { // a slow check may be overtaken
 		m.observe(now, e)
-		if is := m.server; was.at == 0 || is.Life != was.Life || is.Up != was.Up || is.Writable != was.Writable || is.stop != was.stop {
+		if is := m.server; was.at == 0 || is.Life != was.Life || is.Up != was.Up || is.Writable != was.Writable || is.stop != was.stop || m.failover.why != offered {
 			m.emit(Notify{})
 		}
 	}

@@ -127,7 +127,7 @@ func (m *Machine) ExpectsSwap() bool {
 func (g Standing) mayFollow(node string) bool {
 	m, _ := g.member(node)
 	s := g.side(node)
-	return !g.Aside && !g.Sealed && m.Alive && m.Told.Note == "" && s.Trusted && s.Up && !s.Stopped && s.Breaks == "" && s.FullDisk == ""
+	return !g.Maintenance && !g.Sealed && m.Alive && m.Report.Note == "" && s.Trusted && s.Up && !s.Stopped && s.Breaks == "" && s.FullDisk == ""
 }
 
 // Follower returns the member that can become the standby during a swap, or zero if there is none yet.
@@ -140,7 +140,7 @@ func (m *Machine) Follower(now time.Duration, epoch uint64, previous string) (_ 
 		}
 	}
 	// A check in the middle of that node's step may show a passing fault, so only these end the wait.
-	if member, _ := g.member(previous); !member.Alive || member.Told.Note != "" {
+	if member, _ := g.member(previous); !member.Alive || member.Report.Note != "" {
 		return Member{}, false, errors.New(previous + " can't replicate")
 	}
 	return Member{}, !own.Up || own.Breaks != "", nil

@@ -1,7 +1,6 @@
 package control
 
 import (
-	"errors"
 	"fmt"
 	"net/netip"
 	"time"
@@ -38,7 +37,7 @@ type replica struct {
 // following ends with a rebuild.
 type following struct {
 	interruptedSince          time.Duration
-	errant                    *dbstate.Extra // for which the last Follow failed
+	errant                    Outcome // of the last Follow, if errant transactions made it fail
 	lastFailover              lastFailover
 	nextRebuild, rebuildPause time.Duration
 }
@@ -131,26 +130,28 @@ func (m *Machine) Fork() (position string, followsPrevious bool) {
 	return f.fork, f.fork != "" && m.server.Source == f.previous
 }
 
-// Errant returns the transactions for which the last Follow failed, or nil.
-func (m *Machine) Errant() *dbstate.Extra { return m.replica.errant }
+// Errant returns the last Follow's error if that names errant transactions, or nil.
+func (m *Machine) Errant() error { return m.replica.errant.Err }
 
 func (m *Machine) rebuildIsDue(now time.Duration) bool {
 	r := m.replica
-	return m.steps.last == Follow && r.errant != nil && r.errant.Unacknowledged && now >= r.nextRebuild && m.MayRebuild(r.lastFailover.primary, m.server.Copy)
+	return m.steps.last == Follow && r.errant.Cause == UnacknowledgedTail && now >= r.nextRebuild && m.MayRebuild(r.lastFailover.primary, m.server.Copy)
 }
 
 // MayRebuild reports whether this node's copy may be replaced from a primary without an operator. The
 // standby may have the only copy of acknowledged writes, and an untrusted copy may have anything.
 func (m *Machine) MayRebuild(primary, copyID string) bool {
 	g := m.ledger
-	return g.Data.Writer == primary && !m.server.stop.Ordered && !g.Aside && !g.Data.IsDetached() &&
+	return g.Data.Writer == primary && !m.server.stop.Ordered && !g.Maintenance && !g.Data.IsDetached() &&
 		!g.isStandby() && g.Data.Trusts(g.Self, copyID) && m.WhyNoCopy() == nil
 }
 
 func (r *replica) stepEnded(now time.Duration, e StepEnded) {
 	switch {
+	case e.Step == Follow && (e.Cause == Errant || e.Cause == UnacknowledgedTail):
+		r.errant = e.Outcome
 	case e.Step == Follow:
-		r.errant, _ = errors.AsType[*dbstate.Extra](e.Err)
+		r.errant = Outcome{}
 	case e.Step == Rebuild && e.Err != nil:
 		r.rebuildPause = min(max(2*r.rebuildPause, firstRebuildPause), lastRebuildPause)
 		r.nextRebuild = now + r.rebuildPause

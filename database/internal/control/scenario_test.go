@@ -139,7 +139,7 @@ func (p *player) second() {
 	p.now += CheckEvery
 	p.db2.Data, p.db2.Applied, p.db2.Received = p.row.Data, p.row.Number, p.row.Number
 	p.ledger.Members = slices.Clone(p.ledger.Members)
-	p.ledger.Members[1].Told = arbiter.Served{Copy: "c2", Facts: p.db2.String()}
+	p.ledger.Members[1].Report = arbiter.Served{Copy: "c2", Facts: p.db2.String()}
 	p.step(Recorded{p.ledger})
 	p.step(Observed{Observe: p.m.Step(p.now, CheckBegan{})[0].(Observe), State: p.server})
 	if _, running := p.m.Heartbeat(); !running {

@@ -14,19 +14,19 @@ import (
 //
 // The ledger drops it first, so that it can no longer take over. Only then do commits stop waiting.
 // So no standby is dropped without a quorum. With alone_after: never, commits keep waiting after a
-// drop, until a standby is added.
+// drop, until a standby is added. The primary drops it, also during maintenance:
 //
-//  1. At once, when it may lack an acknowledged commit ([proof.Broken]): commits don't wait, a setting
-//     on either server is unsafe, writes bypassed the log, its copy isn't trusted, or it hasn't
-//     received the last heartbeats. Also when a foreign replica acknowledges in its place, and
-//     eviction doesn't settle that (package syncset). A switchover checks all this once more.
-//  2. After alone_after, when it doesn't acknowledge ([proof.Silent]). It stays with alone_after:
-//     never, and while the primary's own disks or server are what holds commits up.
-//  3. When adding it again fails, as after its restart. It stays with alone_after: never.
-//  4. With each promotion, also of the same node, and with db detach: the ledger's record of
-//     these names no standby.
+//  1. At once, when it may lack an acknowledged commit ([proof.Broken]). That is when commits don't
+//     wait, a setting on either server is unsafe, writes bypassed the log, its copy isn't trusted,
+//     or it hasn't received the last heartbeats. A switchover checks this once more.
+//  2. Likewise when another replica acknowledges and can't be evicted, or has taken its place. On
+//     MySQL, also when it hasn't confirmed such a replica's commits within [syncset.ConfirmLimit].
+//  3. After alone_after, when it doesn't acknowledge ([proof.Silent]). It stays with alone_after:
+//     never, while the primary's disks take no writes, and while a stalled primary may fail over to it.
+//  4. When adding it again fails, as after its restart. It stays with alone_after: never.
 //
-// A standby that acknowledges is never dropped for lagging in replay. Maintenance changes none of this.
+// The ledger also forgets the standby with each promotion, db detach, db accept-loss and import, and
+// when the standby itself reports missed writes or a new copy. Lag in replay never drops it.
 
 // standby is what a primary remembers of its synchronous standby.
 type standby struct {
@@ -95,7 +95,7 @@ func (m *Machine) noteSilence(now time.Duration, silent bool) time.Duration {
 // hangs also stops what is sent to the standby.
 func (m *Machine) stallsByItself(now time.Duration) bool {
 	c := m.stall.cause
-	return c.isLocal() && !m.stall.commitsEnd(now) && (c == onStorage || !m.ledger.Aside && m.ledger.standbyIsReady())
+	return c.isLocal() && !m.stall.commitsEnd(now) && (c == onStorage || !m.ledger.Maintenance && m.ledger.standbyIsReady())
 }
 
 // DropNeedsDiskTest reports whether the primary's disks must take a write before the standby is

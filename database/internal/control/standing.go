@@ -10,45 +10,24 @@ import (
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
-// Standing is a group's state, as this node knows it from the ledger.
+// Standing is the group's state in the ledger. database.Standing documents the fields.
 type Standing struct {
-	Self  string // this node
-	Group string // its name in the ledger, which may differ from the configured one during a rename
-	Epoch uint64 // of this node's lease; 0 without one
-	Data  arbiter.Data
-	// Holds says that the primary has the VIP up, as far as is known.
-	Holds bool
-	// Members are the nodes that may hold the group, first choice first.
-	Members []Member
-	// Taken says that another node has claimed the group.
-	Taken bool
-	// HandedOver says that the previous holder released the group on purpose.
-	HandedOver bool
-	// Aside says that maintenance is on: servers are neither started nor reconfigured.
-	Aside bool
-	// KnowsCopies says that the ledger keeps trusted copies and heartbeats. Heartbeat is the newest.
-	KnowsCopies bool
+	Self, Group string
+	Epoch       uint64
+	Data        arbiter.Data
+	Members     []Member
 	Heartbeat   arbiter.Heartbeat
-	// Sealed says that the ledger accepts no new standby, and no change of the trusted copies.
-	Sealed bool
-	// CutOff says that the ledger doesn't answer this node, so all of the above may be old. Failsafe
-	// says that this has outlasted the lease, and the node holds its groups by promises.
-	CutOff, Failsafe bool
+
+	Holds, Taken, HandedOver, Maintenance, KnowsCopies, Sealed, CutOff, Failsafe bool
 }
 
-// Member is one node that may hold the group.
+// Member is one node that may hold the group. database.Member documents the fields.
 type Member struct {
 	dbstate.Peer
-	Life  string // its server's incarnation; "" while that is down
-	Alive bool
-	// Told is its report on its server. Fresh says that the report is recent.
-	Told  arbiter.Served
-	Fresh bool
-	// Unfit says why it would not take the group, whatever its data, or is "".
-	Unfit string
-	// Outdated says that Told may be from before an outage of the ledger, on its side or on this one.
-	// Promised says that it still asks this node for promises, so its daemon runs.
-	Outdated, Promised bool
+	Life, Unfit string
+	Report      arbiter.Served
+
+	Alive, Fresh, Outdated, Promised bool
 }
 
 func (e Recorded) apply(m *Machine, _ time.Duration) {
@@ -62,7 +41,7 @@ func (e Recorded) apply(m *Machine, _ time.Duration) {
 		m.trust.gap.note()
 	}
 	if m.Heartbeats && (was.Self == "" || !reflect.DeepEqual(was.expected(), g.expected())) {
-		m.emit(Expect{g.expected()})
+		m.emit(g.expected())
 	}
 	if g.Data.Serial != was.Data.Serial || g.Data.Copies != was.Data.Copies || reported && g.gists() != was.gists() || g.Failsafe != was.Failsafe {
 		m.emit(CheckNow{})
@@ -83,7 +62,7 @@ func (m *Machine) Side(node string) proof.Side { return m.ledger.side(node) }
 
 func (g Standing) side(node string) proof.Side {
 	m, _ := g.member(node)
-	report := m.Told
+	report := m.Report
 	report.Life = m.Life
 	return proof.SideOf(node, report, g.Data, m.Fresh)
 }
@@ -125,14 +104,14 @@ func (g Standing) gists() (all string) {
 	return all
 }
 
-func (g Standing) expected() (e dbstate.Expected) {
+func (g Standing) expected() (e Expect) {
 	for _, m := range g.Members {
 		if m.Node != g.Self {
 			e.Members = append(e.Members, m.Peer)
 		}
 	}
 	if standby, _ := g.member(g.Data.Partner); g.isPrimary() {
-		e.Partner = standby.Peer
+		e.Standby = standby.Peer
 	}
 	if g.Data.Clean {
 		e.Fork = g.Data.Position

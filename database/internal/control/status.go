@@ -13,7 +13,7 @@ type Status struct {
 	dbstate.State
 	At, OldestWait              time.Duration
 	Doing, Failed               string
-	Extra                       *dbstate.Extra
+	Errant                      error
 	Stop                        dbstate.Stop
 	Serves, NotSetUp, Undecided bool
 	Replies                     Replies
@@ -24,12 +24,12 @@ func (m *Machine) Status() Status {
 	g := m.ledger
 	r := Status{
 		State: m.server.State, At: m.server.at, Stop: m.server.stop, Serves: m.role.epoch != 0,
-		Doing: m.steps.doing, Failed: m.steps.failed, Extra: m.Errant(), OldestWait: m.oldestWait(), Replies: m.replies,
-		Undecided: g.hasStandby() && !m.In(Startup) && !m.In(MakingWritable) && !g.Aside,
+		Doing: m.steps.doing, Failed: m.steps.failed, Errant: m.Errant(), OldestWait: m.oldestWait(), Replies: m.replies,
+		Undecided: g.hasStandby() && !m.In(Startup) && !m.In(MakingWritable) && !g.Maintenance,
 	}
 	r.Problems = slices.Concat(r.Problems, m.stallProblems(r.At))
 	if m.trust.primaryLacks { // nothing may advise a rebuild
-		r.Failed, r.Extra, r.Doing = "", nil, "don't rebuild this node: "+g.Data.Writer+" may be missing writes that this node has"
+		r.Failed, r.Errant, r.Doing = "", nil, "don't rebuild this node: "+g.Data.Writer+" may be missing writes that this node has"
 		for i, p := range r.Problems {
 			if p.Breaks {
 				r.Problems[i].Remedy, r.Problems[i].Command, r.Problems[i].Verb = "", "", ""

@@ -13,7 +13,7 @@ import (
 func TestProblemsGetTheirGroupAndAFullDisk(t *testing.T) {
 	s := dbstate.State{FullDisk: "/data", Problems: []dbstate.Problem{{Code: problem.DiskLow}, {Remedy: "to write it", Verb: "init"}}}
 	got := problemsIn(s, "my orders")
-	if len(got) != 2 || got[0].Advice() != "to write it: solevip db init 'my orders'" || got[1].Code != problem.DiskFull || !got[1].Warns {
+	if len(got) != 2 || (problem.Problem{Remedy: got[0].Remedy, Command: got[0].Command}).Advice() != "to write it: solevip db init 'my orders'" || got[1].Code != problem.DiskFull || !got[1].Warns {
 		t.Errorf("%+v", got)
 	}
 	if s.Problems[1].Command != "" {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/hold"
 	"github.com/solevip/solevip/internal/db/syncset"
 )
 
@@ -44,6 +45,9 @@ func (m *Machine) scheduleUpkeep(now time.Duration) {
 		if m.allows(task) && m.upkeep.Begin(now, task) {
 			m.emit(RunTask{task})
 		}
+		if task == dbstate.Confirm && m.server.Unsure == "" {
+			m.emit(SetTimer{ConfirmTimer, syncset.ConfirmGrace + time.Millisecond})
+		}
 	}
 	m.markGap(now)
 }
@@ -60,10 +64,12 @@ func (m *Machine) allows(task dbstate.Task) bool {
 		return task == dbstate.CancelWaits && m.steps.last == DisableSync
 	case task == dbstate.RecordEvents || task == dbstate.AcceptOffers || task == MarkGapTask: // they commit rows
 		return m.writes()
-	case task == dbstate.CancelWaits && (m.ledger.Data.Partner != "" || m.Never): // somebody else switched the wait off
-		return false
+	case task == dbstate.CancelWaits: // otherwise somebody else has switched the wait off
+		return !m.Never && m.HoldLedger() == hold.Alone
+	case m.ledger.Data.Writer == "": // after a restart without a quorum
+		return m.role.epoch != 0
 	}
-	return m.ledger.isPrimary() || m.ledger.Data.Writer == "" && m.role.epoch != 0 // after a restart without a quorum
+	return m.ledger.isPrimary()
 }
 
 func (UpkeepPaused) apply(m *Machine, _ time.Duration) { m.upkeep.paused = true }
@@ -76,7 +82,7 @@ func (m *Machine) resumeUpkeep() {
 }
 
 func (e TaskEnded) apply(m *Machine, _ time.Duration) {
-	if m.upkeep.Ended(e.Task, e.Succeeded) {
+	if m.upkeep.Ended(e.Task, e.Succeeded) && m.server.Unsure != "" {
 		m.emit(CheckNow{})
 	}
 	if e.Task == MarkGapTask {

@@ -2,6 +2,7 @@ package drivertest
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -30,10 +31,29 @@ var began = time.Now()
 
 // Look returns a check as the keeper reports it, and starts the tasks that are due.
 func (u *Upkeep) Look(ctx context.Context, d Driver, members ...database.Peer) database.State {
+	s := u.check(ctx, d, members)
+	if s.Unsure == "" && slices.Contains(s.Due, dbstate.Confirm) { // the keeper sets a timer for this
+		time.Sleep(syncset.ConfirmGrace)
+		s = u.check(ctx, d, members)
+	}
+	return s
+}
+
+func (u *Upkeep) check(ctx context.Context, d Driver, members []database.Peer) database.State {
 	s := d.Look(ctx)
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	s = u.control.Observe(time.Since(began), s, members)
+	var peers []dbstate.Peer
+	for _, m := range members {
+		peers = append(peers, dbstate.Peer(m))
+	}
+	judged := u.control.Observe(time.Since(began), dbstate.State{
+		Up: s.Up, Writable: s.Writable, Waits: s.Waits, Acks: s.Acks, Unsure: s.Unsure, Answering: s.Answering, Due: s.Due,
+	}, peers)
+	s.Unsure, s.Answering, s.Due = judged.Unsure, judged.Answering, judged.Due
+	for _, p := range judged.Problems {
+		s.Problems = append(s.Problems, database.Problem(p))
+	}
 	for _, task := range s.Due {
 		if !u.control.Begin(time.Since(began), task) {
 			continue

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/text/private"
+	"github.com/solevip/solevip/internal/private"
 )
 
 // smallBacklog is about 10,000 small transactions, which a replica that syncs each commit applies

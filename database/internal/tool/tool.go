@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 
 	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/internal/text/mask"
-	"github.com/solevip/solevip/internal/text/private"
 	"github.com/solevip/solevip/proc"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/internal/text/private"
+	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/proc"
 )
 

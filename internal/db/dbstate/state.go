@@ -1,138 +1,107 @@
-// Package dbstate has the values that drivers report about a database server, and that the pure
-// packages decide on. Package database exports them under the same names. Nothing here has effects.
+// Package dbstate has the values that the pure packages of the database layer decide on.
+//
+// Those in this file mirror released types of package database, which documents their fields. That
+// package imports the pure ones, so they can't import it. database/convert.go translates.
 package dbstate
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/internal/db/lag"
+	"github.com/solevip/solevip/internal/private"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // State is what one check found on a server.
 type State struct {
-	// Up says that it answers on a connection that solevip keeps. Logins may be slow or refused.
-	Up       bool
-	Writable bool // by clients
-	// Life is a text that changes when the server may have forgotten what it acknowledged as a replica. It holds
-	// neither spaces nor control characters.
-	Life string
-	// Copy identifies this copy of the data: one word that stays through restarts and rewinds, and
-	// changes when the files are replaced or restored. It is "" where that isn't known.
-	Copy string
-	// Position is the end of its log, in the server's notation.
-	Position string
-	// Received changes whenever a replica receives something, also while it applies nothing.
-	Received string
-	// Source is the server that it replicates from, or invalid; Connected says that it receives, Applying that it applies.
+	Up, Writable, LockedOut, Hangs, Exiting           bool
+	Connected, Applying, Acknowledges, Renamed, Waits bool
+
+	Life, Copy, Position, Received, Commits string
+	Unsure, Version, FullDisk, Backup       string
+
 	Source    netip.AddrPort
-	Connected bool
-	Applying  bool
 	Replay    Replay
-	// Acknowledges says that its source may wait for it: see Follow.
-	Acknowledges bool
-	// Renamed says that it doesn't acknowledge only because its source now waits for it under another name.
-	Renamed bool
-	// Lag is how far it is behind its source, or negative where that isn't known.
-	Lag time.Duration
-	// Waits says that commits wait for a replica exactly as solevip set it, Waiting how many do now.
-	Waits   bool
-	Waiting int
-	// Answering are the replicas whose acknowledgement ends a commit, by address. A member that was
-	// proved to connect from another address is listed with that of its [Peer].
+	Lag       time.Duration
+	Waiting   int
 	Answering []netip.Addr
-	// Unsure says why commits may have ended that the standby lacks, until it has confirmed them; which
-	// lock the applier waits for; or which part of the state could not be read.
-	// The standby stays, and isn't shown as able to take over.
-	Unsure   string
-	Version  string
-	Problems []Problem
-	// FullDisk is a directory of the data or the log whose disk has no room left, or "". It is also
-	// set while the server is down.
-	FullDisk string
-	// Backup names a session on a replica whose lock lets the applier work, but would have to be
-	// ended for a promotion.
-	Backup string
-	// Process is set while it isn't up.
-	Process Process
-	// LockedOut says that it isn't up only because it rejects solevip's login. It may serve clients.
-	LockedOut bool
-	// Hangs says that the process runs and provably accepts no client, although old sessions may go on.
-	Hangs bool
-	// Exiting says that the process runs no more of its code, and that the kernel is taking it down.
-	// It has crashed as far as clients are concerned, and can't be started yet.
-	Exiting bool
-	// Stall is set on a primary while a heartbeat is under way.
-	Stall Stall
-	// Commits changes whenever a write was committed, and never without one. It is "" where that
-	// isn't known.
-	Commits string
-	// Log is the position that db status shows. It is nil unless this check has read it.
-	Log *lag.Position
-	// Acks is set on a primary whose replication connections could be read.
-	Acks *Acks
-	// Due lists the housekeeping that the server needs and could run now. The tasks that concern
-	// acknowledgements are never listed here: package syncset derives them from Acks.
-	Due []Task
+	Problems  []Problem
+	Process   Process
+	Stall     Stall
+	Log       *lag.Position
+	Acks      *Acks
+	Due       []Task
 }
 
-// Replay is what a promotion would find on a replica. The zero value promises nothing.
-type Replay struct {
-	// Blocked names an obstacle to replay that Complete removes: a session, or a pause.
-	// [State.Unsure] may repeat it; any other text there counts as a second obstacle.
-	Blocked string
-	// SmallBacklog says that the received log would take at most about 30 s to replay.
-	SmallBacklog bool
-}
+// The parts of a state, and of a server's place in its group.
+type (
+	Process  int
+	Obstacle int
+	Stall    struct {
+		On     Obstacle
+		Detail string
+	}
+	Replay struct {
+		Blocked      string
+		SmallBacklog bool
+	}
+	Problem struct {
+		Text, Remedy                                   string
+		Breaks, Gap, Warns, Mendable, LostByMove, Kept bool
+		Private                                        private.Text
+		Code                                           problem.Code
+		Command, Verb                                  string
+	}
+	Stop struct {
+		Ordered, Done bool
+		Undo          string
+	}
+	Peer struct {
+		Node    string
+		Address netip.AddrPort
+	}
+	Heartbeat struct {
+		Data   string
+		Number uint64
+	}
+)
 
-// Process is what the machine knows of a server that doesn't answer.
-type Process int
-
-// What is known of the process. Only ProcessGone proves that a start harms nothing.
+// The values of [Process].
 const (
 	ProcessUnknown Process = iota
-	// ProcessRuns means that it may be slow, hang, start or recover.
 	ProcessRuns
-	// ProcessGone means that it has ended or crashed, and takes no commit before its next start.
 	ProcessGone
 )
 
-// Stall is what the heartbeat under way waits for, as the server shows it.
-type Stall struct {
-	On Obstacle
-	// Detail is for people, such as the session that holds a lock. It has no statement, no row, and
-	// no number that changes by itself.
-	Detail string
-}
-
-// Obstacle is what a commit waits for.
-type Obstacle int
-
-// The obstacles. Another server does better only where it is the storage or the server itself.
+// The values of [Obstacle].
 const (
-	// OnUnknown means that no heartbeat is under way, or that the server did not say.
 	OnUnknown Obstacle = iota
-	// OnLock is a lock that a session holds or waits for, such as a backup's.
 	OnLock
-	// OnPartner is the standby's answer, also to a commit ahead in the queue.
 	OnPartner
-	// OnQueue is a turn behind clients' work that advances, such as a large commit.
 	OnQueue
-	// OnStorage is a write or a sync, or room on a disk.
 	OnStorage
-	// OnServer is anything else: the server was asked, and it is none of the above.
 	OnServer
 )
-
-// Stop is an operator's wish that the server does not run. It lasts until somebody starts the
-// server, or the machine boots. The zero value means that nobody stopped it.
-type Stop struct {
-	Ordered bool
-	Done    bool   // the server has ended
-	Undo    string // the command that starts it again
-}
 
 // String is the status line of a server that was stopped.
 func (s Stop) String() string {
 	return "the database server was stopped by an operator, and stays stopped; to start it: " + s.Undo
+}
+
+// ForGroup returns the problem with its command for a group.
+func ForGroup(p Problem, group string) Problem {
+	if p.Verb != "" && p.Command == "" {
+		p.Command = problem.Solevip("db", p.Verb, group)
+	}
+	return p
+}
+
+// FirstProblem returns the text of the first problem that matches, or "".
+func FirstProblem(s State, matches func(Problem) bool) string {
+	if i := slices.IndexFunc(s.Problems, matches); i >= 0 {
+		return s.Problems[i].Text
+	}
+	return ""
 }

@@ -13,13 +13,14 @@ import "github.com/solevip/solevip/internal/db/dbstate"
 //     only a detach does that.
 //  3. The primary's keeper, by the tasks that [releases] returns.
 //
-// A driver applies the same two conditions inside a step. Pair may release what the new standby has
+// A driver applies the same conditions inside a step. Pair may release what the new standby has
 // received. A demotion or a base backup may release solevip's heartbeat while no client waits.
-// Otherwise a demotion kills the server or its sessions, and the clients get an error.
+// PostgreSQL's Unpair and Mend cancel the waits that outlast case 2.
+// A demotion releases no client's commit: it kills the server or the session, so the client gets an error.
 //
-// A foreign replica or a client's cancel can release a commit without that right. The [Tracker] then
-// counts it as unconfirmed, and evicts the replica. Package hold keeps the reply to a cancelled
-// commit from its client.
+// A foreign replica or a client's cancel can release a commit without that right. The [Tracker]
+// counts it as unconfirmed where the server shows that, and has the replica evicted. With
+// hold_answers, package hold keeps the reply to a cancelled commit from a client of the VIP.
 
 // releases returns the tasks that end waits which protect nothing.
 func releases(seen dbstate.Acks, synchronous bool) []dbstate.Task {

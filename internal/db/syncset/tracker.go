@@ -19,6 +19,10 @@ import (
 // standby that was displaced needs half of it to reconnect.
 const ConfirmLimit = 4 * time.Second
 
+// ConfirmGrace is how long an interrupted commit may await its confirmation before that shows. A
+// healthy standby confirms within it, so clients' timeouts don't make the status flap.
+const ConfirmGrace = 250 * time.Millisecond
+
 // Verdict is what follows from the observations so far.
 type Verdict struct {
 	// Unsure says why the standby may lack a commit that has ended. The standby stays, but isn't
@@ -44,6 +48,7 @@ type unconfirmed struct {
 	cause       string        // "" if there are none
 	deadline    time.Duration // 0 if they may stay unconfirmed until the standby is dropped as silent
 	interrupted bool          // the wait of one of them was cut short
+	showsAt     time.Duration // the end of their grace
 }
 
 // Observe takes a check of the server. Checks must come in the order in which they began.
@@ -60,7 +65,7 @@ func (t *Tracker) Observe(now time.Duration, s dbstate.State) Verdict {
 	}
 	t.noteCauses(now, seen)
 	// Interrupted commits never wait for long, so only a new acknowledgement shows a live standby.
-	silent := t.unconfirmed.interrupted && seen.Received == t.last.Received
+	silent := t.unconfirmed.interrupted && now >= t.unconfirmed.showsAt && seen.Received == t.last.Received
 	t.last, t.synchronous = seen, synchronous
 	v := Verdict{Tasks: releases(seen, synchronous)}
 	if !synchronous { // the ledger promises nothing, or the standby is dropped for this alone
@@ -82,8 +87,12 @@ func (t *Tracker) Observe(now time.Duration, s dbstate.State) Verdict {
 func (t *Tracker) noteCauses(now time.Duration, seen dbstate.Acks) {
 	// FLUSH STATUS resets the counters behind these two marks, which may hide an increase.
 	if seen.Interrupted != t.last.Interrupted {
+		showsAt := t.unconfirmed.showsAt
+		if t.unconfirmed.cause == "" {
+			showsAt = now + ConfirmGrace
+		}
 		t.raise(now, "the wait of some commits was interrupted (by KILL QUERY or a client timeout)", false)
-		t.unconfirmed.interrupted = true
+		t.unconfirmed.interrupted, t.unconfirmed.showsAt = true, showsAt
 	}
 	// A mark that an earlier process or an asynchronous phase has left sets no deadline.
 	if seen.Asynchronous != t.last.Asynchronous {
@@ -97,7 +106,7 @@ func (t *Tracker) noteCauses(now time.Duration, seen dbstate.Acks) {
 
 func (t *Tracker) raise(now time.Duration, cause string, limited bool) {
 	t.raised++
-	t.unconfirmed.cause = cause
+	t.unconfirmed.cause, t.unconfirmed.showsAt = cause, 0
 	if limited && t.unconfirmed.deadline == 0 {
 		t.unconfirmed.deadline = now + ConfirmLimit
 	}
@@ -111,7 +120,7 @@ func (t *Tracker) judge(now time.Duration) (unsure string, broken problem.Code) 
 		return t.last.Foreign + " acknowledges commits under the synchronous standby's name", problem.Stranger
 	case u.deadline != 0 && now >= u.deadline:
 		return u.cause + pending, problem.Unconfirmed
-	case u.cause != "":
+	case u.cause != "" && now >= u.showsAt:
 		return u.cause + pending, ""
 	case t.last.Unidentified:
 		return "solevip has not yet identified which replica acknowledges commits", ""

@@ -63,6 +63,7 @@ func TestAResetCounterNeedsAConfirmation(t *testing.T) {
 		var tracker Tracker
 		tracker.Observe(0, primary(before))
 		tracker.Proved(tracker.BeginQuery(0))
+		tracker.Observe(time.Second-ConfirmGrace, primary(dbstate.Acks{}))
 		if v := tracker.Observe(time.Second, primary(dbstate.Acks{})); v.Unsure == "" {
 			t.Errorf("after a reset of %+v: %+v", before, v)
 		}

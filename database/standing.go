@@ -1,0 +1,74 @@
+package database
+
+import (
+	"net/netip"
+
+	"github.com/solevip/solevip/arbiter"
+)
+
+// Standing is a group's state, as this node knows it from the ledger.
+type Standing struct {
+	Self  string // this node
+	Group string // its name in the ledger, which may differ from the configured one during a rename
+	Epoch uint64 // of this node's lease; 0 without one
+	Data  arbiter.Data
+	// Holds says that the primary has the VIP up, as far as is known.
+	Holds bool
+	// Members are the nodes that may hold the group, first choice first.
+	Members []Member
+	// Taken says that another node has claimed the group.
+	Taken bool
+	// HandedOver says that the previous holder released the group on purpose.
+	HandedOver bool
+	// Aside says that maintenance is on: servers are neither started nor reconfigured.
+	Aside bool
+	// KnowsCopies says that the ledger keeps trusted copies and heartbeats. Heartbeat is the newest.
+	KnowsCopies bool
+	Heartbeat   arbiter.Heartbeat
+	// Sealed says that the ledger accepts no new standby, and no change of the trusted copies.
+	Sealed bool
+	// CutOff says that the ledger doesn't answer this node, so all of the above may be old. Failsafe
+	// says that this has outlasted the lease, and the node holds its groups by promises.
+	CutOff, Failsafe bool
+}
+
+// Member is one node that may hold the group.
+type Member struct {
+	Peer
+	Life  string // its server's incarnation; "" while that is down
+	Alive bool
+	// Told is its report on its server. Fresh says that the report is recent.
+	Told  arbiter.Served
+	Fresh bool
+	// Unfit says why it would not take the group, whatever its data, or is "".
+	Unfit string
+	// Outdated says that Told may be from before an outage of the ledger, on its side or on this one.
+	// Promised says that it still asks this node for promises, so its daemon runs.
+	Outdated, Promised bool
+}
+
+// Peer is another node's server.
+type Peer struct {
+	Node    string
+	Address netip.AddrPort
+}
+
+// Expected is what the ledger says of a server's place in its group.
+type Expected struct {
+	// Partner is set on the primary: the only replica whose acknowledgement may end a commit. It is
+	// zero while the ledger names none; Pair then names the next one.
+	Partner Peer
+	// Members are the servers of all other members.
+	Members []Peer
+	// Fork is set if the primary took over as a synchronous standby: the [State.Position] at which it did. The
+	// partner confirmed nothing that others have from the former primary beyond that.
+	Fork string
+}
+
+// Heartbeat is the row that the primary commits about once a second.
+type Heartbeat struct {
+	// Data identifies the database that all copies are copies of: up to 32 letters and digits.
+	Data string
+	// Number grows with each heartbeat, whichever node writes.
+	Number uint64
+}
