@@ -9,7 +9,10 @@
 // server first, and dropped in the ledger first.
 //
 // Released names say Writer for the primary, Partner for its synchronous standby, Open for promote,
-// Close for demote, and Look for check.
+// Close demotes the server, and ends all sessions that could write. Afterwards no commit is
+// acknowledged. If ctx expires first, Close kills the server, and an error means that it may still
+// run. A cancelled ctx kills nothing. With patient, running writes may finish, nothing is killed,
+// and an error means that the server is not demoted.
 package database
 
 import (
@@ -27,36 +30,36 @@ type Server interface {
 	// Look changes nothing, and answers even when the server hangs or is down: then with Up false, and
 	// a problem that says why. It takes a second at most.
 	Look(ctx context.Context) State
-	// Start starts a server that is down. It comes up closed.
+	// Start starts a server that is down. It comes up read-only.
 	Start(ctx context.Context, role Role) error
-	// Pair makes commits wait for the partner. It returns when the partner has all that was committed
-	// before; with an error the wait may be on or off. While the partner is far behind it fails, and
-	// has nobody wait.
+	// Pair makes replication synchronous, and returns when the standby has all earlier commits.
+	// While the standby is far behind, it fails and no commit waits. After other errors commits may
+	// wait.
 	Pair(ctx context.Context, partner Peer) error
-	// Unpair lets commits end alone, those that wait, too. The ledger must say so first.
+	// Unpair makes replication asynchronous, and releases waiting commits. The ledger agrees first.
 	Unpair(ctx context.Context) error
-	// Complete stops receiving, applies everything that was received, and leaves the server closed. It
-	// fails rather than leave something out. The state that it returns is as of then, with the life in
-	// which all of that happened.
+	// Complete stops receiving, applies all that was received, and leaves the server read-only. It
+	// fails rather than skip a transaction, and returns the state and incarnation of that moment.
 	Complete(ctx context.Context) (State, error)
-	// Open accepts writes. With wait they end only when a replica has them.
+	// Open promotes the server. With wait, a commit ends only when a replica has it.
 	Open(ctx context.Context, wait bool) error
 	// Close accepts no writes any more, and ends all sessions that could write. After it no write is acknowledged, by nobody.
 	// What can't be closed before ctx ends is killed, and an error says that it may still run. A cancelled ctx
 	// kills nothing. With patient, writes that have
 	// begun may end by themselves, nothing is killed, and an error says that it is not closed: then Reopen takes back what was done.
 	Close(ctx context.Context, patient bool) error
-	// Reopen takes a Close back, as long as the server wasn't killed.
+	// Reopen undoes Close, unless the server has ended since.
 	Reopen(ctx context.Context) error
 	// Kill ends the server at once, whatever it does.
 	Kill(ctx context.Context) error
-	// Follow makes it a replica of the writer, closed; a partner acknowledges what it receives. If it has
-	// what the writer lacks, it changes nothing and returns an [*Extra].
+	// Follow makes it a read-only replica; with partner it acknowledges what it receives. It may
+	// save and remove unacknowledged commits. It keeps other errant transactions, and returns an
+	// [*Extra].
 	Follow(ctx context.Context, writer Peer, partner bool) error
 	// Send writes a copy of all data, for [Server.Replace] on another machine. The server goes on working.
 	Send(ctx context.Context, to io.Writer) error
-	// Replace replaces the data by a copy, and starts the server with it, closed. The old data stay until the
-	// copy is complete, and come back if it is not.
+	// Replace installs a copy, and starts the server read-only. The old data stay until the copy is
+	// complete, and come back if it is not.
 	Replace(ctx context.Context, from io.Reader) error
 }
 

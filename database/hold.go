@@ -44,14 +44,14 @@ type replyHold struct {
 	wake   signal
 	record func(control.Event)
 
-	turn    chan struct{} // guards the rest, and is kept while the guard is called
-	open    bool          // from begin until end: also while the server is being closed
-	term    uint64        // counts begin and end, so that a poll from before either is ignored
-	machine hold.Machine
-	state   control.Replies // recorded at each unlock
-	since   time.Duration   // when the hold began
-	answers bool            // the last step had a sample
-	failed  string          // the guard's last error; it is logged once
+	turn     chan struct{} // guards the rest, and is kept while the guard is called
+	watching bool          // from begin until end: also while the server is being demoted
+	term     uint64        // counts begin and end, so that a poll from before either is ignored
+	machine  hold.Machine
+	state    control.Replies // recorded at each unlock
+	since    time.Duration   // when the hold began
+	answers  bool            // the last step had a sample
+	failed   string          // the guard's last error; it is logged once
 }
 
 // newReplyHold is nil unless the options have a guard, and a server that is a [Meter].
@@ -74,28 +74,28 @@ func (h *replyHold) lock() (unlock func()) {
 	}
 }
 
-// begin starts to watch a server that is open. A hold that is in place goes on.
+// begin starts to watch a server that is writable. A hold that is in place goes on.
 func (h *replyHold) begin() {
 	if h == nil {
 		return
 	}
 	defer h.lock()()
-	if h.open {
+	if h.watching {
 		return
 	}
-	h.open, h.machine = true, hold.Machine{}
+	h.watching, h.machine = true, hold.Machine{}
 	h.term++
 	h.wake.send()
 }
 
-// end discards what is held. The server must be closed: otherwise a client could connect again,
+// end discards what is held. The server must be read-only: otherwise a client could connect again,
 // and repeat its write.
 func (h *replyHold) end() {
 	if h == nil {
 		return
 	}
 	defer h.lock()()
-	h.open = false
+	h.watching = false
 	h.term++
 	h.state.Owed, h.state.ClientWaited = 0, 0
 	if h.guard.Holds() {
@@ -166,7 +166,7 @@ func ticks(ctx context.Context, tick <-chan time.Time) bool {
 func (h *replyHold) adopt() (term uint64) {
 	now := h.clock()
 	defer h.lock()()
-	if h.open && h.guard.Holds() {
+	if h.watching && h.guard.Holds() {
 		h.machine, h.since = hold.Inherited(), now
 		h.state.Held = true
 		h.log.Warn("solevip has restarted, and keeps blocking replies to clients on the VIP until the standby confirms their commits")
@@ -192,7 +192,7 @@ func (h *replyHold) poll(ctx context.Context, pause bool) *hold.Sample {
 func (h *replyHold) step(term uint64, s *hold.Sample) bool {
 	now, ledger := h.clock(), h.ledger()
 	defer h.lock()()
-	if !h.open || h.term != term {
+	if !h.watching || h.term != term {
 		return false
 	}
 	if h.answers && s == nil {

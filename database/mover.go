@@ -5,15 +5,15 @@ import (
 	"errors"
 )
 
-// Mover is a [Server] that can hand over without cutting off what has begun. A planned move calls:
+// Mover is a [Server] that can hand over without cutting off what has begun. A switchover calls:
 //
-//  1. WatchPartner and Unfinished, while the server is open, beside heartbeats and any step.
+//  1. WatchPartner and Unfinished, while the server is writable, beside heartbeats and any step.
 //  2. Drain, as a step. Then [PartnerWatch.AwaitApplied] once more.
 //  3. [Server.Close] with patient. After an error in 2 or 3, [Server.Reopen] takes both back.
 type Mover interface {
-	// WatchPartner prepares to ask the partner's server. The caller closes the watch.
+	// WatchPartner prepares to ask the standby's server. The caller closes the watch.
 	WatchPartner(ctx context.Context, partner Peer) (PartnerWatch, error)
-	// Unfinished lists the clients' work that a move waits for: each transaction that has written
+	// Unfinished lists the clients' work that a switchover waits for: each transaction that has written
 	// or locked a row, running or idle; a long statement that writes; a backup that the server can
 	// tell from a reader. It leaves out transactions that have only read, prepared ones, and
 	// solevip's own. It changes nothing, and the list is never a cached one.
@@ -23,15 +23,15 @@ type Mover interface {
 	Drain(ctx context.Context) error
 }
 
-// PartnerWatch is a writer's way to ask its partner's server.
+// PartnerWatch is a primary's way to ask its standby's server.
 type PartnerWatch interface {
-	// AwaitApplied returns as soon as the partner has applied all that the writer had committed at
-	// the call. It waits until ctx ends, and fails earlier only if the partner can't be asked.
+	// AwaitApplied returns as soon as the standby has applied all that the primary had committed at
+	// the call. It waits until ctx ends, and fails earlier only if the standby can't be asked.
 	AwaitApplied(ctx context.Context) error
 	Close()
 }
 
-// Work is something that a client has begun on the writer.
+// Work is something that a client has begun on the primary.
 type Work struct {
 	// ID stays while it lasts, and differs for the session's next transaction.
 	ID string
@@ -41,7 +41,7 @@ type Work struct {
 	Backup bool
 }
 
-// Holds is the reason why a move is refused while the work lasts.
+// Holds is the reason why a switchover is refused while the work lasts.
 func (w Work) Holds() error {
 	if w.Backup {
 		return errors.New("a switchover would abort the backup running in " + w.Session)
@@ -49,10 +49,10 @@ func (w Work) Holds() error {
 	return errors.New("the transaction in " + w.Session + " is still open")
 }
 
-// Flusher is a [Mover] whose close is shorter after work that it can do while it serves.
+// Flusher is a [Mover] whose demotion is shorter after work that it can do while it serves.
 type Flusher interface {
-	// Flush writes changed pages to the disk. It runs before the move looks, beside heartbeats and
-	// any step, and may take minutes. The move goes on when it fails or ctx ends.
+	// Flush writes changed pages to the disk. It runs before the switchover's checks, beside heartbeats and
+	// any step, and may take minutes. The switchover goes on when it fails or ctx ends.
 	Flush(ctx context.Context) error
 }
 

@@ -33,15 +33,14 @@ type copies struct {
 
 func (c *copies) progress() Copying { return Copying(cmp.Or(c.running.Read(), c.preparing.Read())) }
 
-// Rebuild replaces this node's data by a copy. It refuses where that is what others would be copied from.
+// Rebuild replaces this node's data by a copy. It refuses on the primary.
 //
 // Deprecated: it can't see a gap in the primary's log that ended after the copy began. Use [Keeper.RebuildFrom].
 func (k *Keeper) Rebuild(ctx context.Context, from io.Reader) error {
 	return k.rebuild(ctx, new(k.view().Standing()), func(ctx context.Context) error { return k.o.Server.Replace(ctx, from) })
 }
 
-// RebuildFrom replaces this node's data by a copy that get begins. It refuses where that is what
-// others would be copied from.
+// RebuildFrom replaces this node's data by a copy that get begins. It refuses on the primary.
 func (k *Keeper) RebuildFrom(ctx context.Context, get func() (io.ReadCloser, error)) error {
 	if !k.copies.requested.TryLock() {
 		return errRebuilding
@@ -94,8 +93,8 @@ func (k *Keeper) endGap(ctx context.Context, get func() (io.ReadCloser, error)) 
 	return k.view().WhyNoCopy()
 }
 
-// rebuild has replace put a copy in place that began when the group stood so. Replace may
-// move that moment to when it has proved the copy whole.
+// rebuild calls replace to install a copy, given the ledger's state when the copy began. Replace
+// may advance that state once it has verified the copy.
 func (k *Keeper) rebuild(ctx context.Context, began *control.Standing, replace func(context.Context) error) error {
 	if err := k.acquire(ctx); err != nil {
 		return err

@@ -35,13 +35,13 @@ type Plan struct {
 	Group string
 	// Program is solevip's path; the unit asks it for the role before the server starts.
 	Program string
-	// RunDir, File and Node are the daemon's. With them the unit can close the server before it
+	// RunDir, File and Node are the daemon's. With them the unit can demote the server before it
 	// stops, even when the daemon doesn't run.
 	RunDir, File, Node string
 	// Data says that this is the server with the data. The other gets a copy, and with it the accounts.
 	Data bool
-	// Managed says that the ledger names a primary. Then only the daemon may open this server, and
-	// what makes it start closed is never taken back.
+	// Managed says that the ledger names a primary. Then only the daemon may promote this server, and
+	// what makes it start read-only is never taken back.
 	Managed bool
 	// Replaced says that a copy follows. Its start brings the settings into force, so no step
 	// restarts the server.

@@ -60,8 +60,8 @@ type Expected struct {
 	Partner Peer
 	// Members are the servers of all other members.
 	Members []Peer
-	// Fork is set if the primary took over as a synchronous standby: the [State.Position] at which it did. The
-	// partner confirmed nothing that others have from the former primary beyond that.
+	// Fork is the [State.Position] at which the primary took over as the standby, if it did. It
+	// acknowledged no commit of the previous primary beyond that.
 	Fork string
 }
 

@@ -161,8 +161,8 @@ type Problem struct {
 	Code problem.Code
 	// Command works when it is pasted into a shell on the server's node; it may be empty.
 	Command string
-	// Verb is the one of solevip db that is the next step, such as "init". A server doesn't know its
-	// group, so the keeper makes Command of it.
+	// Verb is the solevip db subcommand to run next, such as "init". The keeper adds the group, and
+	// sets Command.
 	Verb string
 }
 

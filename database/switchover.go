@@ -154,7 +154,7 @@ func (s *switchover) drainAndDemote(ctx context.Context) error {
 			return s.whyBehind("the last writes")
 		}
 	}
-	// All has been waited for. A demotion that runs out of time half-way may be past taking back.
+	// The waits are over. A demotion that times out half-way may be irreversible.
 	deadline, _ := limited.Deadline()
 	last, cancel := context.WithTimeout(ctx, max(time.Until(deadline), killLimit))
 	defer cancel()

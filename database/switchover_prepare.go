@@ -20,7 +20,7 @@ const (
 	flushTime = 30 * time.Second
 	// moment is how far behind the standby may be when the primary is demoted.
 	moment = 2 * time.Second
-	// reportTime is what a heartbeat needs more to be read by the standby's daemon, and reported.
+	// reportTime is the additional time for the standby's daemon to read and report a heartbeat.
 	reportTime = 2*proof.Every + proof.Every/2
 )
 
@@ -124,7 +124,7 @@ func (s *switchover) whyUnfinished(begun []Work) error {
 }
 
 // awaitStandby commits heartbeats until the standby has applied one within a moment. Without a new
-// write, an idle partner whose applier is blocked would look complete.
+// write, an idle standby whose applier is blocked would seem caught up.
 func (s *switchover) awaitStandby(ctx context.Context) error {
 	if watch, err := s.mover.WatchPartner(ctx, Peer(s.Standby)); err == nil {
 		s.watch = watch

@@ -18,7 +18,7 @@ const (
 	evictTime = 400 * time.Millisecond
 	// leaveTime is how long the server may list a connection that it has ended.
 	leaveTime = 2 * time.Second
-	// evictionShown is how long the status names an evicted replica.
+	// evictionShown is how long an eviction stays in the status.
 	evictionShown = 10 * time.Minute
 )
 

@@ -21,7 +21,7 @@ type (
 		Method Method
 		Epoch  uint64
 	}
-	// Flush writes dirty pages before a switchover.
+	// Flush writes dirty pages before a switchover, outside the lanes.
 	Flush struct{}
 	// CommitHeartbeat runs in the heartbeat lane.
 	CommitHeartbeat struct{}

@@ -10,7 +10,7 @@ import (
 // What happens when the primary's server dies, while its node and daemon live?
 //
 //  1. The end of the process triggers a check at once.
-//  2. If the standby is ready, [Machine.mustFailOver] decides without delay.
+//  2. If the standby is complete and has little to replay, [Machine.mustFailOver] decides at once.
 //  3. [Machine.Fault] then makes this node unfit. The daemon demotes the server, which kills what is
 //     left of it. It takes the VIP down and releases the group, so no node is fenced.
 //  4. The standby's daemon takes the group. Its keeper applies the received log, has the ledger

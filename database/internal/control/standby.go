@@ -21,12 +21,13 @@ import (
 //     or it hasn't received the last heartbeats. A switchover checks this once more.
 //  2. Likewise when another replica acknowledges and can't be evicted, or has taken its place. On
 //     MySQL, also when it hasn't confirmed such a replica's commits within [syncset.ConfirmLimit].
-//  3. After alone_after, when it doesn't acknowledge ([proof.Silent]). It stays with alone_after:
-//     never, while the primary's disks take no writes, and while a stalled primary may fail over to it.
+//  3. After alone_after, when it doesn't acknowledge ([proof.Silent]). It is kept if alone_after
+//     is "never", if the primary's disks take no writes, or if a stalled primary may fail over to it.
 //  4. When adding it again fails, as after its restart. It stays with alone_after: never.
 //
 // The ledger also forgets the standby with each promotion, db detach, db accept-loss and import, and
 // when the standby itself reports missed writes or a new copy. Lag in replay never drops it.
+// In failsafe mode, cases 1 and 2 demote the primary instead.
 
 // standby is what a primary remembers of its synchronous standby.
 type standby struct {

@@ -1,6 +1,5 @@
-// Package runner runs the background work of the database layer. The keeper has a [Runner] for all
-// that changes a server. A driver's probe has a [Lane] for reads that are too slow for a check. The
-// package decides nothing, and knows no server.
+// Package runner runs the background work of the database layer. The keeper has a [Runner]. Drivers
+// use a [Lane] for slow reads, and for work that outlasts a step. The package decides nothing.
 package runner
 
 import (

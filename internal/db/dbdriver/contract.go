@@ -5,8 +5,7 @@
 // constructor to drivers.go. The compiler, this package's tests and TestEveryKindPlaysTheScenarios
 // in test/db then name what is missing.
 //
-// Released names say writer for the primary, and partner for its synchronous standby. A server is open
-// while it accepts writes, and closed while it is read-only or down.
+// Released names say writer for the primary, and partner for its synchronous standby.
 package dbdriver
 
 import (
@@ -83,7 +82,7 @@ type Process interface {
 // CommitHeartbeat may run beside any step except Complete, Drain, Close and Replace.
 type Role interface {
 	// Complete stops receiving and applies all of the log that was received. It fails rather than
-	// skip a transaction. It first closes a server that is open. Afterwards the server is up and
+	// skip a transaction. It first demotes a writable server. Afterwards the server is up and
 	// read-only, and the result is its state at that moment.
 	Complete(ctx context.Context) (database.State, error)
 	// Open promotes the server. With wait, a commit ends only when a replica has it.
@@ -99,7 +98,7 @@ type Role interface {
 	//
 	// If that fails before ctx expires, Close kills the server; an error then means that it may
 	// still run. A cancelled ctx kills nothing. With patient, running writes may finish, nothing is
-	// killed, and an error means that the server is not closed.
+	// killed, and an error means that the server is not demoted.
 	Close(ctx context.Context, patient bool) error
 	// Reopen undoes Drain and Close, unless the server has ended since.
 	Reopen(ctx context.Context) error
@@ -116,7 +115,7 @@ type Replication interface {
 	// call it. It returns at once.
 	Expect(database.Expected)
 	// Follow makes the server a read-only replica of the primary. With partner it acknowledges what
-	// it receives. Follow first closes a server that is open. It may remove commits that the
+	// it receives. Follow first demotes a writable server. It may remove commits that the
 	// primary lacks only if they provably waited in vain for the standby, and must save them first.
 	// With any other errant transaction it keeps the data, and returns a [*database.Extra].
 	Follow(ctx context.Context, writer database.Peer, partner bool) error
@@ -173,7 +172,7 @@ type Installer interface {
 	// PlanAdoption lists the steps that give this server the primary's settings, without a restart.
 	PlanAdoption(ctx context.Context, wanted []database.Setting) (database.Adoption, error)
 	// Detach lists the steps that make the server independent of solevip, without a restart.
-	// Afterwards only the writer accepts writes, also after a restart, and no commit waits.
+	// Afterwards only the primary accepts writes, also after a restart, and no commit waits.
 	Detach(ctx context.Context, writer bool) ([]database.Step, error)
 }
 
@@ -227,7 +226,7 @@ type (
 	// StopPreparer is for a server whose orderly shutdown would acknowledge waiting commits.
 	// Without it systemd stops the server as it is.
 	StopPreparer interface {
-		// PrepareStop closes or kills the server. The unit calls it through db leave.
+		// PrepareStop demotes or kills the server. The unit calls it through db leave.
 		PrepareStop(ctx context.Context) error
 	}
 

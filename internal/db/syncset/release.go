@@ -10,13 +10,13 @@ import "github.com/solevip/solevip/internal/db/dbstate"
 //  1. The synchronous standby, by its acknowledgement.
 //  2. The primary's keeper, after the ledger has dropped the standby or detached the database. It
 //     switches synchronous replication off, which releases all commits. With alone_after: never,
-//     only a detach does that.
+//     only a detach does that. dropStandby in database/steps.go keeps this order.
 //  3. The primary's keeper, by the tasks that [releases] returns.
 //
-// A driver applies the same conditions inside a step. Pair may release what the new standby has
-// received. A demotion or a base backup may release solevip's heartbeat while no client waits.
-// PostgreSQL's Unpair and Mend cancel the waits that outlast case 2.
-// A demotion releases no client's commit: it kills the server or the session, so the client gets an error.
+// A driver applies the same conditions inside a step. While it adds a standby, it may release what
+// that has received. A demotion or a base backup may release solevip's heartbeat while no client
+// waits. PostgreSQL's driver also cancels the waits that outlast case 2 by itself. A demotion
+// releases no client's commit: if one waits in vain, the server is stopped or killed.
 //
 // A foreign replica or a client's cancel can release a commit without that right. The [Tracker]
 // counts it as unconfirmed where the server shows that, and has the replica evicted. With
