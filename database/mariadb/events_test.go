@@ -3,9 +3,11 @@
 package mariadb
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/tier"
 )
@@ -68,4 +70,19 @@ func TestADrainIsNotRecordedAsEventsOff(t *testing.T) {
 	}
 	must(t, a.Reopen(a.ctx()))
 	must(t, a.Upkeep(a.ctx(), dbstate.RecordEvents))
+}
+
+func TestEventsAreNotRecordedWhileNobodyAcknowledges(t *testing.T) {
+	tier.Lab(t)
+	a, b := newServers(t)
+	b.do("STOP SLAVE")
+	a.await("no replica is connected", func() bool {
+		return a.get("SELECT COUNT(*) FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'") == "0"
+	})
+	a.upkeep.Stop()
+	must(t, a.Open(a.ctx(), true))
+	a.do("SET GLOBAL event_scheduler = ON")
+	if err := a.Upkeep(a.ctx(), dbstate.RecordEvents); !errors.Is(err, mysqlbase.ErrWouldWait) || a.look().Waiting > 0 {
+		t.Errorf("a commit may block the first base backup: %v", err)
+	}
 }

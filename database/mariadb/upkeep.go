@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/internal/db/dbstate"
 )
@@ -100,7 +101,11 @@ func (re *replication) recordEvents(ctx context.Context, f facts) error {
 		return err
 	}
 	defer c.Close()
-	return errors.Join(re.replicas.loadLockouts(ctx, c), c.NoteEvents(ctx))
+	err = re.replicas.loadLockouts(ctx, c)
+	if f.waits() && !f.hasAckClient() {
+		return errors.Join(err, mysqlbase.ErrWouldWait)
+	}
+	return errors.Join(err, c.NoteEvents(ctx))
 }
 
 // confirm waits until the standby reports that it has received everything written so far.

@@ -56,6 +56,15 @@ func (r *replication) confirm(ctx context.Context) error {
 }
 
 func (r *replication) recordEvents(ctx context.Context) error {
+	err := r.db.with(ctx, func(_ session, f facts) error {
+		if f.waits() && f.connected() == 0 {
+			return mysqlbase.ErrWouldWait
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
 	c, err := r.host.Lasting(ctx)
 	if err != nil {
 		return err

@@ -106,3 +106,12 @@ func TestEvictSparesTheNextStandby(t *testing.T) {
 		t.Errorf("the eviction ended with %v, and reports %v", err, evicted)
 	}
 }
+
+func TestEventsAreNotRecordedWhileNobodyAcknowledges(t *testing.T) {
+	tier.Lab(t)
+	a := newServer(t, "")
+	must(t, a.Open(a.ctx, true))
+	if err := a.Upkeep(a.ctx, dbstate.RecordEvents); !errors.Is(err, mysqlbase.ErrWouldWait) || a.look().Waiting > 0 {
+		t.Errorf("a commit may block the first base backup: %v", err)
+	}
+}

@@ -62,6 +62,8 @@ func (m *Machine) allows(task dbstate.Task) bool {
 		return false
 	case m.ledger.Data.IsDetached():
 		return task == dbstate.CancelWaits && m.steps.last == DisableSync
+	case task == dbstate.RecordEvents && m.Never && !m.server.Waits: // its commit could meet the wait that is being set
+		return false
 	case task == dbstate.RecordEvents || task == dbstate.AcceptOffers || task == MarkGapTask: // they commit rows
 		return m.writes()
 	case task == dbstate.CancelWaits: // otherwise somebody else has switched the wait off

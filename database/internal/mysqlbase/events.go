@@ -60,6 +60,10 @@ func (c *Session) EnableEvents(ctx context.Context) (scheduler bool, err error) 
 	return true, errors.Join(err, c.Exec(ctx, "SET NAMES utf8mb4"))
 }
 
+// ErrWouldWait postpones [Session.NoteEvents]. A commit that nobody acknowledges would block the base
+// backup that brings the standby.
+var ErrWouldWait = errors.New("no replica would acknowledge the commit")
+
 // NoteEvents writes down which events run here, if that has changed. One that should run and
 // doesn't yet stays noted.
 func (c *Session) NoteEvents(ctx context.Context) error {
