@@ -86,3 +86,15 @@ func TestEventsAreNotRecordedWhileNobodyAcknowledges(t *testing.T) {
 		t.Errorf("a commit may block the first base backup: %v", err)
 	}
 }
+
+func TestAnAdoptedServerKeepsItsScheduler(t *testing.T) {
+	tier.Lab(t)
+	a, _ := newServers(t)
+	for _, scheduler := range []struct{ is, rows string }{{"ON", "1"}, {"OFF", "0"}} {
+		a.do("SET GLOBAL event_scheduler = " + scheduler.is)
+		must(t, a.Open(a.ctx(), false))
+		if is, rows := a.get("SELECT @@event_scheduler"), a.get("SELECT COUNT(*) FROM solevip.event"); is != scheduler.is || rows != scheduler.rows {
+			t.Errorf("the scheduler was %s, and is %s with %s rows recorded", scheduler.is, is, rows)
+		}
+	}
+}

@@ -136,6 +136,11 @@ func (ro *role) promote(ctx context.Context, wait bool) error {
 		}
 		ro.data.recordIndex(f.set)
 		ro.db.admitMembers(ctx, ro.replicas.configured())
+		if f.primary() && f.set["rpl_semi_sync_master_enabled"] != "ON" {
+			if err := ro.adoptEvents(ctx); err != nil {
+				ro.o.Log.Debug("the scheduled events are not recorded yet", "err", err)
+			}
+		}
 		// Enabling an event is a write, so it precedes semi-sync. It also precedes the clients'
 		// writes, so that no event runs late.
 		events, err := c.EnableEvents(ctx)
@@ -168,6 +173,19 @@ func (ro *role) promote(ctx context.Context, wait bool) error {
 		}
 		return nil
 	})
+}
+
+// adoptEvents records the events of a server that is already writable, as after db init. A restart
+// would switch its scheduler off, and a record from before db detach would switch it on.
+func (ro *role) adoptEvents(ctx context.Context) error {
+	ctx, cancel := mysqlbase.Soon(ctx, time.Second)
+	defer cancel()
+	c, err := ro.db.forWriting(ctx, ro.host.Session)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return c.NoteEvents(ctx)
 }
 
 // mayPromote refuses a replica that has something to apply or to receive.

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/solevip/solevip/database"
@@ -17,6 +18,8 @@ import (
 // replicaSet is what a primary knows about its replicas: which are expected, which acknowledge, and
 // which are locked out. Its methods only read from servers.
 type replicaSet struct {
+	lockoutsLoaded atomic.Bool // until then, an earlier process may have left some
+
 	db   *connections
 	turn mysqlbase.Mutex // held during an identification, an eviction or an unlocking of accounts
 
@@ -108,6 +111,7 @@ func (rs *replicaSet) loadLockouts(ctx context.Context, c *session) error {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	rs.lockouts = lockouts
+	rs.lockoutsLoaded.Store(true)
 	return nil
 }
 

@@ -80,7 +80,7 @@ func (re *replication) upkeep(ctx context.Context, task dbstate.Task) error {
 
 // due lists a primary's housekeeping.
 func (pr *probe) due(f facts) []dbstate.Task {
-	if !f.hasAckClient() && len(pr.replicas.lockedOut(false)) > 0 {
+	if !f.hasAckClient() && (len(pr.replicas.lockedOut(false)) > 0 || !pr.replicas.lockoutsLoaded.Load()) {
 		return []dbstate.Task{dbstate.UnlockAccounts, dbstate.RecordEvents}
 	}
 	return []dbstate.Task{dbstate.RecordEvents}
