@@ -50,6 +50,11 @@ func Cluster(s api.Status, command string, told []string, others []Standing) []F
 			fmt.Sprintf("is at version %d; the upgrade to version %d waits for %s", u.Version, u.To, strings.Join(u.WaitsFor, ", ")),
 			"run this release on every node, or remove unused nodes from the configuration",
 		))
+	} else if u != nil { // only a registration raises the version, and no higher than the arbiters' own
+		out = append(out, fault(Warning, problem.UpgradeWaits, "ledger",
+			fmt.Sprintf("is at version %d, although every node supports version %d", u.Version, u.To),
+			"run this release on all shared arbiters, if there are any; then run solevip reload on one member",
+		))
 	}
 	return append(out, rest...)
 }

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,4 +17,13 @@ func TestAnUpgradeThatWaitsIsFound(t *testing.T) {
 		}
 	}
 	t.Error("nothing is found")
+}
+
+// Members that register before the last shared arbiter keep the old version until one registers again.
+func TestAnUpgradeThatWaitsForNoNodeIsFound(t *testing.T) {
+	s := api.Status{Node: "db1", Upgrade: &api.Upgrade{Version: 1, To: 4}}
+	found := Daemon(s, "", nil)
+	if !slices.ContainsFunc(found, func(f Finding) bool { return f.Level == Warning && strings.Contains(f.What, "is at version 1") }) {
+		t.Errorf("%+v", found)
+	}
 }

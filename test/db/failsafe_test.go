@@ -54,6 +54,18 @@ func (m ledgerElsewhere) prepare(b *bed) error {
 	return withReaders{}.prepare(b)
 }
 
+// pair first does what db init advises if the members have registered before the last arbiter.
+func (m ledgerElsewhere) pair(b *bed) error {
+	b.await("the ledger has the newest version", func() bool {
+		s, err := b.Status(b.t.Context(), b.servers[0])
+		if err == nil && s.Upgrade != nil && len(s.Upgrade.WaitsFor) == 0 {
+			err = b.command(b.servers[0], "reload")
+		}
+		return err == nil && s.Quorum && s.Upgrade == nil
+	})
+	return m.builtIn.pair(b)
+}
+
 // ownCertificates makes the cluster's own authority, as init does, and returns the value of cluster.tls.
 func (b *bed) ownCertificates() string {
 	dir := filepath.Join(b.Dir, "own-pki")

@@ -148,6 +148,8 @@ func (i Init) Do(ctx context.Context, plan Plan) error {
 			return err
 		case !s.Quorum:
 			return errNoQuorum
+		case s.Upgrade != nil && s.Upgrade.Version < withDatabases && len(s.Upgrade.WaitsFor) == 0:
+			return errors.New("the members registered before all shared arbiters ran this release; once they do, run solevip reload")
 		case s.Upgrade != nil && s.Upgrade.Version < withDatabases:
 			return fmt.Errorf("ledger version %d isn't active until all nodes run this release; still waiting for: %v", withDatabases, s.Upgrade.WaitsFor)
 		case g.Database.Writer != plan.Writer:
