@@ -67,9 +67,10 @@ type itemNotes struct {
 	ailing    bool          // it died, or was started or stopped, and was not seen running since
 
 	// These are about the time since the node last took the group.
-	came     bool          // it was seen running
-	needless bool          // it was stopped while it and all above it were well
-	leftFor  time.Duration // the beginning of the maintenance in which it died, or 0
+	came       bool          // it was seen running
+	needless   bool          // it was stopped while it and all above it were well
+	unbindable bool          // it was stopped just after the kernel had refused the addresses
+	leftFor    time.Duration // the beginning of the maintenance in which it died, or 0
 }
 
 // stray is an item that somebody else started.
@@ -147,7 +148,7 @@ func (a *Audit) restartsWithCause(p *Process, it *Item) {
 	a.met[restarted]++
 	switch {
 	case a.w.serverOf(s.n, s.group) != nil && !s.above(it.spec, marker):
-	case it.needless:
+	case it.needless && !it.unbindable: // a takeover that has failed may begin again in its epoch
 		a.w.fail("restart", "%v is restarted, and it was well, like all above it", it)
 	case it.leftFor > 0 && it.leftFor == a.maintenanceOn(p.n):
 		a.w.fail("maintenance", "%v is restarted in the maintenance in which it died", it)
@@ -189,6 +190,7 @@ func (a *Audit) stops(p *Process, it *Item) {
 			a.met[unlistedStopped]++
 		}
 		it.needless = it.needless || s.first(func(o *Item) bool { return o.ailing && !s.above(it.spec, o.spec) }) == nil
+		it.unbindable = s.n.kernel.failedLately() && !s.n.answers(s.group)
 		inUse := s.n.answers(s.group) || s.n.service(s.group).mayRun
 		switch lower := s.startedBelow(it.spec); {
 		case lower != nil:

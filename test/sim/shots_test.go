@@ -183,6 +183,7 @@ func (a *Audit) revived(p *Process, s fence.Shot) {
 // calledOff reports whether a daemon fenced a boot in vain that no group suspects any more.
 func (a *Audit) calledOff(p *Process, s fence.Shot, r arbiter.Record) bool {
 	return slices.ContainsFunc(r.Fences, func(f arbiter.Fence) bool {
-		return f.Target.String() == s.Boot && f.By == p.boot && f.Epoch == s.Epoch && s.Group != "" && !r.Involves(f.Target)
+		covers := f.Epoch == s.Epoch || f.Times > 1 && f.Epoch > s.Epoch // the ledger merges repeated failures
+		return f.Target.String() == s.Boot && f.By == p.boot && covers && s.Group != "" && !r.Involves(f.Target)
 	})
 }

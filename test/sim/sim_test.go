@@ -207,7 +207,13 @@ func TestRareHistories(t *testing.T) {
 		"edited services under fence": {2058, 2106, 2478},
 		"edited services under lease": {2216, 3218, 3398},
 	}
+	mixed := map[string]uint64{"edited services under fence": 768, "edited services under lease": 592}
 	for _, k := range kinds {
+		if seed, known := mixed[k.name]; known {
+			if w := run(t, k.mixed(seed), tracer(), stormAndVerdicts); w.Found != "" {
+				t.Errorf("%s, %s", k.name, w.report(t))
+			}
+		}
 		for _, seed := range rare[k.name] {
 			if w := run(t, k.plan(seed), tracer(), (*World).storm); w.Found != "" {
 				t.Errorf("%s, %s", k.name, w.report(t))

@@ -126,6 +126,11 @@ const inMaintenance = "maintenance mode is on"
 // It reports whether the list may be started.
 func (r *Runner) stopDead(ctx context.Context, c Conditions) bool {
 	isDead := func(e *entry) bool { return needed(e) && e.dead }
+	for _, e := range r.list.items() {
+		if isDead(e) && e.started && e.result.State == service.Changing && !c.Passive && c.Blocked == "" {
+			r.observe(ctx, e) // a start that was interrupted or timed out may have finished since
+		}
+	}
 	i := slices.IndexFunc(r.list, isDead)
 	if i < 0 {
 		return true
