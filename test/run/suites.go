@@ -58,9 +58,8 @@ func parts() []suite {
 			step{packages: []string{"test/netns"}, flags: "-parallel=4"}),
 		part("drivers", "the database drivers and example hooks, with real servers", []string{"setup-mysql.sh", "setup-mysql.sh unstable"},
 			step{packages: drivers}),
-		part("newest", "PostgreSQL 18, and the MySQL of Debian unstable", []string{"setup-postgresql.sh", "setup-mysql.sh unstable"},
-			step{packages: []string{"database/postgresql", "database/mysql"}, env: newest},
-			step{packages: db, flags: "-parallel=3 -db.kind=mysql", env: newest}),
+		part("newest", "the drivers with PostgreSQL 18, and the MySQL of Debian unstable", []string{"setup-postgresql.sh", "setup-mysql.sh unstable"},
+			step{packages: []string{"database/postgresql", "database/mysql"}, env: newest}),
 		part("systemd", "the manual's steps under systemd", []string{"setup-systemd.sh"},
 			step{packages: []string{"test/systemd"}, flags: "-parallel=2"}),
 		part("release", "the .deb, the .rpm and the tarball", []string{"setup-root.sh", "setup-release.sh"},
@@ -78,6 +77,14 @@ func parts() []suite {
 		all = append(all, part("db-"+kind, "all failure scenarios with "+kind, mysql,
 			step{packages: db, flags: "-parallel=3 -db.all -db.kind=" + kind}))
 	}
+	oldest := []string{"SOLEVIP_MYSQL=" + filepath.Join(cache, "solevip/mysql-8.0")}
+	const everyMySQLScenario = "-parallel=3 -db.all -db.kind=mysql"
+	all = append(all,
+		part("db-mysql-8.0", "the driver and all failure scenarios with MySQL 8.0", []string{"setup-mysql.sh 8.0"},
+			step{packages: []string{"database/mysql"}, env: oldest},
+			step{packages: db, flags: everyMySQLScenario, env: oldest}),
+		part("db-mysql-9", "all failure scenarios with the MySQL of Debian unstable", []string{"setup-mysql.sh unstable"},
+			step{packages: db, flags: everyMySQLScenario, env: newest}))
 	for _, kind := range dbkind.Names() {
 		all = append(all, part("production-"+kind, "db-"+kind+" beside backups, an archive, a full pool and a replica", mysql,
 			step{packages: db, flags: "-parallel=2 -db.all -db.production -db.kind=" + kind}))
