@@ -7,7 +7,7 @@ umask 022
 . "$(dirname "$0")/setup-common.sh"
 
 folder=$cache/systemd-lab
-[ $# -gt 0 ] || set -- mariadb postgresql firewalls ansible
+[ $# -gt 0 ] || set -- mariadb mysql postgresql firewalls ansible
 
 if [ -n "${SOLEVIP_DEBIAN_MIRROR:-}" ]; then
 	listed_mirror() { echo "$SOLEVIP_DEBIAN_MIRROR"; }
@@ -25,27 +25,68 @@ make_base() {
 	mv -T "$new" "$folder/base"
 }
 
-# make_layer NAME PACKAGE... keeps what the packages add to the base. Their .debs stay in apt's cache,
-# so that a machine can reinstall them. So do those of $later, which are not installed.
-make_layer() {
-	layer=$folder/$1
-	shift
+# record NAME SCRIPT ARGUMENT... runs a script in the root of the base, and keeps what it changes as a
+# layer. $below names a layer in between. A finished layer never changes, because labs may run on it.
+record() {
+	layer=$folder/$1 script=$2
+	shift 2
 	[ ! -d "$layer" ] || return 0
 	echo "setup: installing into $layer: $*"
 	discard "$layer.new"
 	mkdir -p "$layer.new/upper" "$layer.new/work" "$layer.new/root"
-	quietly env LC_ALL=C.UTF-8 later="${later:-}" timeout --foreground 1200 unshare --mount --pid --fork --kill-child sh -ec '
-		mount -t overlay overlay -o "lowerdir=${0%/*}/base,upperdir=$0/upper,workdir=$0/work" "$0/root"
+	quietly env LC_ALL=C.UTF-8 later="${later:-}" lower="${below:+$folder/$below:}$folder/base" \
+		timeout --foreground 1200 unshare --mount --pid --fork --kill-child sh -ec '
+		mount -t overlay overlay -o "lowerdir=$lower,upperdir=$0/upper,workdir=$0/work" "$0/root"
 		cd "$0/root"
 		mount -t proc proc proc
 		printf "#!/bin/sh\nexit 101\n" >usr/sbin/policy-rc.d
 		chmod +x usr/sbin/policy-rc.d
-		chroot . apt-get update
-		chroot . apt-get install -y -o Dpkg::Options::=--force-unsafe-io "$@"
-		for package in $later; do chroot . apt-get install -y --download-only "$package"; done
+		'"$script"'
 		rm usr/sbin/policy-rc.d' "$layer.new" "$@"
 	mv -T "$layer.new/upper" "$layer"
 	discard "$layer.new"
+}
+
+# make_layer NAME PACKAGE... keeps what the packages add. Their .debs stay in apt's cache, so that a
+# machine can reinstall them. So do those of $later, which are not installed.
+make_layer() {
+	name=$1
+	shift
+	record "$name" '
+		chroot . apt-get update
+		chroot . apt-get install -y -o Dpkg::Options::=--force-unsafe-io "$@"
+		for package in $later; do chroot . apt-get install -y --download-only "$package"; done' "$@"
+}
+
+# make_mysql takes the server from Debian unstable, whose packaging Ubuntu shares; no Debian release has
+# one. It comes with the systemd of Debian 13. The host's apt downloads, so the machines' sources stay as
+# they are. The package chooses another port if 3306 is in use, so it is installed in an empty network.
+make_mysql() {
+	record mysql '
+		for suite in trixie sid; do
+			sed "s/bookworm/$suite/; s|^deb |&[signed-by=$PWD/usr/share/keyrings/debian-archive-keyring.gpg] |" etc/apt/sources.list
+		done >"$0/sources.list"
+		mkdir -p "$0/lists/partial" debs/partial
+		get() {
+			apt-get -o Dir::Etc::sourcelist="$0/sources.list" -o Dir::Etc::sourceparts=- -o Dir::State::lists="$0/lists" \
+				-o Dir::State::status="$0/root/var/lib/dpkg/status" -o Dir::State::extended_states="$0/states" -o Dir::Cache="$0" \
+				-o Dir::Cache::archives="$0/root/debs" -o Acquire::Languages=none -o APT::Sandbox::User=root "$@"
+		}
+		add() {
+			rm -f debs/*.deb
+			get install -y --download-only --no-install-recommends "$@"
+			unshare --net chroot . sh -ec "ip link set lo up
+				apt-get install -y -o Dpkg::Options::=--force-unsafe-io -o Dpkg::Options::=--force-confold /debs/*.deb"
+		}
+		get update
+		add -t trixie systemd systemd-sysv
+		add "$@" libglib2.0-0t64 libluajit-5.1-2 libpq5
+		mv debs/mysql-server*.deb var/cache/apt/archives
+		# These are only unpacked, because the package of their client library conflicts with the server.
+		(cd "$0" && get download sysbench mydumper libmariadb3)
+		for package in "$0"/*.deb; do dpkg-deb -x "$package" .; done
+		chroot . sh -ec "sysbench --version; mydumper --version"
+		rm -r debs var/lib/mysql/auto.cnf # each machine makes a UUID of its own' mysql-server
 }
 
 need_root "the lab with systemd"
@@ -59,11 +100,15 @@ mkdir -p "$folder/none"
 for kind; do
 	case $kind in
 	none) ;;
-	mariadb) make_layer mariadb mariadb-server mariadb-backup ;;
+	mariadb)
+		make_layer mariadb mariadb-server mariadb-backup
+		(below=mariadb && make_layer mariadb-tools mariadb-server mariadb-backup sysbench mydumper) # the server must match the new lists
+		;;
+	mysql) make_mysql ;;
 	postgresql) make_layer postgresql postgresql ;;
 	storage) make_layer storage udev kmod nfs-kernel-server redis-server ;; # for setup-machines.sh
 	firewalls) (later="firewalld ufw iptables-persistent" && make_layer firewalls iptables python3-firewall) ;; # they exclude each other
 	ansible) make_layer ansible ansible-core ;;
-	*) fail "there are none, mariadb, postgresql, storage, firewalls and ansible, but no $kind" ;;
+	*) fail "there are none, mariadb, mysql, postgresql, storage, firewalls and ansible, but no $kind" ;;
 	esac
 done

@@ -26,7 +26,7 @@ type systemdFlags struct {
 
 func (f *systemdFlags) register(c *cobra.Command) {
 	c.Flags().BoolVar(&f.systemd, "systemd", false, "use Debian machines with systemd and the .deb, set up as in the README")
-	c.Flags().StringVar(&f.database, "database", "", "with --systemd: Debian's server on the members, mariadb or postgresql")
+	c.Flags().StringVar(&f.database, "database", "", "with --systemd: Debian's server on the members, mariadb, mysql or postgresql")
 	c.Flags().StringVar(&f.deb, "deb", "", "with --systemd: the package (default: that of make packages, in dist)")
 }
 

@@ -167,7 +167,7 @@ func systemdLogs(c *cobra.Command, l *nspawn.Lab, _ []string) error {
 	since := fmt.Sprintf("--since=@%d", time.Now().Add(-last).Unix())
 	var entries []string
 	for _, m := range nspawn.Machines {
-		journal, err := l.Journal(c.Context(), m.Name, since, "--unit=solevip", "--unit=solevip-arbiter", "--unit=mariadb", "--unit=postgresql@15-main")
+		journal, err := l.Journal(c.Context(), m.Name, since, "--unit=solevip", "--unit=solevip-arbiter", "--unit=mariadb", "--unit=mysql", "--unit=postgresql@15-main")
 		if err != nil {
 			return err
 		}

@@ -35,7 +35,7 @@ func (l *Lab) makeDisk(m Machine) error {
 		errs = append(errs, os.WriteFile(l.path(m.Name, name), []byte(text), 0o644))
 	}
 	if m.Name == Client { // it has the database's package for the client programs only
-		for _, unit := range []string{"mariadb.service", "mariadb.socket", "mariadb-extra.socket", "postgresql.service", "postgresql@15-main.service"} {
+		for _, unit := range []string{"mariadb.service", "mariadb.socket", "mariadb-extra.socket", "mysql.service", "postgresql.service", "postgresql@15-main.service"} {
 			errs = append(errs, os.Symlink("/dev/null", l.path(m.Name, "disk/etc/systemd/system", unit)))
 		}
 	}
@@ -69,6 +69,9 @@ func (l *Lab) settings(m Machine) string {
 		layer = None
 	}
 	layers := system(string(layer))
+	if tools := layers + "-tools"; exists(tools) { // load generators and dump programs
+		layers = tools + ":" + layers
+	}
 	for _, extra := range l.Extras {
 		layers += ":" + system(string(extra))
 	}

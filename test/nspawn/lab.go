@@ -31,6 +31,7 @@ type Database string
 const (
 	None       Database = "none"
 	MariaDB    Database = "mariadb"
+	MySQL      Database = "mysql"
 	PostgreSQL Database = "postgresql"
 	// Firewalls is no database. The members can install firewalld, ufw or iptables-persistent.
 	Firewalls Database = "firewalls"
@@ -62,8 +63,8 @@ type Lab struct {
 
 // Available says why machines with that database can't run here, or nil.
 func Available(database Database) error {
-	if !slices.Contains([]Database{None, MariaDB, PostgreSQL, Firewalls, Ansible}, database) {
-		return fmt.Errorf("database %q: there are mariadb and postgresql", database)
+	if !slices.Contains([]Database{None, MariaDB, MySQL, PostgreSQL, Firewalls, Ansible}, database) {
+		return fmt.Errorf("database %q: there are mariadb, mysql and postgresql", database)
 	}
 	if err := rights.NetNamespaces(); err != nil {
 		return err

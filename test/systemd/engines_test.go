@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 
 	"github.com/go-sql-driver/mysql"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -45,6 +46,13 @@ var engines = []engine{{
 	isReadOnly: "select @@read_only + 0",
 	connect:    connectMariaDB,
 }, {
+	kind: nspawn.MySQL, unit: "mysql.service", packages: "/var/cache/apt/archives/mysql-server*.deb",
+	createShop: `mysql -e "create database shop; create table shop.t (n bigint primary key); insert into shop.t values (0);
+			create user app identified by 'app'; grant insert on shop.* to app"`,
+	shell:      "mysql -NB shop -e",
+	isReadOnly: "select @@super_read_only + 0",
+	connect:    connectMariaDB,
+}, {
 	kind: nspawn.PostgreSQL, unit: "postgresql@15-main.service", packages: "postgresql-15",
 	createShop: `cd /
 		runuser -u postgres -- psql -q -v ON_ERROR_STOP=1 -c "create user app password 'app'" -c 'create database shop owner app' \
@@ -55,6 +63,10 @@ var engines = []engine{{
 	isReadOnly: "select current_setting($$transaction_read_only$$)::bool::int",
 	connect:    connectPostgreSQL,
 }}
+
+func engineOf(kind nspawn.Database) engine {
+	return engines[slices.IndexFunc(engines, func(e engine) bool { return e.kind == kind })]
+}
 
 func connectMariaDB(ctx context.Context, dial dialer) (session, error) {
 	config := mysql.NewConfig()

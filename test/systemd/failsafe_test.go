@@ -17,7 +17,7 @@ func TestSharedArbiterIsAway(t *testing.T) {
 	tier.Long(t)
 	need.Available(t, nspawn.Available(nspawn.PostgreSQL))
 	t.Parallel()
-	s := newSite(t, engines[slices.IndexFunc(engines, func(e engine) bool { return e.kind == nspawn.PostgreSQL })])
+	s := newSite(t, engineOf(nspawn.PostgreSQL))
 	for _, step := range []func(*site){(*site).installWithSharedArbiter, (*site).makePair, (*site).loseArbiter, (*site).cutWriter} {
 		s.play(t, step)
 	}

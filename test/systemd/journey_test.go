@@ -7,7 +7,6 @@ package systemd
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -37,17 +36,25 @@ var journey = []struct {
 
 func TestFromTheREADMEToLeaving(t *testing.T) {
 	tier.Lab(t)
-	for _, e := range engines {
-		t.Run(string(e.kind), func(t *testing.T) {
-			need.Available(t, nspawn.Available(e.kind))
-			t.Parallel()
-			s := newSite(t, e)
-			for _, step := range journey {
-				if !t.Run(step.name, func(t *testing.T) { s.play(t, step.do) }) {
-					return
-				}
-			}
-		})
+	for _, kind := range []nspawn.Database{nspawn.MariaDB, nspawn.PostgreSQL} {
+		t.Run(string(kind), func(t *testing.T) { playJourney(t, kind) })
+	}
+}
+
+// TestMySQLFromTheREADMEToLeaving is in the long tier because Debian unstable changes every day.
+func TestMySQLFromTheREADMEToLeaving(t *testing.T) {
+	tier.Long(t)
+	playJourney(t, nspawn.MySQL)
+}
+
+func playJourney(t *testing.T, kind nspawn.Database) {
+	need.Available(t, nspawn.Available(kind))
+	t.Parallel()
+	s := newSite(t, engineOf(kind))
+	for _, step := range journey {
+		if !t.Run(step.name, func(t *testing.T) { s.play(t, step.do) }) {
+			return
+		}
 	}
 }
 
@@ -57,7 +64,7 @@ func TestADatabaseIsAddedLater(t *testing.T) {
 	tier.Long(t)
 	need.Available(t, nspawn.Available(nspawn.MariaDB))
 	t.Parallel()
-	s := newSite(t, engines[slices.IndexFunc(engines, func(e engine) bool { return e.kind == nspawn.MariaDB })])
+	s := newSite(t, engineOf(nspawn.MariaDB))
 	for _, step := range []func(*site){(*site).followREADME, (*site).makePair, (*site).switchOver} {
 		s.play(t, step)
 	}

@@ -137,8 +137,8 @@ func (s *site) report(since time.Time) {
 		status, _ := s.try(node, "timeout 10 solevip status || true; timeout 10 solevip db status")
 		journal := s.journal(node, "--lines=80", fmt.Sprintf("--since=@%d", since.Unix()), "--unit=solevip*", "--unit="+s.engine.unit)
 		s.t.Logf("%s (power: %t):\n%s\n\n%s", node, s.lab.Powered(node), status, journal)
-		if log, _ := s.try(node, "tail -n 20 /var/log/postgresql/*.log 2>/dev/null"); log != "" {
-			s.t.Logf("PostgreSQL's log on %s:\n%s", node, log)
+		if log, _ := s.try(node, "tail -n 20 /var/log/postgresql/*.log /var/log/mysql/error.log 2>/dev/null"); log != "" {
+			s.t.Logf("the server's log on %s:\n%s", node, log)
 		}
 	}
 }
