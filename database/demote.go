@@ -18,7 +18,8 @@ var ErrKept = errors.New("the primary could not be demoted in time, and remains 
 // Demote makes the server read-only: after it no write is acknowledged. A planned demotion first waits
 // for the standby, for [LookAheadTime] at most, and then keeps clients waiting for about limit at most.
 // If that isn't enough, everything is as it was, and the error is [ErrKept], unless the server is
-// about to be stopped. An unplanned one kills a server that isn't read-only within limit.
+// about to be stopped and the standby can take over soon.
+// An unplanned one kills a server that isn't read-only within limit.
 func (k *Keeper) Demote(ctx context.Context, limit time.Duration, planned bool) error {
 	if planned {
 		return (&switchover{k: k, limit: limit}).run(ctx)

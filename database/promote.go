@@ -86,6 +86,7 @@ func (k *Keeper) applyReceived(ctx context.Context) (State, error) {
 			return s, nil
 		}
 	}
+	defer k.enter(control.Replay)()
 	return k.o.Server.Complete(ctx)
 }
 

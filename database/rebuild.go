@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
@@ -106,12 +107,21 @@ func (k *Keeper) rebuild(ctx context.Context, began *control.Standing, replace f
 	err := k.withPrograms(ctx, func(ctx context.Context) error {
 		ctx, end := gauge.Guarded(ctx)
 		defer end()
-		return replace(ctx)
+		defer k.record(control.Ended{Phase: control.Withdrawal})
+		return replace(runner.BeforeStop(ctx, func() { k.withdraw(ctx) }))
 	})
 	if err != nil {
 		return k.keepQuote(err)
 	}
 	return k.trustNewCopy(ctx, *began)
+}
+
+// withdraw announces a stop of this replica, and waits until commits no longer depend on it. A rebuild
+// does that only after the transfer, so that the standby can take over until then.
+func (k *Keeper) withdraw(ctx context.Context) {
+	k.record(control.Began{Phase: control.Withdrawal})
+	k.checkNow.send()
+	poll.Briefly(ctx, control.LeastTolerance, func() (bool, error) { return !k.view().AwaitsDrop(), nil })
 }
 
 // CheckRebuild returns the error with which [Keeper.RebuildFrom], or for a backup [Keeper.Restore],

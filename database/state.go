@@ -85,6 +85,8 @@ type Replay struct {
 	Blocked string
 	// SmallBacklog says that the received log would take at most about 30 s to replay.
 	SmallBacklog bool
+	// Pending says that a transaction was received completely, and is not replayed yet.
+	Pending bool
 }
 
 // Process is what the machine knows of a server that doesn't answer.

@@ -50,7 +50,11 @@ func (k *Keeper) perform(ctx context.Context, step control.Step, log *slog.Logge
 		log.Info("promoting the database server again")
 		return "promote the database server again", k.makeWritable(ctx, g.Epoch)
 	case control.DropStandby:
-		log.Warn("the standby can no longer be relied on to have every commit; commits become asynchronous, and automatic failover is off until the cause is gone")
+		if m.StandbyLeaves() {
+			log.Info("commits become asynchronous until a standby is ready again")
+		} else {
+			log.Warn("the standby can no longer be relied on to have every commit; commits become asynchronous, and automatic failover is off until the cause is gone")
+		}
 		if m.DropNeedsDiskTest() {
 			err = k.testDisks(ctx)
 		}

@@ -67,7 +67,7 @@ func (s *switchover) run(ctx context.Context) error {
 		err = demote(s)
 	case errors.Is(err, control.ErrNotServing):
 		err = demote(nil)
-	case s.forced():
+	case s.mandatory || s.forced() && !errors.Is(err, control.ErrStandbyLags):
 		k.o.Log.Warn("shutdown can't wait any longer; demoting the primary", "reason", err)
 		err = demote(s)
 	default:

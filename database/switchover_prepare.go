@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// standbyTime is how long a switchover waits for the standby at least, and a stop at most.
+	// standbyTime is how long a switchover waits for the standby at least.
 	standbyTime = 5 * time.Second
 	// flushTime is how long it waits for a [Flusher].
 	flushTime = 30 * time.Second
@@ -72,6 +72,8 @@ func (s *switchover) awaitWorkAndStandby(ctx context.Context) error {
 			return err
 		}
 		left, flushWithin = s.limit-time.Since(began), flushTime
+	} else if side := s.standbyReport(); !s.mandatory && side.ReplayBlocked == "" && side.Backup == "" {
+		left = control.LagLimit + reportTime // until the standby has caught up, or reports that it lags
 	}
 	s.flush(ctx, flushWithin)
 	ctx, cancel := context.WithTimeout(ctx, max(left, standbyTime))

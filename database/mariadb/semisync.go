@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/poll"
 )
 
 // enableSync commits a marker, and waits until the standby reports it as received. The standby then
@@ -66,18 +67,16 @@ func (re *replication) enableSync(ctx context.Context, standby database.Peer) er
 	return nil
 }
 
-// nearTime is the most that a standby may lag when semi-sync is enabled. Commits stall that long,
-// once.
-const nearTime = time.Second
-
-// awaitNear returns when the standby receives the primary's log within nearTime.
+// awaitNear returns when the standby has nearly all of the primary's log.
 func (c *session) awaitNear(ctx context.Context, there *session, standby database.Peer) error {
+	var approach poll.Approach
 	return mysqlbase.Until(ctx, func() (bool, error) {
 		written, err := c.gtids(ctx, "@@global.gtid_binlog_pos")
 		if err != nil {
 			return true, err
 		}
-		brief, cancel := mysqlbase.Soon(ctx, nearTime)
+		began := time.Now()
+		brief, cancel := mysqlbase.Soon(ctx, poll.Near)
 		defer cancel()
 		var received position
 		err = mysqlbase.Until(brief, func() (bool, error) {
@@ -88,7 +87,7 @@ func (c *session) awaitNear(ctx context.Context, there *session, standby databas
 		if err != nil && brief.Err() != nil {
 			return false, fmt.Errorf("standby %s is still far behind (received %s, primary at %s)", standby.Node, cmp.Or(fmt.Sprint(received), "nothing"), written)
 		}
-		return true, err
+		return err != nil || approach.Close(time.Since(began)), err
 	})
 }
 

@@ -105,6 +105,9 @@ func (p *probe) check(ctx context.Context) database.State {
 	uncompared, errant := p.errantProblems(whole)
 	state.Unsure = cmp.Or(uncompared, mysqlbase.BlockedApplier(whole.threads))
 	state.Replay = mysqlbase.Replay(whole.replica, whole.threads, !state.Applying && whole.applierPauses())
+	if r := whole.replica; r != nil {
+		state.Replay.Pending = lastOf(r["retrieved_gtid_set"], r["source_uuid"]) > lastOf(r["executed_gtid_set"], r["source_uuid"])
+	}
 	state.Problems = slices.Concat(p.gaps.problems(whole), p.problems(whole), errant, p.replicas.evictionProblems(), p.host.AccountProblems(ctx, state), p.host.UnitProblems(), p.files.exchange().Kept())
 	state.Problems = append(state.Problems, p.host.LoginProblems(f.set, whole.counts, whole.threads)...)
 	return state

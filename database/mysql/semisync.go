@@ -8,10 +8,8 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/poll"
 )
-
-// nearTime is how far behind the standby may be when commits begin to wait for it.
-const nearTime = time.Second
 
 // enableSync proves the standby complete with a write of its own. Enabling semi-sync is not enough,
 // because a commit that is half done at that moment doesn't wait.
@@ -30,6 +28,7 @@ func (r *replication) enableSync(ctx context.Context, standby database.Peer) err
 }
 
 func (r *replication) synchronize(ctx context.Context, c, there session, f facts, standby database.Peer) error {
+	var approach poll.Approach
 	err := mysqlbase.Until(ctx, func() (bool, error) {
 		if done, err := r.acknowledgesAlone(ctx, c, there, f, standby); err != nil {
 			return done, err
@@ -38,7 +37,7 @@ func (r *replication) synchronize(ctx context.Context, c, there session, f facts
 		if err := c.awaitReceived(ctx, there); err != nil {
 			return true, err
 		}
-		if time.Since(began) > nearTime {
+		if !approach.Close(time.Since(began)) {
 			return false, errors.New("replication is still far behind")
 		}
 		return true, nil

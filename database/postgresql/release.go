@@ -10,7 +10,7 @@ import (
 
 const (
 	// releaseAfter is how long the checkpointer has to end the waits itself.
-	releaseAfter = 250 * time.Millisecond
+	releaseAfter = 100 * time.Millisecond
 	// releasedAfter is how long no commit must have waited. A heartbeat comes every second.
 	releasedAfter = 3 * time.Second
 )

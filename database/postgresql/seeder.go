@@ -14,6 +14,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
@@ -175,6 +176,7 @@ func (s *seeder) prepareExchange(ctx context.Context, swap local.Exchange) error
 		}
 	}
 	if s.pg.runs() {
+		runner.AnnounceStop(ctx)
 		if err := s.process.stop(ctx); err != nil {
 			return err
 		}

@@ -224,21 +224,19 @@ func (c *session) nameOf(ctx context.Context, there *session, standby database.P
 	return who, err
 }
 
-// nearTime is the most that a standby may lag when it becomes synchronous. Commits stall once for
-// that long.
-const nearTime = time.Second
-
-// awaitNear returns when the standby receives new WAL within [nearTime].
+// awaitNear returns when the standby has nearly all WAL.
 func (c *session) awaitNear(ctx context.Context, who string) error {
+	var approach poll.Approach
 	return poll.Until(ctx, func() (bool, error) {
 		written, err := c.position(ctx, "pg_current_wal_flush_lsn()")
 		if err != nil {
 			return true, err
 		}
-		brief, cancel := context.WithTimeout(ctx, nearTime)
+		began := time.Now()
+		brief, cancel := context.WithTimeout(ctx, poll.Near)
 		defer cancel()
 		err = poll.Until(brief, func() (bool, error) { return standbys.HasFlushed(ctx, c, who, written) })
-		return err == nil || ctx.Err() != nil, err
+		return err == nil && approach.Close(time.Since(began)), err
 	})
 }
 

@@ -124,6 +124,7 @@ func (s *Server) state() database.State {
 		}
 	}
 	out.FullDisk, out.Commits = s.fullDisk(), fmt.Sprint(s.ended)
+	out.Replay.Pending = len(s.received) > 0
 	if s.queried {
 		out.Unsure, out.Replay.Blocked = "a query blocks replay", "a query blocks replay"
 	}

@@ -139,6 +139,8 @@ func databaseDangers(cl *snapshot.Cluster, g *snapshot.Group, r database.Report,
 	}
 	switch {
 	case r.At == 0 || !in.Data.Known(): // db init may restart the server
+	case !r.Up && in.Data.Writer != cl.Self && (r.Stop.Ordered || r.Copying.Phase != ""):
+		kind = unprovedKind // planned work on a replica; the primary warns if it lasts
 	case !r.Up && cl.Now >= g.Server.DownAt:
 		kind = serverDownKind
 	case !r.Up || r.Stop.Ordered:

@@ -62,7 +62,8 @@ func databaseStatus(cl *snapshot.Cluster, g *snapshot.Group, drift []database.Pr
 		DetachedBy: in.Data.DetachedBy, Restored: in.Data.Known() && in.Data.Writer == "",
 		Unopened: in.Data.Writer != "" && in.Data.Epoch == 0, Unread: unread(cl, in.Data),
 	}
-	s.NoWrites = dataDown(cl, g)
+	primary := DatabaseCase(cl, g).Side(in.Data.Writer)
+	s.NoWrites, s.Synchronous = dataDown(cl, g), primary.Open && primary.Waits
 	s.Named = s.Unopened || s.Partner == "" && in.Data.GivenUp > 0 && in.Data.Epoch == in.Data.GivenUp+1
 	for _, name := range slices.Sorted(maps.Keys(g.Config.Priority)) {
 		s.Nodes = append(s.Nodes, databaseNode(cl, g, name))

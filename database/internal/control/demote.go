@@ -32,6 +32,8 @@ func (m *Machine) demotionMethod(e DemotionBegan) Method {
 	switch s := m.server; {
 	case m.role.neverWritable && e.Stopped: // the group came during its shutdown, which must finish
 		return LeaveAsIs
+	case m.role.neverWritable && s.Replay.Pending && !s.Writable && m.ledger.isStandby():
+		return LeaveAsIs // a demotion could wait behind replay, and end in a kill
 	case m.failover.decided: // otherwise it could finish commits that the standby lacks
 		return Kill
 	case m.role.neverWritable && (!s.Up && s.Process == dbstate.ProcessRuns || s.LockedOut):
@@ -92,6 +94,8 @@ func (m *Machine) WhyPointless(now time.Duration, h Handover) error {
 		return fmt.Errorf("%s is not responding", standby.Node)
 	case m.ledger.Data.Partner != standby.Node:
 		return fmt.Errorf("%s is no longer the synchronous standby", standby.Node)
+	case s.stop.Ordered && m.ledger.standbyLags():
+		return ErrStandbyLags
 	}
 	return nil
 }

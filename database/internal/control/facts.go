@@ -106,6 +106,7 @@ func (m *Machine) replicaFacts(now time.Duration, f proof.Facts) proof.Facts {
 		f.Unsure = cmp.Or(f.Unsure, arbiter.Brief("the heartbeat row can't be read: "+r.Err.Error()))
 	}
 	f.ReplayBlocked, f.SmallBacklog = m.replayBlocked(now, f), s.Replay.SmallBacklog
+	f.Lagging, f.Leaving = m.lags(), m.In(Withdrawal)
 	if i := slices.IndexFunc(m.ledger.Members, func(member Member) bool { return member.Address == s.Source }); i >= 0 {
 		f.Source = m.ledger.Members[i].Node
 	}

@@ -19,10 +19,10 @@ import (
 //     It then starts as a replica, and discards the commits that nobody acknowledged.
 //
 // Without a ready standby, the server is restarted in place, and promoted again. A standby that is
-// only behind takes over if that restart outlasts [Config.Tolerance]. One that may lack writes is
-// never offered the group. If the standby doesn't take the group within [StandbyTurn], this node
-// claims it again. Maintenance prevents the restart, and delays the failover by the tolerance.
-// Without a quorum nothing is promoted, and a server that has a standby stays down.
+// only behind takes over if it catches up first, or the restart fails (lagging.go). One that may lack
+// writes is never offered the group. If the standby doesn't take the group within [StandbyTurn],
+// this node claims it again. Maintenance prevents the restart, and delays the failover by the
+// tolerance. Without a quorum nothing is promoted, and a server that has a standby stays down.
 //
 // A server that only stalls or doesn't respond gets down_after first, and stays during maintenance.
 // Waiting for a lock, or behind clients' work on a disk with room, causes no failover.
@@ -71,6 +71,7 @@ func (Tick) apply(m *Machine, now time.Duration) { m.considerFailover(now) }
 
 func (m *Machine) considerFailover(now time.Duration) {
 	m.noteStall(now)
+	m.considerDeferral(now)
 	g, f := m.ledger, &m.failover
 	if m.role.epoch != 0 && f.why == "" || m.hasRecovered() {
 		f.unrecovered = ""
@@ -112,6 +113,8 @@ func (m *Machine) mustFailOver(now time.Duration) bool {
 		return true
 	case c == unresponsive && m.stall.unwitnessed != 0 && now-m.stall.unwitnessed < m.DownAfter:
 		return false
+	case c == unresponsive && !m.server.lastUp.Up && g.standbyLags():
+		return false // it is starting
 	case c == dead || c == unresponsive:
 		return tooLong && g.standbyIsAble()
 	}
@@ -126,6 +129,10 @@ func (m *Machine) FailsOver() bool { return m.failover.decided }
 func (m *Machine) awaitStandby(now time.Duration) {
 	g, f := m.ledger, &m.failover
 	able := g.standbyIsAble() && !m.standbyMayLackWrites()
+	if g.standbyLags() && f.unrecovered == "" && m.server.FullDisk == "" {
+		f.offer = offer{}
+		return
+	}
 	if f.why == "" && !f.expired && !m.server.Up && able {
 		f.why = dead.String()
 	}
@@ -179,6 +186,8 @@ func (m *Machine) Fault(now time.Duration) string {
 		return LoginRefusedText
 	case m.failover.why != "":
 		return m.failover.why
+	case m.deferral.on:
+		return deferralText
 	case m.failover.unrecovered != "" && primary.Node != g.Self && primary.Alive && g.Holds:
 		return "the node gave up the primary role because " + m.failover.unrecovered + ", and has not recovered yet"
 	case s.Up || promoted || m.onlyMissesChecks(now):
@@ -189,11 +198,13 @@ func (m *Machine) Fault(now time.Duration) string {
 	return dead.String()
 }
 
-// faultWhileStopped lets a server that an operator stops finish its shutdown.
+// faultWhileStopped lets a server that an operator stops finish its shutdown. While the standby
+// lags, it also waits whether a start follows.
 func (m *Machine) faultWhileStopped(now time.Duration) string {
 	standby, paired := m.ledger.member(m.ledger.Data.Partner)
+	mayRestart := m.ledger.standbyLags() && (m.server.Up || now-m.server.downSince < m.Tolerance())
 	switch succeeds := paired && standby.Alive && standby.Life == m.ledger.Data.Life; {
-	case m.role.epoch == 0 || succeeds && m.server.stop.Done:
+	case m.role.epoch == 0 || succeeds && m.server.stop.Done && !mayRestart:
 		return "the database server was stopped"
 	case succeeds && !m.server.Up && now-m.server.downSince >= max(ShutdownLimit, m.DownAfter):
 		return dead.String()
@@ -228,5 +239,5 @@ func (g Standing) standbyIsReady() bool {
 // standbyKeepsUp reports whether it could take writes within moments.
 func (g Standing) standbyKeepsUp() bool {
 	p := g.side(g.Data.Partner)
-	return g.standbyIsAble() && (!p.Reports || p.Applying && g.Heartbeat.Number <= p.Applied+proof.MaxLag)
+	return g.standbyIsAble() && (!p.Reports || p.Applying && !p.Lagging && g.Heartbeat.Number <= p.Applied+proof.MaxLag)
 }

@@ -4,6 +4,7 @@
 //   - choose.go picks the next step, safest case first.
 //   - standby.go decides when the synchronous standby is dropped or added.
 //   - failover.go decides what happens when the primary's server dies or stalls.
+//   - lagging.go leaves the group to the last primary while the standby has much to replay.
 //   - replica.go keeps the other members replicating.
 //   - promote.go and demote.go have the conditions of a role change that the daemon asks for.
 //   - upkeep.go schedules what runs beside the steps, such as an eviction.
@@ -47,6 +48,7 @@ type Machine struct {
 	heartbeat   heartbeat
 	stall       stall
 	failover    failover
+	deferral    deferral
 	trust       trust
 	switchovers switchovers
 	upkeep      Upkeep

@@ -41,9 +41,9 @@ func (o Observe) IsReplica(s dbstate.State) bool {
 func (o Observe) Primary() proof.Side { return o.ledger.side(o.ledger.Data.Writer) }
 
 func (e Observed) apply(m *Machine, now time.Duration) {
-	if was, offered := m.server, m.failover.why; e.number > was.number { // a slow check may be overtaken
+	if was, offered, deferred := m.server, m.failover.why, m.deferral.on; e.number > was.number { // a slow check may be overtaken
 		m.observe(now, e)
-		if is := m.server; was.at == 0 || is.Life != was.Life || is.Up != was.Up || is.Writable != was.Writable || is.stop != was.stop || m.failover.why != offered {
+		if is := m.server; was.at == 0 || is.Life != was.Life || is.Up != was.Up || is.Writable != was.Writable || is.stop != was.stop || m.failover.why != offered || m.deferral.on != deferred {
 			m.emit(Notify{})
 		}
 	}
@@ -61,6 +61,7 @@ func (m *Machine) observe(now time.Duration, e Observed) {
 	o.number, o.began, o.at, o.serial = e.number, e.began, now, e.ledger.Data.Serial
 	o.copyID = cmp.Or(s.Copy, o.copyID)
 
+	since(&m.replica.stuckSince, now, s.Replay.Pending && s.Position == o.lastUp.Position)
 	m.noteProgress(now, s)
 	m.replica.note(now, s, e.Reading)
 	m.noteTrust(now, s)

@@ -16,6 +16,8 @@ const (
 	Promotion      Phase = iota // all of one that the daemon asks for
 	Startup                     // the server is being started
 	MakingWritable              // from the replay of the received log on; no heartbeat begins
+	Replay                      // of the received log, as the first part of that
+	Withdrawal                  // solevip is about to stop this standby
 	Swap                        // the previous primary is becoming the standby
 	phases
 )

@@ -27,10 +27,11 @@ type Reading struct {
 // replica is what the machine remembers while the server follows another.
 type replica struct {
 	Reading
-	appliedAt time.Duration // when Applied was first read
-	undated   bool          // the check before that read none, so it may have been applied long ago
-	advanced  time.Duration // when it last received or applied anything
-	blockedAt time.Duration // when a check last found replay blocked
+	appliedAt  time.Duration // when Applied was first read
+	undated    bool          // the check before that read none, so it may have been applied long ago
+	advanced   time.Duration // when it last received or applied anything
+	stuckSince time.Duration // since when it has had something to replay, and has not moved
+	blockedAt  time.Duration // when a check last found replay blocked
 	following
 }
 

@@ -27,6 +27,7 @@ import (
 //	heartbeats hang|work  say how heartbeats end from now on
 //	wait DURATION         check the server and decide, once a second
 //	done NAME [ERROR]     end a running step or task
+//	replay                begin a promotion, which stays in the replay of the received log
 //	demote [planned]      begin a demotion, which "done demotion" ends
 //
 // Indented lines are the machine's answers. -rewrite writes them.
@@ -88,6 +89,9 @@ func (p *player) play(line string) {
 		}
 	case "done":
 		p.end(rest)
+	case "replay":
+		p.step(Began{Promotion})
+		p.step(Began{Replay})
 	case "demote":
 		p.roleLane = "demotion"
 		p.step(DemotionBegan{Planned: rest == "planned"})

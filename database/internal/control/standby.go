@@ -24,6 +24,8 @@ import (
 //  3. After alone_after, when it doesn't acknowledge ([proof.Silent]). It is kept if alone_after
 //     is "never", if the primary's disks take no writes, or if a stalled primary may fail over to it.
 //  4. When adding it again fails, as after its restart. It stays with alone_after: never.
+//  5. At once, when it announces an orderly stop. It acknowledges until commits no longer wait for it,
+//     so clients don't pause. The exceptions of case 3 apply.
 //
 // The ledger also forgets the standby with each promotion, db detach, db accept-loss and import, and
 // when the standby itself reports missed writes or a new copy. Lag in replay never drops it.
@@ -61,6 +63,8 @@ func (m *Machine) chooseAsPrimary(now time.Duration, own proof.Facts) (Step, str
 		return DropStandby, verdict.Why
 	case paired && ownFault:
 		return nothing, "commits hang on the primary itself, so " + g.Data.Partner + " stays the synchronous standby"
+	case m.StandbyLeaves():
+		return DropStandby, "the database server of " + g.Data.Partner + " is being stopped"
 	case silent && g.CutOff: // the ledger could accept the command long after its reason has passed
 		return nothing, verdict.Why + "; the primary can't switch to asynchronous commits without a quorum"
 	case silent && !m.Never && silentFor >= m.AloneAfter:
@@ -97,6 +101,20 @@ func (m *Machine) noteSilence(now time.Duration, silent bool) time.Duration {
 func (m *Machine) stallsByItself(now time.Duration) bool {
 	c := m.stall.cause
 	return c.isLocal() && !m.stall.commitsEnd(now) && (c == onStorage || !m.ledger.Maintenance && m.ledger.standbyIsReady())
+}
+
+// StandbyLeaves reports whether the standby has announced a stop, and this primary can go on without it.
+func (m *Machine) StandbyLeaves() bool {
+	g := m.ledger
+	return g.hasStandby() && g.side(g.Data.Partner).Leaves() && !m.Never && !g.CutOff
+}
+
+// AwaitsDrop reports whether commits wait for this replica, and an announced stop would end that.
+func (m *Machine) AwaitsDrop() bool {
+	g := m.ledger
+	primary := g.side(g.Data.Writer)
+	waits := g.isStandby() || g.Data.Partner == "" && primary.Waits
+	return waits && primary.Open && g.Holds && !m.Never && !g.CutOff
 }
 
 // DropNeedsDiskTest reports whether the primary's disks must take a write before the standby is

@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/internal/logfile"
+	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
 )
 
@@ -45,6 +46,7 @@ func (h *Host) replace(ctx context.Context, server database.Server, swap local.E
 	gauge.Wait(ctx, "stopping the server and replacing its data directory")
 	keep := !needless(ctx)
 	if h.Find() != (local.Process{}) {
+		runner.AnnounceStop(ctx)
 		if err := h.Stop(ctx); err != nil {
 			return errors.Join(err, swap.Discard())
 		}

@@ -44,8 +44,8 @@ type (
 		Detail string
 	}
 	Replay struct {
-		Blocked      string
-		SmallBacklog bool
+		Blocked               string
+		SmallBacklog, Pending bool
 	}
 	Problem struct {
 		Text, Remedy                                   string

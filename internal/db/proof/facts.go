@@ -68,6 +68,11 @@ type Facts struct {
 	ReplayBlocked string `json:"replay_blocked,omitempty"`
 	SmallBacklog  bool   `json:"small_backlog,omitempty"`
 
+	// Lagging says that replay would delay a promotion for long. Leaving announces that solevip is
+	// about to stop the server.
+	Lagging bool `json:"lagging,omitempty"`
+	Leaving bool `json:"leaving,omitempty"`
+
 	// Loses is what a move here would lose beside writes. It only keeps a switchover away.
 	Loses string `json:"loses,omitempty"`
 	// For planned moves. Refusals counts those that this daemon has called off, and Refused is why it
@@ -115,3 +120,6 @@ func (f Facts) Gist() string {
 
 // Diverged reports whether the server has errant transactions, even if it keeps replicating.
 func (f Facts) Diverged() bool { return f.Extra || f.BreaksCode == problem.ExtraTransactions }
+
+// Leaves reports whether an orderly stop of the server has begun, or is about to.
+func (f Facts) Leaves() bool { return f.Stopped || f.Leaving }

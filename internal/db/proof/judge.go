@@ -133,6 +133,8 @@ func (p Pair) unpairable() Reason {
 		return Reason{}
 	case !r.seen():
 		return because(problem.DatabaseUnreported, r.Node, "waiting for a report on the database server of %s", r.Node)
+	case r.Leaves():
+		return because(problem.ServerDown, r.Node, "the database server of %s is being stopped", r.Node)
 	case r.FullDisk != "": // commits would soon wait for it
 		return Reason{problem.DiskFull, r.Node, FullDisk(r.Node, r.FullDisk).What}
 	}

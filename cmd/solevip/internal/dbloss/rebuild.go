@@ -128,7 +128,7 @@ func (c Cluster) failover(s Servers) string {
 	if s.NeverAlone {
 		return text + "; commits on " + c.Database.Writer + " wait while there is none (alone_after: never)"
 	}
-	return text + "; commits may pause briefly when its server stops"
+	return text
 }
 
 func (p Rebuild) String() string {

@@ -163,9 +163,11 @@ func (f Facts) applied() bool {
 }
 
 // Settled reports whether a standby has applied all of its WAL, and waits for more.
-func (f Facts) Settled() bool {
+func (f Facts) Settled() bool { return f.torn || f.applied() && f.awaitsWAL() }
+
+func (f Facts) awaitsWAL() bool {
 	startup := f.Activity["startup"]
-	return f.torn || f.applied() && (startup == "RecoveryWalStream" || startup == "RecoveryRetrieveRetryInterval")
+	return startup == "RecoveryWalStream" || startup == "RecoveryRetrieveRetryInterval"
 }
 
 // targets are the settings at which a standby ends its recovery.
@@ -237,6 +239,7 @@ func (f Facts) replay() (r database.Replay) {
 	at, err1 := wal.ParseLSN(f.Server["at"])
 	received, err2 := wal.ParseLSN(f.Server["received"])
 	r.SmallBacklog = err1 == nil && err2 == nil && received <= at+smallBacklog
+	r.Pending = !f.applied() && !f.awaitsWAL() // the last record may be incomplete
 	return r
 }
 

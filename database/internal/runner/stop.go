@@ -1,0 +1,17 @@
+package runner
+
+import "context"
+
+type beforeStopKey struct{}
+
+// BeforeStop returns a context in which [AnnounceStop] calls f.
+func BeforeStop(ctx context.Context, f func()) context.Context {
+	return context.WithValue(ctx, beforeStopKey{}, f)
+}
+
+// AnnounceStop is called by a driver before it stops its server in the middle of a step.
+func AnnounceStop(ctx context.Context) {
+	if f, ok := ctx.Value(beforeStopKey{}).(func()); ok {
+		f()
+	}
+}
