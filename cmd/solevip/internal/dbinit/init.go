@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Daemon is the one on this node.
@@ -76,7 +77,9 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 		}
 		return i.unready(ctx, g.Database)
 	})
-	if err != nil {
+	if _, hinted := hint.Of(err); hinted {
+		return Plan{}, err
+	} else if err != nil {
 		return Plan{}, hint.With(err, "nothing was changed; the server and solevip must both run: see solevip db status")
 	}
 	d, p := i.afterFollowing(ctx, g.Database), i.For
@@ -185,6 +188,11 @@ func (i Init) status(ctx context.Context) (api.Status, api.Group, error) {
 func (i Init) unready(ctx context.Context, d *api.Database) error {
 	state := i.Server.Look(ctx)
 	switch other := d.Writer != "" && d.Writer != i.For.Node; {
+	case state.LockedOut && len(state.Problems) > 0:
+		return final{hint.With(errors.New(state.Problems[0].Text),
+			"nothing was changed; put the account's password into a file that only root can read, name it as groups."+i.For.Group+".database.password_file, and run solevip reload")}
+	case state.Up && !d.Server.Up && slices.ContainsFunc(d.Server.Problems, func(p api.DatabaseProblem) bool { return p.Code == problem.LoginsRefused }):
+		return errors.New("the daemon can't log in to the database server; if database.password_file has changed, run solevip reload")
 	case !state.Up && !d.Server.Up && d.Server.Stopped: // a start without the drop-in leaves the note of a stop
 		return final{errors.New("the server was stopped; start it with systemctl")}
 	case !state.Up && len(state.Problems) > 0:

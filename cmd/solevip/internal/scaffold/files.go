@@ -70,12 +70,12 @@ metrics:
 `)
 	s.plan.render(&b, s.Members, file)
 	if !s.ledger.arbitersOnly {
-		s.renderGroup(&b)
+		s.renderGroup(&b, file)
 	}
 	return b.Bytes()
 }
 
-func (s *setup) renderGroup(b *bytes.Buffer) {
+func (s *setup) renderGroup(b *bytes.Buffer, file func(string) string) {
 	fmt.Fprintf(b, `
 groups:
   %s:
@@ -104,8 +104,11 @@ groups:
         vrid: %d
         addresses: [%s]
 `, yamlText(s.Interface), s.VRID, addresses)
-	if s.Database.Name != "" {
-		fmt.Fprintf(b, "    database: %s  # see docs/databases.md\n", s.Database.Name)
+	if value := s.Database.Name; value != "" {
+		if len(s.databasePassword) > 0 {
+			value = fmt.Sprintf("{kind: %s, password_file: %s}", value, file(databasePassword))
+		}
+		fmt.Fprintf(b, "    database: %s  # see docs/databases.md\n", value)
 		return
 	}
 	b.WriteString(`    # To move the service with the VIP, add a database (docs/databases.md), or
@@ -183,6 +186,9 @@ func (s *setup) writeNode(dir, authority, node string) error {
 	}
 	modes := map[string]fs.FileMode{}
 	if indexOf(s.Members, node) >= 0 {
+		if len(s.databasePassword) > 0 {
+			files[databasePassword] = s.databasePassword
+		}
 		for _, f := range s.plan.filesFor(node) {
 			if other, taken := files[f.name]; taken && !bytes.Equal(other, f.content) {
 				return hint.With(fmt.Errorf("%s would get two different files named %s", node, f.name), "rename yours")

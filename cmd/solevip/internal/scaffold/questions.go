@@ -32,6 +32,8 @@ type setup struct {
 	Protection                config.Protection
 	Database                  dbkind.Kind // without a name if the group has none
 
+	databasePassword []byte // empty if the login needs none
+
 	machines  string        // physical, virtual, or "" if unknown
 	ttl       time.Duration // zero: the default
 	onlyArmed bool          // the watchdog's reset is no evidence
@@ -85,7 +87,8 @@ func (s *setup) questions() []question {
 		{flag: "protection", intro: protectionMenu, text: "protection: fence, or its devices (ipmi, redfish, webhook, script, agent, watchdog), or lease", suggested: "fence", parse: s.parseProtection, needed: func() bool { return s.Protection == "" }},
 		{flag: "watchdog-evidence", text: "count the watchdog's reset as fencing: yes, or no to only arm it", suggested: "yes", parse: s.parseEvidence, needed: func() bool { return s.guided && s.plan.watchdog != "" && len(s.plan.levels) > 0 }},
 		{flag: "machines", intro: machinesIntro, text: "type of the members' machines: physical or virtual", parse: s.parseMachines, needed: func() bool { return s.guided }},
-		{flag: "database", text: "database behind the VIP: " + strings.Join(dbkind.Names(), ", ") + " or " + none, suggested: none, parse: s.parseDatabase, needed: func() bool { return s.guided && fenced() }},
+		{flag: "database", intro: databaseIntro, text: "database behind the VIP: " + strings.Join(dbkind.Names(), ", ") + " or " + none, suggested: none, parse: s.parseDatabase, needed: func() bool { return s.guided && fenced() }},
+		{flag: "database-password-file", text: "file with the password of the database's root or postgres, if the login on its socket needs one", parse: s.parseDatabasePassword, needed: func() bool { return false }},
 	}
 }
 
