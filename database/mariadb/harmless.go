@@ -43,7 +43,7 @@ var errHarmful = errors.New("the binary log has errant transactions that may hav
 
 // maintenance matches statements that change no data. ANALYZE UPDATE does, and so may a comment
 // that the server executes.
-var maintenance = regexp.MustCompile("(?is)^(use `[^`]*`; )?(\\s|/\\*[^!M*][^*]*\\*/)*((ANALYZE|OPTIMIZE)\\s+TABLES?|FLUSH)\\b")
+var maintenance = regexp.MustCompile("(?is)^(use `[^`]*`; )?(\\s|/\\*[^!M*][^*]*\\*/)*((ANALYZE|OPTIMIZE)\\s+TABLES?|FLUSH)\\b|" + mysqlbase.MemoryEmptied)
 
 // isHarmless classifies one event of SHOW BINLOG EVENTS. The primary's next heartbeat can overwrite
 // a row that was updated, but not one that was inserted.

@@ -147,7 +147,7 @@ func isBegin(event []byte) bool {
 
 // harmlessStatement matches the statements that change no client's data. COMMIT ends an empty
 // transaction.
-var harmlessStatement = regexp.MustCompile(`^(?i:\s*(FLUSH|ANALYZE|OPTIMIZE)\s|COMMIT)|^` + regexp.QuoteMeta(mysqlbase.HeartbeatWrite))
+var harmlessStatement = regexp.MustCompile(`^(?i:\s*(FLUSH|ANALYZE|OPTIMIZE)\s|COMMIT)|^` + regexp.QuoteMeta(mysqlbase.HeartbeatWrite) + "|" + mysqlbase.MemoryEmptied)
 
 // heartbeatTable is how a tableEvent names that table, after 8 bytes of number and flags.
 const heartbeatTable = "\x07solevip\x00\x09heartbeat\x00"

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/local"
@@ -12,6 +13,9 @@ import (
 
 // fix evicts foreign replicas first, because they may acknowledge commits meanwhile.
 func (r *replication) fix(ctx context.Context) error {
+	if temporary, missed := r.files.missedShutdown(); missed {
+		return temporary.Signal(syscall.SIGTERM)
+	}
 	return r.db.with(ctx, func(c session, f facts) error {
 		err := r.evictForeign(ctx, c, f)
 		for _, setting := range rules {

@@ -53,7 +53,7 @@ func (i *installer) setup(ctx context.Context, server database.Server, p databas
 		unit, err2 := i.host.WriteDropIn(ctx, p, dropIn(i.host.Unit(), p))
 		listen, err3 := i.listenSteps(server, p, f)
 		readOnly, err4 := i.readOnlyStartSteps(ctx, c, in)
-		readOnly = append(readOnly, unit...)
+		readOnly = slices.Concat(readOnly, i.schedulerSteps(f), unit)
 		// A writable server is set to start read-only last, so an aborted db init leaves it usable.
 		last := slices.Concat(listen, readOnly)
 		if p.Managed || f.on("read_only") {
@@ -205,15 +205,20 @@ func (i *installer) listenSteps(server database.Server, p database.Plan, f facts
 	if len(slices.DeleteFunc(addresses, mysqlbase.Loopback)) > 0 {
 		return nil, nil
 	}
-	path := i.o.Settings
-	if dir := settingsDir("/etc"); path == "" && i.o.Control == "" && dir != "" {
-		path = dir + "/zz-solevip.cnf"
-	}
+	path := optionFile(i.o)
 	if path == "" {
 		return nil, fmt.Errorf("the server only listens on %s; set bind_address = * in its option file, and restart the server", f.set["bind_address"])
 	}
 	write := setup.Write(path, "# Written by solevip db init.\n[mysqld]\nbind_address = *\n")
 	return i.host.Restart(server, p, []string{"bind_address"}, i.restoreWritable(server, p, f)).After(p, write), nil
+}
+
+// optionFile is where db init may write options, or "".
+func optionFile(o *Options) string {
+	if dir := settingsDir("/etc"); o.Settings == "" && o.Control == "" && dir != "" {
+		return dir + "/zz-solevip.cnf"
+	}
+	return o.Settings
 }
 
 // settingsDir is the directory whose files the server reads last, or "". Oracle's .rpm has

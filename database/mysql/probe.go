@@ -37,7 +37,7 @@ type probe struct {
 	relaySync *relaysync.Leftover
 
 	lane                   runner.Lane // runs the reads that are too slow for a check
-	tables                 runner.Cache[[]database.Problem]
+	tables, earlyEvents    runner.Cache[[]database.Problem]
 	identifying, comparing runner.Cache[struct{}]
 	gaps                   gaps
 	metered                metered
@@ -74,7 +74,7 @@ func (p *probe) check(ctx context.Context) database.State {
 	was := p.lastFacts() // before the queries, because checks may overtake each other
 	f, err := p.db.variables(ctx)
 	if err != nil {
-		return p.host.Down(err)
+		return p.downState(err)
 	}
 	whole, err := p.readFacts(ctx, was, f)
 	if err != nil {

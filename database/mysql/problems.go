@@ -108,6 +108,9 @@ func (p *probe) problems(f facts) []database.Problem {
 	out := slices.Concat(f.logProblems(), f.problems(), p.replicaProblems(f), p.host.Storage(f.set),
 		mysqlbase.InBackground(p.o.Log, &p.lane, &p.tables, "tables", mysqlbase.SurveyEvery, p.checkTables),
 		missingPrograms(), p.relaySync.Problems(f.set[relaysync.Variable], p.files.storesRelaySync))
+	if missingSchedulerFile(p.o, f) != "" {
+		out = append(out, mysqlbase.InBackground(p.o.Log, &p.lane, &p.earlyEvents, "events", mysqlbase.SurveyEvery, p.checkEarlyEvents)...)
+	}
 	if p.o.Control == "" {
 		for _, found := range unitProblems(p.o.Unit, p.host.Unit().DropIn()) { // only a primary's stop acknowledges
 			found.Warns, found.Breaks = f.on("read_only"), !f.on("read_only")

@@ -343,6 +343,7 @@ func TestStartingClosedIsTakenBack(t *testing.T) {
 	tier.Lab(t)
 	a := newServer(t, "")
 	must(t, a.Open(a.ctx, false))
+	a.setUp() // the template has no option files
 	a.do("RESET PERSIST read_only", "RESET PERSIST super_read_only")
 	steps, err := a.Setup(a.ctx, database.Plan{Group: "orders", Data: true})
 	must(t, err)

@@ -47,6 +47,7 @@ const (
 	OtherSource            Code = "database-other-source"
 	ReplicationByHand      Code = "database-replication-not-set-up"
 	ReplicationAccount     Code = "database-replication-account"
+	PackageWaits           Code = "database-package-waits"
 	DatabaseUnit           Code = "database-unit"
 	DatabaseProgramMissing Code = "database-program-missing"
 	CannotCopy             Code = "database-cannot-copy"

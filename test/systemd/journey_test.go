@@ -155,8 +155,10 @@ func (s *site) reinstallOnPartner() {
 	}
 }
 
+const reinstallCommand = "DEBIAN_FRONTEND=noninteractive apt-get install --reinstall -y "
+
 func (s *site) reinstall(node string) {
-	s.run(node, "DEBIAN_FRONTEND=noninteractive apt-get install --reinstall -y "+s.engine.packages)
+	s.run(node, reinstallCommand+s.engine.packages)
 }
 
 // stopWhileDown has the server end by itself first. No daemon runs meanwhile, which would start it.

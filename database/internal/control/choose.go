@@ -6,6 +6,7 @@ import (
 
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // steps is what the machine remembers of the role lane.
@@ -106,7 +107,10 @@ func (m *Machine) chooseDetached() (Step, string) {
 func (m *Machine) chooseMinor(now time.Duration, own proof.Facts) (Step, string) {
 	g, s := m.ledger, m.server
 	fixable := dbstate.FirstProblem(s.State, func(p dbstate.Problem) bool { return p.Mendable })
+	upgrade := dbstate.FirstProblem(s.State, func(p dbstate.Problem) bool { return p.Code == problem.PackageWaits })
 	switch {
+	case upgrade != "" && now >= m.steps.nextMinor: // in any role, because that server serves nobody
+		return Fix, upgrade
 	case now < m.steps.nextMinor || !s.Up || s.stop.Ordered || g.Data.Writer == "" || g.Data.IsDetached():
 		return nothing, ""
 	case m.copyIsUnregistered(own) && !g.CutOff:

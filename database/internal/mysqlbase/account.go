@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -12,6 +14,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Account is the user as which servers replicate from each other, and look at each other's
@@ -135,9 +138,22 @@ func (h *Host) AccountCautions(ctx context.Context, p database.Plan) []database.
 	}
 	defer c.Close()
 	if !p.Data {
-		return nil
+		return maintenanceLogin(p, "/etc/mysql/debian.cnf")
 	}
 	return account.Postponed(h.postponed(ctx, c))
+}
+
+var hasPassword = regexp.MustCompile(`(?m)^\s*password[ \t]*=[ \t]*\S`)
+
+// maintenanceLogin finds the random password that some packages give debian-sys-maint on each machine.
+func maintenanceLogin(p database.Plan, path string) []database.Problem {
+	if text, _ := os.ReadFile(path); !p.Replaced || !hasPassword.Match(text) {
+		return nil
+	}
+	return []database.Problem{{
+		Code: problem.LoginsRefused, Text: "the account debian-sys-maint gets the primary's password, so log rotation will fail here",
+		Remedy: "afterwards copy " + path + " from the primary to this node",
+	}}
 }
 
 // Remote is a connection to another node's server, with the account for replication.

@@ -19,7 +19,8 @@ const (
 	// LeastWait is the shortest time-out that counts as none.
 	LeastWait = 24 * time.Hour
 
-	leastLogs = 24 * time.Hour
+	leastLogs     = 24 * time.Hour
+	errRowMissing = "1032"
 )
 
 // Storage finds logs that are deleted too soon, and a disk that is nearly full.
@@ -73,6 +74,9 @@ func ReplicaProblems(r map[string]string, word string) []database.Problem {
 	var out []database.Problem
 	if text := r["last_sql_error"]; text != "" {
 		out = append(out, database.Problem{Code: problem.NotApplying, Text: "the replication SQL thread failed: " + text, Remedy: "run solevip db rebuild, or fix the cause and run START " + word + " SQL_THREAD", Private: ApplierMessage(r), Breaks: true})
+	}
+	if len(out) > 0 && r["last_sql_errno"] == errRowMissing {
+		out[0].Remedy += "; if that is a MEMORY table, first convert it to InnoDB on the primary, because a rebuild doesn't copy its rows"
 	}
 	if text := r["last_io_error"]; text != "" {
 		out = append(out, database.Problem{Code: problem.NotReceiving, Text: "the replication I/O thread failed: " + text})

@@ -1,0 +1,99 @@
+//go:build linux
+
+package mysql
+
+import (
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/test/tier"
+)
+
+func (n *node) reports(code problem.Code) bool {
+	return slices.ContainsFunc(n.Look(n.ctx).Problems, func(p database.Problem) bool { return p.Code == code })
+}
+
+// TestAPackagesTemporaryServerEnds runs the server as the upgrade of Ubuntu 22.04's package does.
+func TestAPackagesTemporaryServerEnds(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	n := newServer(t, "")
+	before := n.get("@@gtid_executed")
+	must(t, n.host.Stop(n.ctx))
+	const script = "USE mysql;\nDO SLEEP(2);\nSET PERSIST wait_timeout = 777;\nALTER USER 'root'@'localhost' IDENTIFIED WITH 'auth_socket';\n"
+	n.write("init.sql", script+"SHUTDOWN;\n")
+	server := exec.CommandContext(n.ctx, "mysqld", "--defaults-file="+n.dir+"/my.cnf", "--init-file="+n.dir+"/init.sql", "--socket="+n.dir+"/temporary")
+	must(t, server.Start())
+	n.await("the upgrade waits", func() bool { return n.reports(problem.PackageWaits) })
+	if exec.Command("grep", "-q", "wait_timeout", n.o.Data+"/"+persistedFile).Run() != nil {
+		t.Error("the server counts as waiting while it still runs its init file")
+	}
+	if n.write("init.sql", script); n.reports(problem.PackageWaits) {
+		t.Error("a server that is meant to keep running would be shut down")
+	}
+	n.write("init.sql", script+"SHUTDOWN;\n")
+	n.await("the server ends", func() bool { _ = n.Mend(n.ctx); return n.host.Gone() })
+	must(t, server.Wait())
+	if n.start(); n.get("@@gtid_executed") != before {
+		t.Error("the temporary server has written")
+	}
+}
+
+// TestNoEventWritesDuringAStart begins with the settings of an older release. Without the fix, a
+// server loses the race against its overdue events at some starts only.
+func TestNoEventWritesDuringAStart(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	n := newServer(t, "")
+	must(t, n.Open(n.ctx, false))
+	n.do("RESET PERSIST event_scheduler", "CREATE TABLE shop.ticks (n INT)", "CREATE EVENT shop.tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO shop.ticks VALUES (0)")
+	n.await("the status asks for db init", func() bool { n.probe.earlyEvents.Expire(); return n.reports(problem.WritableReplica) })
+	if n.setUp(); n.reports(problem.WritableReplica) {
+		t.Error("the status still asks for db init")
+	}
+	for start := range 10 {
+		n.do(fmt.Sprintf("CREATE EVENT shop.once%d ON SCHEDULE AT NOW() + INTERVAL 2 SECOND DO INSERT INTO shop.ticks VALUES (1)", start))
+		must(t, n.Close(n.ctx, true))
+		before := n.get("@@gtid_executed")
+		must(t, n.host.Stop(n.ctx))
+		time.Sleep(2 * time.Second)
+		if n.start(); n.get("@@gtid_executed") != before {
+			t.Fatalf("an event wrote during start %d", start)
+		}
+		must(t, n.Open(n.ctx, false))
+	}
+	ticks := n.get("SELECT COUNT(*) FROM shop.ticks")
+	n.await("events run on the primary", func() bool { return n.get("SELECT COUNT(*) FROM shop.ticks") != ticks })
+}
+
+func TestMemoryTablesAfterAStandbysRestart(t *testing.T) {
+	tier.Long(t)
+	a, b, l := newPair(t, "")
+	inSync := func() {
+		t.Helper()
+		b.await("both have the same GTIDs", func() bool { a.look(); b.look(); return a.get("@@gtid_executed") == b.get("@@gtid_executed") })
+	}
+	a.do("CREATE TABLE shop.cache (id INT PRIMARY KEY) ENGINE = MEMORY", "CREATE TABLE shop.`a ``b` LIKE shop.cache", "INSERT INTO shop.cache VALUES (1)")
+	inSync()
+	must(t, b.host.Stop(b.ctx))
+	b.start()
+	b.get("SELECT COUNT(*) FROM shop.`a ``b`")
+	must(t, b.Follow(b.ctx, l.peer, true))
+	a.do("INSERT INTO shop.cache VALUES (2)")
+	inSync()
+	if rows := a.get("SELECT COUNT(*) FROM shop.cache"); rows != "2" || b.reports(problem.ExtraTransactions) {
+		t.Fatalf("the primary has %s rows; the standby reports %+v", rows, b.look().Problems)
+	}
+	a.do("DELETE FROM shop.cache WHERE id = 1")
+	b.await("the lost row is explained", func() bool {
+		return slices.ContainsFunc(b.look().Problems, func(p database.Problem) bool {
+			return p.Breaks && strings.Contains(p.Text, "shop.cache") && strings.Contains(p.Remedy, "MEMORY")
+		})
+	})
+}
