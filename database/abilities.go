@@ -54,6 +54,16 @@ type Progress struct {
 	// The standby has all commits up to this call once Confirmed has reached this Written. The unit
 	// is the server's own.
 	Written, Confirmed uint64
+	// Interrupted says that a wait may have ended without the standby's answer since the last call.
+	// Only a [BacklogMeter] whose waiters have no position must report it.
+	Interrupted bool
+}
+
+// BacklogMeter is a [Meter] that can distinguish a standby which receives a large write from a silent
+// one. Only this module's drivers implement it.
+type BacklogMeter interface {
+	// Backlog is called just before Progress while the standby is behind.
+	Backlog(ctx context.Context) (dbstate.Backlog, error)
 }
 
 // Trimmer is a [Server] that can't find out by itself which of its commits were never acknowledged.

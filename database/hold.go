@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/solevip/solevip/database/internal/control"
@@ -25,7 +26,16 @@ type Guard interface {
 	Holds() bool
 }
 
+// NarrowGuard is a [Guard] that can hold back the answers to single clients.
+type NarrowGuard interface {
+	// HoldOnly holds only the clients with these ports, until an instant of [Options.Clock]. From
+	// then on it holds all, even if this process has died.
+	HoldOnly(ports []uint16, until time.Duration) error
+}
+
 const (
+	// logAfter is how long a hold lasts before it is logged. It may still be narrowed by then.
+	logAfter = 500 * time.Millisecond
 	// progressWithin is how long a poll may take before its connection is given up.
 	progressWithin = 2 * time.Second
 	// quickRetries is how many polls fail before they pause: a server may log each refused login.
@@ -36,13 +46,14 @@ const (
 // nothing on nil.
 type replyHold struct {
 	meter  Meter
-	guard  Guard
-	ledger func() hold.Ledger
+	guard  Guard // nil if the polls only measure the standby
+	view   func() *control.Machine
 	clock  func() time.Duration
 	log    *slog.Logger
 	slow   func() // is called when the server begins to leave polls unanswered
 	wake   signal
 	record func(control.Event)
+	behind atomic.Bool // the next poll reads the backlog
 
 	turn     chan struct{} // guards the rest, and is kept while the guard is called
 	watching bool          // from begin until end: also while the server is being demoted
@@ -50,18 +61,21 @@ type replyHold struct {
 	machine  hold.Machine
 	state    control.Replies // recorded at each unlock
 	since    time.Duration   // when the hold began
-	answers  bool            // the last step had a sample
-	failed   string          // the guard's last error; it is logged once
+	verdict  hold.Verdict    // that the guard follows
+	changed  time.Duration   // when it began to
+	logged   hold.Verdict
+	answers  bool   // the last step had a sample
+	failed   string // the guard's last error; it is logged once
 }
 
-// newReplyHold is nil unless the options have a guard, and a server that is a [Meter].
-func newReplyHold(o Options, ledger func() hold.Ledger, record func(control.Event), slow func()) *replyHold {
+// newReplyHold is nil unless the server is a [Meter] with a guard, or a [BacklogMeter].
+func newReplyHold(o Options, view func() *control.Machine, record func(control.Event), slow func()) *replyHold {
 	meter, can := o.Server.(Meter)
-	if !can || o.Guard == nil {
+	if _, measures := meter.(BacklogMeter); !can || o.Guard == nil && !measures {
 		return nil
 	}
 	return &replyHold{
-		meter: meter, guard: o.Guard, ledger: ledger, clock: o.Clock, log: o.Log,
+		meter: meter, guard: o.Guard, view: view, clock: o.Clock, log: o.Log,
 		record: record, slow: slow, wake: newSignal(), turn: make(chan struct{}, 1),
 	}
 }
@@ -97,15 +111,15 @@ func (h *replyHold) end() {
 	defer h.lock()()
 	h.watching = false
 	h.term++
-	h.state.Owed, h.state.ClientWaited = 0, 0
-	if h.guard.Holds() {
+	h.state.Owed, h.state.ClientWaited, h.state.Transfer = 0, 0, hold.Transfer{}
+	if h.guard != nil && h.guard.Holds() {
 		if err := h.guard.Discard(); err != nil {
 			h.log.Error("can't reset the client connections whose replies are held back for the standby; these clients keep waiting", "error", err)
 			return
 		}
 		h.log.Warn("reset the client connections that were waiting for the synchronous standby; those clients get an error, not a successful commit")
 	}
-	h.state.Held = false
+	h.state.Held, h.verdict, h.logged = false, hold.Confirmed, hold.Confirmed
 }
 
 // run polls while the server is writable, until ctx ends. A hold stays in place then.
@@ -166,8 +180,8 @@ func ticks(ctx context.Context, tick <-chan time.Time) bool {
 func (h *replyHold) adopt() (term uint64) {
 	now := h.clock()
 	defer h.lock()()
-	if h.watching && h.guard.Holds() {
-		h.machine, h.since = hold.Inherited(), now
+	if h.watching && h.guard != nil && h.guard.Holds() {
+		h.machine, h.since, h.verdict, h.logged = hold.Inherited(), now, hold.Held, hold.Held
 		h.state.Held = true
 		h.log.Warn("solevip has restarted, and keeps blocking replies to clients on the VIP until the standby confirms their commits")
 	}
@@ -176,8 +190,17 @@ func (h *replyHold) adopt() (term uint64) {
 
 // poll is nil if the server gave no answer.
 func (h *replyHold) poll(ctx context.Context, pause bool) *hold.Sample {
-	if pause && !ticks(ctx, time.After(control.CheckEvery)) || h.ledger() == hold.Detached {
+	if pause && !ticks(ctx, time.After(control.CheckEvery)) || h.view().HoldLedger() == hold.Detached {
 		return nil
+	}
+	s := hold.Sample{Began: h.clock()}
+	// The backlog comes first, so that the progress shows why a session has stopped waiting.
+	if meter, can := h.meter.(BacklogMeter); can && h.behind.Load() && h.view().HoldLedger() == hold.Paired {
+		ctx, cancel := context.WithTimeout(ctx, progressWithin)
+		defer cancel()
+		if b, err := meter.Backlog(ctx); err == nil { // otherwise all clients are held
+			s.Backlog, s.Stream = &b, h.view().StreamToStandby(b.Streams)
+		}
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, progressWithin, errors.New("no response in time"))
 	defer cancel()
@@ -185,12 +208,13 @@ func (h *replyHold) poll(ctx context.Context, pause bool) *hold.Sample {
 	if err != nil {
 		return nil // the keeper's check reports a server that doesn't answer
 	}
-	return (*hold.Sample)(&p)
+	s.Waits, s.Waiting, s.Client, s.Written, s.Confirmed, s.Interrupted = p.Waits, p.Waiting, p.Client, p.Written, p.Confirmed, p.Interrupted
+	return &s
 }
 
 // step decides, and has the guard follow. It reports whether the term goes on.
 func (h *replyHold) step(term uint64, s *hold.Sample) bool {
-	now, ledger := h.clock(), h.ledger()
+	now, ledger := h.clock(), h.view().HoldLedger()
 	defer h.lock()()
 	if !h.watching || h.term != term {
 		return false
@@ -206,6 +230,8 @@ func (h *replyHold) step(term uint64, s *hold.Sample) bool {
 		h.failed = err.Error()
 		h.log.Error("the firewall rules can't hold or release replies to clients; retrying", "error", err)
 	}
+	h.state.Transfer = h.machine.Transfer()
+	h.behind.Store(h.machine.NeedsBacklog(now))
 	if s != nil || h.state.Held { // a poll without an answer doesn't show that anybody still waits
 		h.state.Owed, h.state.ClientWaited = h.machine.Waited(now)
 	} else if ledger == hold.Detached {
@@ -214,22 +240,55 @@ func (h *replyHold) step(term uint64, s *hold.Sample) bool {
 	return true
 }
 
-func (h *replyHold) apply(now time.Duration, v hold.Verdict) error {
-	switch held := h.state.Held; {
-	case v == hold.Held && !held:
-		h.since = now
+// apply holds all clients if the guard can't single out the waiting ones.
+func (h *replyHold) apply(now time.Duration, v hold.Verdict) (notNarrowed error) {
+	if h.guard == nil {
+		return nil
+	}
+	guard, narrows := h.guard.(NarrowGuard)
+	if v == hold.Narrowed && narrows {
+		notNarrowed = guard.HoldOnly(h.machine.Waiting())
+	}
+	if v == hold.Narrowed && (!narrows || notNarrowed != nil) {
+		v = hold.Held
+	}
+	switch {
+	case v == hold.Held && (h.verdict != v || notNarrowed != nil):
 		if err := h.guard.Hold(); err != nil {
-			h.state.Held = h.guard.Holds()
+			if h.guard.Holds() { // it must be tried again, or released
+				h.verdict = hold.Narrowed
+			}
 			return err
 		}
-		h.log.Warn("blocking replies to clients on the VIP until the standby confirms their commits", "reason", v.String())
-	case v != hold.Held && held:
+	case !v.Holds() && h.verdict.Holds():
 		if err := h.guard.Release(); err != nil {
 			return err
 		}
+	}
+	h.report(now, v)
+	return notNarrowed
+}
+
+// report records and logs the verdict that the guard now follows.
+func (h *replyHold) report(now time.Duration, v hold.Verdict) {
+	if !h.verdict.Holds() {
+		h.since = now
+	}
+	if h.state.Held && v != hold.Held {
 		h.state.ReleasedAt = now
+	}
+	if h.state.Held = v == hold.Held; v != h.verdict {
+		h.verdict, h.changed = v, now
+	}
+	switch lasted := now - h.changed; {
+	case v == h.logged || v.Holds() && lasted < logAfter || v == hold.Held && lasted < hold.Pause && h.state.Transfer.Runs(now):
+		return
+	case v == hold.Held:
+		h.log.Warn("blocking replies to clients on the VIP until the standby confirms their commits", "reason", v.String())
+	case v == hold.Narrowed:
+		h.log.Info(v.String() + "; reads go on")
+	case h.logged.Holds():
 		h.log.Info("client traffic on the VIP flows again", "reason", v.String(), "after", (now - h.since).Round(time.Millisecond))
 	}
-	h.state.Held = v == hold.Held
-	return nil
+	h.logged = v
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/database/internal/runner"
-	"github.com/solevip/solevip/internal/db/hold"
 )
 
 // Options configure a keeper.
@@ -53,7 +52,7 @@ type Keeper struct {
 	o      Options
 	prover Prover // nil if the server is none
 	lanes  *runner.Runner
-	hold   *replyHold // nil if replies are never held back
+	hold   *replyHold // nil if the server is not polled
 
 	mu      sync.Mutex
 	machine control.Machine
@@ -87,11 +86,11 @@ func NewKeeper(o Options) *Keeper {
 		k.timers[i].Stop()
 	}
 	k.prover, _ = o.Server.(Prover)
-	k.hold = newReplyHold(o, func() hold.Ledger { return k.view().HoldLedger() }, k.record, k.checkNow.send)
+	k.hold = newReplyHold(o, k.view, k.record, k.checkNow.send)
 	_, marksGaps := o.Server.(GapMarker)
 	k.machine.Config = control.Config{
 		Group: o.Group, AloneAfter: o.AloneAfter, Never: o.Never, DownAfter: cmp.Or(o.DownAfter, defaultDownAfter),
-		Heartbeats: k.prover != nil, HoldsReplies: k.hold != nil, MarksGaps: marksGaps,
+		Heartbeats: k.prover != nil, HoldsReplies: k.hold != nil && o.Guard != nil, MarksGaps: marksGaps,
 	}
 	return k
 }

@@ -174,7 +174,7 @@ groups:
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#the-database-has-no-standby
       - alert: SolevipDatabaseWaits
         expr: solevip_database_oldest_wait_seconds > 0
-        for: 30s
+        for: 10m
         labels: {severity: page}
         annotations:
           summary: "commits of {{ $labels.group }} on {{ $labels.instance }} wait for the synchronous standby"

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -220,4 +221,52 @@ func TestAHoldOutlastsItsProcessAndAFirewallReload(t *testing.T) {
 	s.reconcile(k)
 	s.answer(held...)
 	s.arrives(patience, held...)
+}
+
+func TestANarrowedHoldWidensByItself(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	s := newStage(t)
+	k := s.kernel(withPort, shared)
+	s.bind(k, "db", time.Minute)
+	first, second, readers := s.clients()[:2], s.clients()[:2], s.clients()[:2]
+	holdOnly := func(lasts time.Duration, held ...pair) {
+		ports := []uint16{0}
+		for port := range uint16(5000) { // a busy server
+			ports = append(ports, port+1)
+		}
+		for _, p := range held {
+			ports = append(ports, uint16(p.client.LocalAddr().(*net.TCPAddr).Port))
+		}
+		s.must(k.HoldOnly("db", ports, k.clock()+lasts))
+	}
+	holdOnly(time.Minute, slices.Concat(first, second)...)
+	s.answer(slices.Concat(first, second, readers)...)
+	s.arrives(patience, readers...)
+	s.nothingArrives(slices.Concat(first, second)...)
+
+	holdOnly(time.Minute, second...)
+	s.arrives(patience, first...)
+	if changes := s.reconcile(k); len(changes) > 0 {
+		t.Errorf("changes: %v", changes)
+	}
+	saved := filepath.Join(t.TempDir(), "ruleset")
+	s.must(os.WriteFile(saved, []byte("flush ruleset\n"+s.onNode("nft", "list", "ruleset")), 0o600))
+	s.onNode("nft", "--check", "-f", saved)
+
+	holdOnly(100*time.Millisecond, second...)
+	time.Sleep(200 * time.Millisecond) // as if the daemon had died
+	s.answer(readers...)
+	s.nothingArrives(readers...)
+	holdOnly(time.Minute, second...)
+	s.arrives(patience, readers...)
+
+	s.must(k.Close())
+	k = s.kernel(withPort, shared)
+	s.must(k.Sweep([]string{"db"}))
+	s.bind(k, "db", time.Minute)
+	s.answer(readers...)
+	s.nothingArrives(slices.Concat(second, readers)...)
+	s.must(k.Release("db"))
+	s.arrives(patience, slices.Concat(second, readers)...)
 }

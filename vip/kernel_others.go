@@ -5,6 +5,7 @@ package vip
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/internal/problem"
@@ -41,6 +42,9 @@ func (*Kernel) Unbind(...string) error { return errNotLinux }
 
 // Hold fails: see Kernel.
 func (*Kernel) Hold(string) error { return errNotLinux }
+
+// HoldOnly fails: see Kernel.
+func (*Kernel) HoldOnly(string, []uint16, time.Duration) error { return errNotLinux }
 
 // Refuse fails: see Kernel.
 func (*Kernel) Refuse(string, uint16) error { return errNotLinux }

@@ -29,6 +29,15 @@ type portControl struct {
 
 func (p *portControl) hold(g *group, port uint16) error { return p.rules.Hold(port, ipsOf(g.addrs)) }
 
+func (p *portControl) holdOnly(g *group, port uint16, clients []uint16, timeout time.Duration) error {
+	if timeout < guard.MinTimeout {
+		return p.hold(g, port)
+	}
+	err := p.rules.Narrow(port, ipsOf(g.addrs), clients, timeout)
+	_ = p.tickler.Tickle(ipsOf(g.addrs), port, clients) // the next call repeats it, and release logs a failure
+	return err
+}
+
 func (p *portControl) holds(group string) bool {
 	_, held := p.rules.Held(p.byGroup[group])
 	return held
@@ -42,7 +51,7 @@ func (p *portControl) release(group string, port uint16) error {
 	if err := p.rules.Release(port); err != nil {
 		return err
 	}
-	if err := p.tickler.Tickle(addrs, port); err != nil {
+	if err := p.tickler.Tickle(addrs, port, nil); err != nil {
 		p.log.Warn("replies that were held back wait for TCP retransmission, which may double their delay", "group", group, "error", err)
 	}
 	return nil

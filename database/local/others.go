@@ -11,6 +11,8 @@ import (
 	"net/netip"
 	"os"
 	"syscall"
+
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Process is one life of a process.
@@ -51,3 +53,5 @@ func diskOf(string) (uint64, error)                     { return 0, errSystem }
 func renameAt(*os.File, string, *os.File, string) error { return errSystem }
 
 func (Exchange) Unpack(context.Context, io.Reader, string, ...string) error { return errSystem }
+
+func Streams(string, []string) ([]dbstate.Stream, error) { return nil, errSystem }

@@ -9,11 +9,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/host/sockdiag"
 )
 
@@ -200,4 +202,20 @@ func (p Process) KillCommand() string {
 		return ""
 	}
 	return fmt.Sprintf("kill -9 %d", p.ID)
+}
+
+// Streams measures the connections from a server's port to those of its replicas.
+func Streams(port string, replicas []string) (all []dbstate.Stream, err error) {
+	kernel, err := sockdiag.Dial()
+	if err != nil {
+		return nil, err
+	}
+	defer kernel.Close()
+	sockets, err := kernel.List(unix.IPPROTO_TCP, func(s sockdiag.Socket) bool {
+		return strconv.Itoa(int(s.Local.Port())) == port && slices.Contains(replicas, strconv.Itoa(int(s.Remote.Port())))
+	})
+	for _, s := range sockets {
+		all = append(all, dbstate.Stream{To: s.Remote, Delivered: s.Delivered, Queued: s.Queued})
+	}
+	return all, err
 }

@@ -273,7 +273,7 @@ func (p *probe) progress(ctx context.Context) (database.Progress, error) {
 	}
 	_, unconfirmed := p.replicas.lastBypass()
 	if m.withheld = m.withheld && now.Waits && unconfirmed; m.withheld {
-		return database.Progress{Waits: true, Waiting: true, Client: true, Written: m.confirmed + 1, Confirmed: m.confirmed}, nil
+		return database.Progress{Waits: true, Waiting: true, Client: true, Interrupted: true, Written: m.confirmed + 1, Confirmed: m.confirmed}, nil
 	}
 	m.confirmed, m.stalled = now.Confirmed, now.Waiting && !advanced
 	return now, nil

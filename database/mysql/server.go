@@ -64,6 +64,11 @@ func (s *Server) Progress(ctx context.Context) (database.Progress, error) {
 	return s.probe.progress(ctx)
 }
 
+// Backlog implements [database.BacklogMeter].
+func (s *Server) Backlog(ctx context.Context) (dbstate.Backlog, error) {
+	return s.probe.host.Backlog(ctx)
+}
+
 // HasReceived implements [database.Prover].
 func (s *Server) HasReceived(ctx context.Context, position string) (bool, error) {
 	return s.probe.hasReceived(ctx, position)

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -286,6 +288,7 @@ func (p *probe) awaitExit(ctx context.Context) error {
 type meter struct {
 	mu                 sync.Mutex
 	written, confirmed wal.LSN
+	waiters            map[string]dbstate.Waiter // by the id in [waitersQuery]
 }
 
 // The views over these functions would copy the state of every session for each poll.
@@ -328,4 +331,55 @@ func (p *probe) progress(ctx context.Context) (database.Progress, error) {
 		out.Client = client != nil || err != nil
 	}
 	return out, nil
+}
+
+// waitersQuery also lists transactions that don't wait, because a signal clears the wait event for a
+// moment. The flush position is read last, so it covers each listed commit.
+const waitersQuery = `SELECT concat_ws(' ', pid, backend_xid, query_start) AS id, pid, client_port AS port, wait_event = 'SyncRep' AS waits
+	FROM pg_stat_get_activity(NULL) WHERE (wait_event = 'SyncRep' OR backend_xid IS NOT NULL) AND (application_name NOT LIKE 'solevip%' OR client_addr IS NOT NULL);
+SELECT current_setting('port') AS port, pg_current_snapshot() AS ended, pg_current_wal_flush_lsn() AS written,
+	string_agg(client_port::text, ' ') AS standbys FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum')`
+
+func (p *probe) backlog(ctx context.Context) (b dbstate.Backlog, err error) {
+	m := &p.meter
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c, err := p.conns.takeIdle(ctx, p.conns.polls)
+	if err != nil {
+		return b, err
+	}
+	defer c.Close()
+	all, err := c.All(ctx, waitersQuery)
+	if err != nil {
+		return b, err
+	}
+	server, waiters := all[1][0], map[string]dbstate.Waiter{}
+	written, err := wal.ParseLSN(server["written"])
+	if err != nil {
+		return b, err
+	}
+	for _, r := range all[0] {
+		w, known := m.waiters[r["id"]]
+		if !known && r["waits"] != "t" {
+			continue
+		} else if !known {
+			port, _ := strconv.ParseUint(r["port"], 10, 16) // 0 for the -1 of a Unix socket
+			title := postmaster.Title(p.pg.kernel().Child(r["pid"]))
+			w = dbstate.Waiter{Port: uint16(port), Position: uint64(awaitedIn(title, m.confirmed, written))}
+		}
+		waiters[r["id"]], b.Waiters = w, append(b.Waiters, w)
+	}
+	m.waiters, b.Ended = waiters, server["ended"]
+	b.Streams, err = local.Streams(server["port"], strings.Fields(server["standbys"]))
+	return b, err
+}
+
+// awaitedIn returns the position that a commit waits for, which only its process title shows. If that
+// is switched off or cut short, the commit counts as waiting for all that is written.
+func awaitedIn(title string, confirmed, written wal.LSN) wal.LSN {
+	_, last, _ := strings.Cut(title, " waiting for ")
+	if at, err := wal.ParseLSN(strings.TrimSpace(last)); err == nil && at > confirmed {
+		return min(at, written)
+	}
+	return written
 }

@@ -153,6 +153,9 @@ func (s *Server) Progress(ctx context.Context) (database.Progress, error) {
 	return s.probe.progress(ctx)
 }
 
+// Backlog implements [database.BacklogMeter].
+func (s *Server) Backlog(ctx context.Context) (dbstate.Backlog, error) { return s.probe.backlog(ctx) }
+
 // Unfinished implements [database.Mover].
 func (s *Server) Unfinished(ctx context.Context) ([]database.Work, error) {
 	return s.probe.unfinished(ctx)

@@ -18,7 +18,7 @@ var generalArea = area{
 		"internal/status/dbstatus":   {may: []string{"api", "internal/text/printable", "internal/status/tasks"}, why: "it is pure: the words for a database's status"},
 		"internal/db/lag":            {why: "it is pure: arithmetic on log positions"},
 		"internal/status/tasks":      {may: []string{"api", "internal/status/verdict"}, why: "it is pure: one list of problems from a status"},
-		"internal/db/hold":           {why: "it is pure: when answers to clients are held back"},
+		"internal/db/hold":           {may: []string{"internal/db/dbstate"}, why: "it is pure: when answers to clients are held back"},
 		"internal/cluster/batch":     {why: leaf},
 		"internal/host/input":        {why: leaf},
 		"internal/cluster/promise":   {may: []string{"arbiter/wire", "cert", "claim", "internal/network/limit", "internal/text/printable"}, why: "it carries promises, and decides none"},

@@ -16,6 +16,7 @@ type Data struct {
 	servers      []*Server
 	parted       bool // the servers don't reach each other
 	partings     int
+	bulk         time.Duration // until this true instant the replicas receive one large write
 	slow         time.Duration // until this true instant their network is slow
 	written      int
 	acknowledged []int

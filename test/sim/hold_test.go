@@ -21,6 +21,8 @@ func timeOuts(p *Plan) { p.TimeOuts = true }
 type held struct {
 	on      bool
 	answers []heldAnswer
+	only    []uint16      // the clients of a narrowed hold; a write's id is its port
+	until   time.Duration // the true instant at which it widens
 }
 
 // heldAnswer is a success that waits in its socket.
@@ -63,7 +65,7 @@ func (h holding) guard(what string, do func(*held)) error {
 	return (&netlink{h.p}).call(what, func(k *Kernel) { do(&k.held) })
 }
 
-func (h holding) Hold() error    { return h.guard("hold", func(k *held) { k.on = true }) }
+func (h holding) Hold() error    { return h.guard("hold", func(k *held) { k.on, k.until = true, 0 }) }
 func (h holding) Discard() error { return h.guard("discard", func(k *held) { *k = held{} }) }
 
 func (h holding) Holds() (on bool) {
@@ -85,7 +87,7 @@ func (s *Server) send(a heldAnswer) {
 	k, d := s.n.kernel, s.data
 	switch up := k.up[d.group]; {
 	case up == nil || up.epoch != a.epoch:
-	case k.held.on:
+	case k.held.all(d.w.now) || slices.Contains(k.held.only, uint16(a.id)):
 		k.held.answers = append(k.held.answers, a)
 	default:
 		d.acknowledged = append(d.acknowledged, a.id)
@@ -101,7 +103,11 @@ func (s *Server) send(a heldAnswer) {
 func (d *Data) hastyClient() {
 	w := d.w
 	w.after(w.between(200*time.Millisecond, 700*time.Millisecond), d.hastyClient)
-	s := d.reached(1)
+	d.hastyWrite()
+}
+
+func (d *Data) hastyWrite() {
+	w, s := d.w, d.reached(1)
 	if s == nil {
 		return
 	}
@@ -121,6 +127,7 @@ func (d *Data) hastyClient() {
 			s.note("the time-out of write %d ends its wait", a.id)
 			s.commits = slices.Delete(s.commits, i, i+1)
 			own.answer(true)
+			s.staysUnread(own)
 		}
 	})
 }

@@ -231,7 +231,7 @@ func (s *Server) poll(session int) {
 // fetch has the source send what the replica lacks by now. It is acknowledged when it is received, and applied later.
 func (s *Server) fetch() {
 	w, source, session, lives := s.n.w, s.source, s.session, s.lives
-	if !s.connected() || !source.works() || s.diskFails() {
+	if !s.connected() || !source.works() || s.diskFails() || w.now < s.data.bulk {
 		return
 	}
 	sent, life := source.log, source.lives

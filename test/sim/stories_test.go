@@ -28,6 +28,8 @@ var stories = []story{
 	{"answers are held, and the daemon is stopped", under(fenced, withDatabases, timeOuts), stopsWhileHeld},
 	{"answers are held, and the server dies", under(fenced, withDatabases, timeOuts), serverDiesWhileHeld},
 	{"answers are held, and the daemon crashes", under(fenced, withDatabases, timeOuts), crashesWhileHeld},
+	{"a commit is cancelled during bulk work", quickPair, cancelsDuringBulk},
+	{"the daemon crashes during bulk work", quickPair, crashesDuringBulk},
 	{"a lone writer on a virtual machine reboots", under(fenced, virtual), rebootsAlone},
 	{"a lone writer on a virtual machine is off for a while", under(fenced, virtual), offAlone},
 	{"a lone writer on a virtual machine is cut off, and runs", under(fenced, virtual), hangsAlone},

@@ -41,6 +41,7 @@ func TestAnOrdinaryWeek(t *testing.T) {
 				{"set-up", w.setUp},
 				{"snapshot of each disk", w.snapshotEach},
 				{"snapshot of all disks", func() { w.snapshot(8*time.Second, nodes...) }},
+				{"bulk load", w.bulkLoad},
 				{"reboot of the switch", w.rebootSwitch},
 				{"reboot of each node", w.rebootEach},
 				{"upgrade", w.upgrade},

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/hold"
 	"github.com/solevip/solevip/internal/db/syncset"
 )
 
@@ -42,6 +43,7 @@ type (
 		ReleasedAt time.Duration
 		// Owed is the age of the oldest missing acknowledgement, ClientWaited that of a client's.
 		Owed, ClientWaited time.Duration
+		Transfer           hold.Transfer
 	}
 	// DiskTested says whether only heartbeats commit, on a disk that takes no new block.
 	DiskTested struct{ Exhausted bool }

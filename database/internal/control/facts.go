@@ -7,6 +7,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/hold"
 	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -78,6 +79,12 @@ func (m *Machine) primaryFacts(now time.Duration, f proof.Facts) proof.Facts {
 	stuck := m.ledger.Failsafe && m.replies.Held
 	f.Committing = !f.Beating && m.server.Writable && !stuck && m.stall.commitsEnd(now) && m.stall.lastCommit > h.at
 	f.Answered, f.Stranger = m.whoAcknowledges()
+	if f.Stranger == "" && m.standbyReceives(now) {
+		f.Answered, f.Unanswered, f.Sending = true, false, !f.Beating
+	}
+	if f.Sending && code == "" {
+		f.HindranceCode, f.Hindrance = problem.WritesHeldUp, hold.Narrowed.String()
+	}
 	return f
 }
 

@@ -25,6 +25,7 @@ import (
 //	ledger FIELDS         change the Standing
 //	db2 FIELDS            change the facts that db2 reports
 //	heartbeats hang|work  say how heartbeats end from now on
+//	transfer fast|slow|stops  say how db2 receives a backlog from now on
 //	wait DURATION         check the server and decide, once a second
 //	done NAME [ERROR]     end a running step or task
 //	replay                begin a promotion, which stays in the replay of the received log
@@ -55,6 +56,8 @@ type player struct {
 	server   dbstate.State
 	db2      proof.Facts
 	row      dbstate.Heartbeat
+	transfer string
+	replies  Replies
 	hangs    bool
 	roleLane string            // what runs there
 	said     map[string]string // the last value of each part of the status
@@ -79,6 +82,8 @@ func (p *player) play(line string) {
 		p.set(&p.db2, rest)
 	case "heartbeats":
 		p.hangs = rest == "hang"
+	case "transfer":
+		p.transfer = rest
 	case "wait":
 		d, err := time.ParseDuration(rest)
 		if err != nil {
@@ -145,6 +150,16 @@ func (p *player) second() {
 	p.ledger.Members = slices.Clone(p.ledger.Members)
 	p.ledger.Members[1].Report = arbiter.Served{Copy: "c2", Facts: p.db2.String()}
 	p.step(Recorded{p.ledger})
+	if p.transfer != "" {
+		p.replies.Owed += CheckEvery
+		if p.transfer != "stops" {
+			p.replies.Transfer.AdvancedAt = p.now
+		}
+		if p.transfer == "fast" {
+			p.replies.Transfer.FastAt = p.now
+		}
+		p.step(p.replies)
+	}
 	p.step(Observed{Observe: p.m.Step(p.now, CheckBegan{})[0].(Observe), State: p.server})
 	if _, running := p.m.Heartbeat(); !running {
 		p.step(HeartbeatDue{})

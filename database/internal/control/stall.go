@@ -204,3 +204,26 @@ func (m *Machine) stallProblems(now time.Duration) []dbstate.Problem {
 	}
 	return []dbstate.Problem{{Code: code, Text: text, Remedy: "no standby can take over, so repair the disk or the server there", Warns: true}}
 }
+
+// A commit waits this many times alone_after for a standby that is receiving: at a trickle, and at all.
+const trickleFactor, transferFactor = 10, 100
+
+// standbyReceives reports whether commits wait only because the standby is receiving a backlog. It
+// doesn't count as silent then.
+func (m *Machine) standbyReceives(now time.Duration) bool {
+	t, waited := m.replies.Transfer, m.replies.Owed
+	inTime := min(waited, now-t.FastAt) < trickleFactor*m.AloneAfter && waited < transferFactor*m.AloneAfter
+	return m.ledger.hasStandby() && t.Runs(now) && (inTime || m.Never)
+}
+
+// StreamToStandby returns the standby's connection among those of all members, or zero. The only
+// other member may connect from another of its addresses.
+func (m *Machine) StreamToStandby(all []dbstate.Stream) dbstate.Stream {
+	standby, paired := m.ledger.member(m.ledger.Data.Partner)
+	for _, s := range all {
+		if paired && (s.To.Addr() == standby.Address.Addr().Unmap().WithZone("") || len(all) == 1 && len(m.ledger.Members) == 2) {
+			return s
+		}
+	}
+	return dbstate.Stream{}
+}

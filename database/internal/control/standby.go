@@ -23,6 +23,7 @@ import (
 //     MySQL, also when it hasn't confirmed such a replica's commits within [syncset.ConfirmLimit].
 //  3. After alone_after, when it doesn't acknowledge ([proof.Silent]). It is kept if alone_after
 //     is "never", if the primary's disks take no writes, or if a stalled primary may fail over to it.
+//     One that is receiving a backlog is not silent, within the limits of [Machine.standbyReceives].
 //  4. When adding it again fails, as after its restart. It stays with alone_after: never.
 //  5. At once, when it announces an orderly stop. It acknowledges until commits no longer wait for it,
 //     so clients don't pause. The exceptions of case 3 apply.

@@ -42,7 +42,8 @@ type taskRun struct {
 // whatever else is going on.
 func (m *Machine) scheduleUpkeep(now time.Duration) {
 	for _, task := range m.server.Due {
-		if m.allows(task) && m.upkeep.Begin(now, task) {
+		inVain := task == dbstate.ReleaseCommits && m.standbyReceives(now) // no acknowledgement was lost
+		if !inVain && m.allows(task) && m.upkeep.Begin(now, task) {
 			m.emit(RunTask{task})
 		}
 		if task == dbstate.Confirm && m.server.Unsure == "" {

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // meter follows the counters of semi-synchronous replication. The server doesn't say up to which
@@ -55,12 +57,13 @@ func (m *meter) count(counters map[string]string) (p database.Progress, stands b
 	}
 	yes, no, waits := number("yes_tx"), number("no_tx"), number("wait_sessions") > 0
 	answered, cutShort := m.known && yes > m.yes, m.known && no > m.no
+	interrupted := m.known && no != m.no // FLUSH STATUS may hide an increase
 	m.known, m.yes, m.no = true, yes, no
 	if answered {
 		m.confirmed++
 	}
 	return database.Progress{
-		Waits: counters["status"] == "ON", Waiting: waits || cutShort, Client: cutShort,
+		Waits: counters["status"] == "ON", Waiting: waits || cutShort, Client: cutShort, Interrupted: interrupted,
 		Written: m.confirmed + 1, Confirmed: m.confirmed,
 	}, waits && !answered
 }
@@ -71,14 +74,71 @@ func (m *meter) commits(sessions []map[string]string) (found bool) {
 	before := m.queued
 	m.queued = nil
 	for _, s := range sessions {
-		switch state := strings.ToLower(s["state"]); {
-		case s["command"] != "Query" && s["command"] != "Execute" && s["command"] != "Bulk_execute" && s["command"] != "Killed":
-		case strings.Contains(state, "semi-sync ack"):
+		switch {
+		case !runsStatement(s):
+		case AwaitsAck(s):
 			found = true
-		case strings.Contains(state, "commit") || strings.Contains(state, "binlog") || state == "query end":
+		case inCommit(s):
 			m.queued = append(m.queued, s["id"])
 			found = found || slices.Contains(before, s["id"])
 		}
 	}
 	return found
+}
+
+// Backlog is that of a [database.BacklogMeter].
+func (h *Host) Backlog(ctx context.Context) (b dbstate.Backlog, err error) {
+	conn, err := h.take(ctx, h.lanes.meter, false)
+	if err != nil {
+		return b, err
+	}
+	defer conn.Close()
+	server, err := conn.Row(ctx, "SELECT @@global.port AS port /*M! , @@global.proxy_protocol_networks AS proxies */")
+	if err != nil {
+		return b, err
+	}
+	sessions, err := conn.Rows(ctx, "SHOW PROCESSLIST")
+	if err != nil {
+		return b, err
+	}
+	b.Incomplete = server["proxies"] != "" // the list shows the ports of the proxy's clients
+	var replicas []string
+	for _, s := range sessions {
+		switch port, known := clientPort(s["host"]); {
+		case strings.HasPrefix(s["user"], "solevip_") && strings.HasPrefix(s["command"], "Binlog Dump"):
+			replicas = append(replicas, strconv.Itoa(int(port)))
+		case mayCommit(s):
+			b.Waiters, b.Incomplete = append(b.Waiters, dbstate.Waiter{Port: port}), b.Incomplete || !known
+		}
+	}
+	b.Streams, err = local.Streams(server["port"], replicas)
+	return b, err
+}
+
+// clientPort reads a host of the process list. The part before the port is of no use: it may be a
+// name, or the host of a routine's definer. MariaDB cuts the column at 63 characters.
+func clientPort(host string) (port uint16, known bool) {
+	colon, whole := strings.LastIndexByte(host, ':'), len(host) != 63
+	if colon < 0 {
+		return 0, whole
+	}
+	n, err := strconv.ParseUint(host[colon+1:], 10, 16)
+	return uint16(n), whole && err == nil
+}
+
+// mayCommit errs towards yes. DDL queues for the binary log in any state, and skips the wait if it was
+// killed meanwhile. A session that exchanges rows with its client would never end if it were held.
+func mayCommit(s map[string]string) bool {
+	reads := strings.HasPrefix(strings.ToLower(s["info"]), "select") ||
+		slices.Contains([]string{"Writing to net", "Sending to client", "Reading from net", "Receiving from client", "Reading file", "User sleep"}, s["state"])
+	return AwaitsAck(s) || runsStatement(s) && (inCommit(s) || !reads)
+}
+
+func runsStatement(s map[string]string) bool {
+	return slices.Contains([]string{"Query", "Execute", "Bulk_execute", "Killed"}, s["command"])
+}
+
+func inCommit(s map[string]string) bool {
+	state := strings.ToLower(s["state"])
+	return strings.Contains(state, "commit") || strings.Contains(state, "binlog") || state == "query end"
 }

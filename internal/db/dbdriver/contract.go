@@ -48,6 +48,9 @@ type Probe interface {
 	// Progress reports cheaply whether commits wait for the synchronous standby. It is called
 	// several times a second on the primary, and never beside itself.
 	Progress(ctx context.Context) (database.Progress, error)
+	// Backlog lists the sessions that wait for the standby, and the members' replication
+	// connections. It is called just before Progress while the standby is behind.
+	Backlog(ctx context.Context) (dbstate.Backlog, error)
 	// AwaitExit returns nil when the running server process has ended. It fails if it sees none.
 	AwaitExit(ctx context.Context) error
 	// Stopped reports at once whether an operator stopped the service. Such a server stays down.
@@ -244,6 +247,7 @@ type (
 // assertion. The compiler proves here that each of these assertions succeeds for a Driver.
 var _ interface {
 	database.Server
+	database.BacklogMeter
 	database.Configurable
 	database.Detacher
 	database.DiskTester

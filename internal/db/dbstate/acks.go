@@ -1,5 +1,7 @@
 package dbstate
 
+import "net/netip"
+
 // Acks is what a driver observed about the acknowledgements of a primary's commits. It has facts
 // only. Package syncset remembers them, and decides what follows.
 type Acks struct {
@@ -62,3 +64,28 @@ const (
 	// EndOwnSessions disconnects solevip from a server whose shutdown waits for nobody else.
 	EndOwnSessions Task = "end-own-sessions"
 )
+
+// Backlog says who waits for the standby on a primary, and whether the log is on its way there.
+type Backlog struct {
+	// Waiters are all sessions that may be committing, unless the list is Incomplete.
+	Waiters    []Waiter
+	Incomplete bool
+	// Ended changes whenever a transaction ends. It is "" on a server that counts cancelled waits.
+	Ended   string
+	Streams []Stream
+}
+
+// Waiter is a session whose commit may be waiting.
+type Waiter struct {
+	Port uint16 // of the client; 0 without TCP
+	// Position is what the standby must confirm. A wait that ends earlier was cancelled. It is 0 on
+	// a server that counts cancelled waits.
+	Position uint64
+}
+
+// Stream is the TCP connection on which a member receives the log.
+type Stream struct {
+	To        netip.AddrPort
+	Delivered uint64 // bytes that the member's kernel has acknowledged
+	Queued    uint32 // bytes that it has yet to acknowledge
+}

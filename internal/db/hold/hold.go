@@ -2,12 +2,16 @@
 // can turn a commit that waits for the partner into a success. No such answer may leave the node
 // while the partner may take over without that commit.
 //
+// While the partner receives a backlog, only the waiting clients are held (narrow.go).
+//
 // The package is pure. It doesn't ask the server, and it doesn't touch the guard.
 package hold
 
 import (
 	"slices"
 	"time"
+
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 const (
@@ -29,6 +33,11 @@ type Sample struct {
 	Waiting            bool
 	Client             bool
 	Written, Confirmed uint64
+	Interrupted        bool
+
+	Began   time.Duration    // of the poll
+	Backlog *dbstate.Backlog // read before the fields above; nil if it wasn't
+	Stream  dbstate.Stream   // the partner's among those of the backlog, or zero
 }
 
 // Ledger is what the ledger says of this node's server.
@@ -44,18 +53,23 @@ const (
 // Verdict says whether answers pass, and why.
 type Verdict int
 
-// The verdicts. Only Held holds answers back.
+// The verdicts. Held holds all answers back, and Narrowed those of [Machine.Waiting].
 const (
 	Confirmed Verdict = iota
 	NoPartner
 	Held
+	Narrowed
 )
+
+// Holds reports whether any answers are held back.
+func (v Verdict) Holds() bool { return v >= Held }
 
 func (v Verdict) String() string {
 	return [...]string{
 		"the synchronous standby has confirmed all commits",
 		"commits are asynchronous now, and wait for no standby",
 		"commits are waiting for the synchronous standby",
+		"commits are waiting while the synchronous standby receives a large write",
 	}[v]
 }
 
@@ -78,11 +92,15 @@ type Machine struct {
 	overdue   bool          // at the last step
 	recovered time.Duration // the first step after the last overdue one
 	unmarked  bool          // answers are held for commits that no mark covers yet
+	inherited bool          // the commits of an earlier process's hold are not confirmed yet
+	behind    bool          // a mark has outlasted the last sample
+	waiters   waiters
+	transfer  transfer
 }
 
 // Inherited is a machine for answers that an earlier process held back. Nobody knows what they
 // wait for, so the partner must confirm everything that is written by the first sample.
-func Inherited() Machine { return Machine{held: true, overdue: true, unmarked: true} }
+func Inherited() Machine { return Machine{held: true, overdue: true, unmarked: true, inherited: true} }
 
 // Step takes the server's newest answer, or nil while it gives none.
 func (m *Machine) Step(now time.Duration, ledger Ledger, s *Sample) Verdict {
@@ -101,8 +119,11 @@ func (m *Machine) Step(now time.Duration, ledger Ledger, s *Sample) Verdict {
 	switch m.overdue = m.unmarked || m.isOverdue(now); {
 	case m.overdue:
 		m.held = true
-	case s != nil && m.caughtUp():
+	case s != nil && m.caughtUp() && m.waiters.doubt == 0:
 		m.held = false
+	}
+	if m.held && m.waiters.known(now) && m.transfer.Runs(now) && now-m.transfer.AdvancedAt < longest {
+		return Narrowed
 	}
 	if m.held {
 		return Held
@@ -111,6 +132,11 @@ func (m *Machine) Step(now time.Duration, ledger Ledger, s *Sample) Verdict {
 }
 
 func (m *Machine) note(now time.Duration, s Sample) {
+	s.Interrupted = s.Interrupted || m.unmarked
+	m.waiters.note(now, s, m.watches())
+	m.inherited = m.inherited && m.waiters.doubt != 0
+	m.behind = slices.ContainsFunc(m.marks, func(k mark) bool { return k.upTo > s.Confirmed })
+	m.transfer.note(now, s.Stream, m.behind, s.Confirmed > m.confirmed, m.waiters.doubt != 0 || !m.waiters.complete)
 	if s.Confirmed > m.confirmed {
 		m.progress = now
 	}
@@ -128,6 +154,11 @@ func (m *Machine) note(now time.Duration, s Sample) {
 	}
 	m.unmarked = false
 	m.marks = slices.DeleteFunc(m.marks, func(k mark) bool { return k.upTo <= s.Confirmed })
+}
+
+// watches reports whether answers are held, or may soon be.
+func (m *Machine) watches() bool {
+	return m.held || slices.ContainsFunc(m.marks, func(k mark) bool { return k.client })
 }
 
 // Waited is how long the partner has owed its oldest answer, and its oldest for a client's commit.

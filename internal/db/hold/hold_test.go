@@ -2,11 +2,13 @@ package hold
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/golden"
 )
 
@@ -52,7 +54,37 @@ func play(t *testing.T, m *Machine, words []string) string {
 	} else if has("detached") {
 		ledger = Detached
 	}
-	return map[Verdict]string{Held: "HELD", Confirmed: "pass", NoPartner: "pass, no partner"}[m.Step(now, ledger, s)]
+	if s != nil {
+		s.Began, s.Interrupted = now, has("interrupted")
+		addBacklog(s, words)
+	}
+	ports := func() []uint16 { ports, _ := m.Waiting(); return ports }
+	v := m.Step(now, ledger, s)
+	out := map[Verdict]string{Held: "HELD", Narrowed: fmt.Sprint("ONLY ", ports()), Confirmed: "pass", NoPartner: "pass, no partner"}[v]
+	if m.Transfer().Runs(now) {
+		out += ", receiving"
+	}
+	if now > 0 && m.Transfer().FastAt == now {
+		out += " fast"
+	}
+	return out
+}
+
+// addBacklog reads the words that testdata/bulk.txt explains.
+func addBacklog(s *Sample, words []string) {
+	b := &dbstate.Backlog{Incomplete: slices.Contains(words, "incomplete")}
+	for _, word := range words {
+		var w dbstate.Waiter
+		stream := dbstate.Stream{To: netip.MustParseAddrPort("[fd00::2]:40000")}
+		if _, err := fmt.Sscanf(word, "%d@%d", &w.Port, &w.Position); err == nil {
+			b.Waiters = append(b.Waiters, w)
+		} else if _, err := fmt.Sscanf(word, "%dk+%dk", &stream.Delivered, &stream.Queued); err == nil {
+			stream.Delivered, stream.Queued = stream.Delivered<<10, stream.Queued<<10
+			s.Backlog, s.Stream = b, stream
+		} else if word == "ended" {
+			b.Ended = word
+		}
+	}
 }
 
 func TestAnEndlessWaitNeedsBoundedMemory(t *testing.T) {

@@ -49,6 +49,7 @@ type Facts struct {
 	Beating    bool   `json:"beating,omitempty"`    // a heartbeat was committed within [Fresh]
 	Unanswered bool   `json:"unanswered,omitempty"` // a commit waited in vain, and no heartbeat ended since
 	Committing bool   `json:"committing,omitempty"` // clients' commits end, although the heartbeat is late
+	Sending    bool   `json:"sending,omitempty"`    // the heartbeat is late while the partner receives a backlog
 
 	// Hindrance is what a late heartbeat waits for, unless that is the partner. It only explains.
 	Hindrance     string       `json:"hindrance,omitempty"`

@@ -56,10 +56,13 @@ func (p Pair) withReplayResumed() (Pair, Reason) {
 
 // withHeartbeatExcused accounts for a heartbeat that waits for a client, such as a backup on the
 // primary. The standby must have the last heartbeat, and be receiving any commits that followed it.
-// The primary warns of that wait itself.
+// The primary warns of that wait itself. A heartbeat may also wait behind a large write that the
+// standby is receiving. That write is not acknowledged yet, so a failover doesn't need it.
 func (p Pair) withHeartbeatExcused() Pair {
 	w, r := &p.Writer, &p.Partner
-	if !w.Beating && w.commits() && w.Applied > 0 && r.Applied >= w.Applied && r.SmallBacklog && (!w.Committing || r.Fed) {
+	behindClient := r.Applied >= w.Applied && r.SmallBacklog && (!w.Committing || r.Fed)
+	behindWrite := w.Sending && (r.Advancing || r.Applied+1 >= w.Applied)
+	if !w.Beating && w.commits() && w.Applied > 0 && (behindClient || behindWrite) {
 		w.Beating, r.Advancing = true, true
 	}
 	return p

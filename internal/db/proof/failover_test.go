@@ -35,7 +35,11 @@ func TestWhatPreventsAFailover(t *testing.T) {
 		"other commits arrive":          {blockHeartbeat, func(p *Pair) { p.Writer.Committing, p.Partner.Fed = true, true }, "", ""},
 		"other commits don't arrive":    {blockHeartbeat, func(p *Pair) { p.Writer.Committing = true }, problem.WritesHeldUp, ""},
 		"the last heartbeat is missing": {blockHeartbeat, func(p *Pair) { p.Partner.Applied-- }, problem.WritesHeldUp, ""},
-		"a large commit followed it":    {blockHeartbeat, func(p *Pair) { p.Partner.SmallBacklog = false }, problem.WritesHeldUp, ""},
+		"a large write is on its way":   {blockHeartbeat, func(p *Pair) { p.Partner.SmallBacklog, p.Writer.Sending = false, true }, "", ""},
+		"replay stood still before it": {blockHeartbeat, func(p *Pair) {
+			p.Writer.Sending, p.Partner.Advancing, p.Partner.Applied = true, false, p.Writer.Applied-2
+		}, problem.WritesHeldUp, ""},
+		"a large commit followed it": {blockHeartbeat, func(p *Pair) { p.Partner.SmallBacklog = false }, problem.WritesHeldUp, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, w := serving(), Watch{}

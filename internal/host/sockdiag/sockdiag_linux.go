@@ -15,15 +15,18 @@ const (
 	diagByFamily = 20
 	diagDestroy  = 21
 
-	diagRequestLen = 56 // inet_diag_req_v2: family, protocol, ext, pad, states, id
-	diagID         = 8  // the id in a request
-	diagMessageID  = 4  // the id in an inet_diag_msg
-	diagIDLen      = 48 // ports, addresses, interface, cookie
-	diagSource     = 4  // the local address in an id
-	diagTarget     = 20 // the peer's address in an id
-	diagLink       = 36 // the interface in an id
-	diagQueued     = 60 // idiag_wqueue in an inet_diag_msg
-	diagInode      = 68 // idiag_inode in an inet_diag_msg
+	diagRequestLen = 56  // inet_diag_req_v2: family, protocol, ext, pad, states, id
+	diagID         = 8   // the id in a request
+	diagMessageID  = 4   // the id in an inet_diag_msg
+	diagIDLen      = 48  // ports, addresses, interface, cookie
+	diagSource     = 4   // the local address in an id
+	diagTarget     = 20  // the peer's address in an id
+	diagLink       = 36  // the interface in an id
+	diagQueued     = 60  // idiag_wqueue in an inet_diag_msg
+	diagInode      = 68  // idiag_inode in an inet_diag_msg
+	diagMessageLen = 72  // attributes follow
+	diagInfo       = 2   // INET_DIAG_INFO, the attribute with a tcp_info
+	infoBytesAcked = 120 // tcpi_bytes_acked in a tcp_info
 )
 
 // connected are the states of sockets with a peer (net/tcp_states.h). Listeners and unconnected UDP
@@ -37,6 +40,7 @@ type Socket struct {
 	Local, Remote netip.AddrPort
 	Link          int    // that it is bound to, as link-local connections are; 0: none
 	Queued        uint32 // bytes that the peer has not acknowledged
+	Delivered     uint64 // bytes that it has acknowledged
 	Inode         uint32 // as /proc/PID/fd shows it
 	// HalfOpen says that it awaits the handshake's last segment. Its peer gets no reset.
 	HalfOpen bool
@@ -93,25 +97,36 @@ func (c *Conn) Destroy(all []Socket) (destroyed int, err error) {
 
 func request(kind netlink.HeaderType, flags netlink.HeaderFlags, family, protocol byte, id []byte) netlink.Message {
 	body := make([]byte, diagRequestLen)
-	body[0], body[1] = family, protocol
+	body[0], body[1], body[2] = family, protocol, 1<<(diagInfo-1)
 	binary.NativeEndian.PutUint32(body[4:], connected)
 	copy(body[diagID:], id)
 	return netlink.Message{Header: netlink.Header{Type: kind, Flags: flags | netlink.Request}, Data: body}
 }
 
 func decode(protocol byte, message []byte) (s Socket, whole bool) {
-	if len(message) < diagInode+4 {
+	if len(message) < diagMessageLen {
 		return Socket{}, false
 	}
 	family, id := message[0], message[diagMessageID:diagMessageID+diagIDLen]
 	return Socket{
 		family: family, protocol: protocol, id: id, HalfOpen: message[1] == synReceived,
-		Local:  netip.AddrPortFrom(address(family, id[diagSource:]), binary.BigEndian.Uint16(id)),
-		Remote: netip.AddrPortFrom(address(family, id[diagTarget:]), binary.BigEndian.Uint16(id[2:])),
-		Link:   int(binary.NativeEndian.Uint32(id[diagLink:])),
-		Queued: binary.NativeEndian.Uint32(message[diagQueued:]),
-		Inode:  binary.NativeEndian.Uint32(message[diagInode:]),
+		Local:     netip.AddrPortFrom(address(family, id[diagSource:]), binary.BigEndian.Uint16(id)),
+		Remote:    netip.AddrPortFrom(address(family, id[diagTarget:]), binary.BigEndian.Uint16(id[2:])),
+		Link:      int(binary.NativeEndian.Uint32(id[diagLink:])),
+		Queued:    binary.NativeEndian.Uint32(message[diagQueued:]),
+		Inode:     binary.NativeEndian.Uint32(message[diagInode:]),
+		Delivered: delivered(message[diagMessageLen:]),
 	}, true
+}
+
+func delivered(attributes []byte) uint64 {
+	all, _ := netlink.UnmarshalAttributes(attributes) // without them nothing counts as delivered
+	for _, a := range all {
+		if a.Type == diagInfo && len(a.Data) >= infoBytesAcked+8 {
+			return binary.NativeEndian.Uint64(a.Data[infoBytesAcked:])
+		}
+	}
+	return 0
 }
 
 func address(family byte, field []byte) netip.Addr {

@@ -39,11 +39,11 @@ func DialTickler(sockets *Sockets) (*Tickler, error) {
 	return t, nil
 }
 
-// Tickle sends a tickle on each connection at a port that has data queued.
-func (t *Tickler) Tickle(addrs []netip.Addr, port uint16) error {
+// Tickle sends a tickle on each connection at a port that has data queued, unless its client's port is held.
+func (t *Tickler) Tickle(addrs []netip.Addr, port uint16, held []uint16) error {
 	all, err := t.sockets.at(addrs, port)
 	for _, c := range all {
-		if c.Queued == 0 {
+		if c.Queued == 0 || slices.Contains(held, c.Remote.Port()) {
 			continue
 		}
 		if failed := t.send(c); err == nil {

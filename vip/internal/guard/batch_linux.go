@@ -3,6 +3,8 @@ package guard
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
+	"time"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/binaryutil"
@@ -192,4 +194,15 @@ func number(n uint32) func([]byte) []byte {
 
 func text(s string) func([]byte) []byte {
 	return func(b []byte) []byte { return append(append(b, s...), 0) }
+}
+
+func (b *batch) alterPorts(kind uint16, set *nftables.Set, ports []uint16, timeout time.Duration) {
+	for chunk := range slices.Chunk(ports, elementsPerMessage) {
+		var list []byte
+		for _, port := range chunk {
+			key := nlraw.AppendAttr(nil, unix.NFTA_DATA_VALUE, func(b []byte) []byte { return binary.BigEndian.AppendUint16(b, port) })
+			list = append(list, nested(unix.NFTA_LIST_ELEM, appendTimeout(nested(unix.NFTA_SET_ELEM_KEY, key), set.HasTimeout, timeout))...)
+		}
+		b.add(kind, netlink.Create, set.Table, append(setName(set), nested(unix.NFTA_SET_ELEM_LIST_ELEMENTS, list)...))
+	}
 }

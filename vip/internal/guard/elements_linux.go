@@ -88,11 +88,15 @@ func (e Entry) write(b []byte, timed bool) []byte {
 	b = nlraw.AppendAttr(b, unix.NFTA_SET_ELEM_KEY|unix.NLA_F_NESTED, func(b []byte) []byte {
 		return nlraw.AppendAttr(b, unix.NFTA_DATA_VALUE, e.appendKey)
 	})
+	return appendTimeout(b, timed, e.Timeout)
+}
+
+func appendTimeout(b []byte, timed bool, timeout time.Duration) []byte {
 	if !timed {
 		return b
 	}
 	return nlraw.AppendAttr(b, unix.NFTA_SET_ELEM_TIMEOUT, func(b []byte) []byte {
-		return binary.BigEndian.AppendUint64(b, uint64(e.Timeout.Milliseconds()))
+		return binary.BigEndian.AppendUint64(b, uint64(timeout.Milliseconds()))
 	})
 }
 

@@ -70,7 +70,7 @@ func Dial(o Options) (*Guard, error) {
 	return &Guard{
 		log: o.Log, clock: o.Clock, conn: c, layout: l, baseline: b,
 		live:  &liveSets{conn: c, layout: l, baseline: b, clock: o.Clock},
-		ports: &Ports{conn: c, layout: l, baseline: b, holds: map[uint16][]netip.Addr{}, refusals: map[string][]uint64{}},
+		ports: &Ports{conn: c, layout: l, baseline: b, narrowed: map[uint16][]uint16{}, holds: map[uint16][]netip.Addr{}, refusals: map[string][]uint64{}},
 	}, nil
 }
 

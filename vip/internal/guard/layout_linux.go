@@ -251,3 +251,11 @@ func (l *layout) poolSets() []*nftables.Set {
 }
 
 func (l *layout) timers() []*nftables.Set { return []*nftables.Set{l.four.timer, l.arpFour.timer} }
+
+// narrowSets returns the sets of a narrowed hold: the clients' ports that stay held, and a timer that
+// has the server's port while the others may pass. They outlast the hold, without a rule that uses them.
+func (l *layout) narrowSets(port uint16) (waiting, timer *nftables.Set) {
+	n := strconv.Itoa(int(port))
+	return &nftables.Set{Table: l.inet, Name: "waiting_" + n, KeyType: nftables.TypeInetService},
+		&nftables.Set{Table: l.inet, Name: "narrowed_" + n, KeyType: nftables.TypeInetService, HasTimeout: true}
+}

@@ -8,8 +8,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/google/nftables"
+	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/vip/internal/subject"
 )
@@ -29,6 +31,7 @@ type Ports struct {
 	baseline *baseline
 
 	holds    map[uint16][]netip.Addr // the source addresses of each held port
+	narrowed map[uint16][]uint16     // the clients' ports of each narrowed hold
 	refusals map[string][]uint64     // the handles of each refusal's rules
 }
 
@@ -41,16 +44,48 @@ func (p *Ports) Held(port uint16) (addrs []netip.Addr, held bool) {
 // AllHeld lists the ports that have a hold.
 func (p *Ports) AllHeld() []uint16 { return slices.Sorted(maps.Keys(p.holds)) }
 
-// Hold starts a hold, or replaces its addresses, in one transaction.
+// Hold starts a hold of all clients, or replaces a hold, in one transaction.
 func (p *Ports) Hold(port uint16, addrs []netip.Addr) error {
 	var b batch
 	c := p.layout.holdChain(port)
+	delete(p.narrowed, port)
 	b.emptyChain(c)
 	ruleWriter{p.layout, &b}.addHoldRules(port, addrs)
 	if err := p.commit(c, &b); err != nil {
 		return err
 	}
 	p.holds[port] = addrs
+	return p.baseline.recordChain(c)
+}
+
+// Narrow starts or replaces a hold, for only the clients with these ports.
+// After the timeout the kernel holds all clients again, even if this process has died.
+func (p *Ports) Narrow(port uint16, addrs []netip.Addr, clients []uint16, timeout time.Duration) error {
+	var b batch
+	c := p.layout.holdChain(port)
+	waiting, timer := p.layout.narrowSets(port)
+	before, narrowed := p.narrowed[port]
+	if !narrowed {
+		b.addSet(waiting)
+		b.addSet(timer)
+		b.flushSet(waiting)
+		b.emptyChain(c)
+		ruleWriter{p.layout, &b}.addNarrowRule(port)
+		ruleWriter{p.layout, &b}.addHoldRules(port, addrs)
+	}
+	// A port that stays is never deleted and added again: a packet could miss it in between.
+	gone := slices.DeleteFunc(slices.Clone(before), func(c uint16) bool { return slices.Contains(clients, c) })
+	b.alterPorts(unix.NFT_MSG_DELSETELEM, waiting, gone, 0)
+	b.alterPorts(unix.NFT_MSG_NEWSETELEM, waiting, clients, 0)
+	b.flushSet(timer)
+	b.alterPorts(unix.NFT_MSG_NEWSETELEM, timer, []uint16{port}, timeout)
+	if err := p.commit(c, &b); err != nil {
+		return err
+	}
+	p.holds[port], p.narrowed[port] = addrs, slices.Clone(clients)
+	if narrowed {
+		return nil
+	}
 	return p.baseline.recordChain(c)
 }
 
@@ -63,6 +98,7 @@ func (p *Ports) Release(port uint16) error {
 		return err
 	}
 	delete(p.holds, port)
+	delete(p.narrowed, port)
 	p.baseline.forgetChain(c)
 	return nil
 }
@@ -156,6 +192,7 @@ func (p *Ports) holdChains() (all []*nftables.Chain) {
 }
 
 func (p *Ports) addHoldRules(b *batch) {
+	clear(p.narrowed)
 	for port, addrs := range p.holds {
 		ruleWriter{p.layout, b}.addHoldRules(port, addrs)
 	}

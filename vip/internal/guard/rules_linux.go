@@ -215,6 +215,15 @@ func (w ruleWriter) addHoldRules(port uint16, addrs []netip.Addr) {
 	}
 }
 
+// addNarrowRule queues the rule that precedes those of a narrowed hold.
+func (w ruleWriter) addNarrowRule(port uint16) {
+	waiting, timer := w.layout.narrowSets(port)
+	w.batch.addRule(w.layout.holdChain(port), slices.Concat(
+		carries(expr.CmpOpEq, unix.IPPROTO_TCP), fieldNotIn(waiting, transportHeader, header.TCPTargetPort),
+		[]expr.Any{load(transportHeader, header.TCPSourcePort, 2), &expr.Lookup{SourceRegister: firstRegister, SetName: timer.Name}, &expr.Verdict{Kind: expr.VerdictAccept}},
+	))
+}
+
 // addSYNRules queues one rule for each address, which drops connection attempts to a port.
 func (w ruleWriter) addSYNRules(port uint16, addrs []netip.Addr) {
 	to := tcpPort(header.TCPTargetPort, port)

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
@@ -200,3 +201,7 @@ func (a answerGuard) Hold() error    { return a.kernel.Hold(a.group) }
 func (a answerGuard) Release() error { return a.kernel.Release(a.group) }
 func (a answerGuard) Discard() error { return a.kernel.Discard(a.group) }
 func (a answerGuard) Holds() bool    { return a.kernel.Holds(a.group) }
+
+func (a answerGuard) HoldOnly(ports []uint16, until time.Duration) error {
+	return a.kernel.HoldOnly(a.group, ports, until)
+}
