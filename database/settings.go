@@ -3,14 +3,18 @@ package database
 import "context"
 
 // Setting is a fact about a server that lives outside its data, so a copy doesn't bring it.
-// Members send it to each other as JSON.
+// Members send it to each other as JSON. Its value may be a secret.
 type Setting struct {
 	Name  string `json:"name"`
 	Value string `json:"value,omitempty"` // in force now
+	// At most one of Explicit and Default is set. Neither is if the value's origin is unknown, and in
+	// the reports of older releases.
+	Explicit bool `json:"explicit,omitempty"`
+	Default  bool `json:"default,omitempty"`
 	// Pending says that the server's files have another value, Next, for its next start.
 	Pending bool   `json:"pending,omitempty"`
 	Next    string `json:"next,omitempty"`
-	// Local says that the servers may differ in it. It is only reported because it is pending.
+	// Local says that the servers may differ in it. It has a value only while it is pending.
 	Local bool `json:"local,omitempty"`
 	// Rules are the content of a setting that is a file of rules, in order and without secrets.
 	Rules []string `json:"rules,omitempty"`
@@ -32,6 +36,7 @@ func (s Setting) Configured() string {
 type Adoption struct {
 	Steps []Step
 	// Manual has, by the name of each setting that the steps leave out, what a person must do.
+	// A step adds the settings that the server refuses.
 	Manual map[string]string
 }
 

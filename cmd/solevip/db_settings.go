@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/databases"
@@ -41,23 +42,35 @@ func (a alignment) plan(ctx context.Context, server database.Configurable) (step
 	if !a.keep && len(differences) > 0 {
 		var wanted []database.Setting
 		for _, d := range differences {
-			wanted = append(wanted, d.There)
+			wanted = append(wanted, d.There) // the server leaves out one without a name
 		}
 		if adoption, err = server.PlanAdoption(ctx, wanted); err != nil {
 			return nil, nil, fmt.Errorf("settings of %s: %w", a.writer, err)
 		}
 	}
 	for _, d := range differences {
-		notes = append(notes, d.String()+"; "+a.outcome(adoption.Manual[d.Here.Name]))
+		notes = append(notes, d.String()+"; "+a.outcome(d, adoption.Manual[d.There.Name]))
+	}
+	for n, step := range adoption.Steps {
+		adoption.Steps[n].Do = func(ctx context.Context) error {
+			clear(adoption.Manual)
+			err := step.Do(ctx)
+			for name, why := range adoption.Manual {
+				fmt.Fprintf(os.Stderr, "  %s was NOT copied: %s\n", name, why)
+			}
+			return err
+		}
 	}
 	return adoption.Steps, notes, nil
 }
 
 // outcome says what becomes of a difference.
-func (a alignment) outcome(manual string) string {
+func (a alignment) outcome(d drift.Difference, manual string) string {
 	switch {
 	case a.keep:
 		return "left unchanged because of --keep-settings"
+	case d.There.Name == "":
+		return "left unchanged: remove it here, or set it on " + a.writer
 	case manual != "":
 		return "NOT copied: " + manual
 	}

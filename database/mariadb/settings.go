@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -12,7 +13,6 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/database/local"
@@ -154,14 +154,18 @@ func (of *optionFile) removeRelaySync() error {
 	return durable.WriteFileWith(path, text, func(f *os.File) error { return errors.Join(f.Chown(user, group), f.Chmod(info.Mode())) })
 }
 
+const variablesQuery = "SELECT variable_name FROM information_schema.system_variables WHERE "
+
+// settings doesn't count expire_logs_days as set, because binlog_expire_logs_seconds has its value.
 func (in *installer) settings(ctx context.Context) ([]database.Setting, error) {
-	return in.host.Settings(ctx, "SELECT 1 FROM DUAL WHERE @@have_ssl = 'YES'")
+	return in.host.Settings(ctx, variablesQuery+"global_value_origin IN ('CONFIG', 'COMMAND-LINE', 'SQL') AND variable_name <> 'EXPIRE_LOGS_DAYS'",
+		"SELECT 1 FROM DUAL WHERE @@have_ssl = 'YES'")
 }
 
 // planAdoption sets the values on the running server first. A value that it refuses must not reach
 // its option file, or it wouldn't start again.
 func (in *installer) planAdoption(ctx context.Context, wanted []database.Setting) (database.Adoption, error) {
-	can, manual, err := in.host.Adoptable(ctx, wanted)
+	can, manual, err := in.host.Adoptable(ctx, variablesQuery+"command_line_argument IS NOT NULL", wanted)
 	if err != nil || len(can) == 0 {
 		return database.Adoption{Manual: manual}, err
 	}
@@ -173,28 +177,28 @@ func (in *installer) planAdoption(ctx context.Context, wanted []database.Setting
 	}
 	path := filepath.Join(filepath.Dir(in.optionFile.path()), "zz-solevip_adopted.cnf") // the last file counts
 	written, _ := os.ReadFile(path)
-	change, write := mysqlbase.Assignments("GLOBAL", can), setup.Write(path, adoptedFile(string(written), can))
-	step := database.Step{
-		Text: strings.Join(change, "; ") + "; write these values to " + path,
-		Do: in.db.with(func(c *session, ctx context.Context) error {
-			if err := c.Do(ctx, change...); err != nil || len(write) == 0 {
-				return err
-			}
-			return write[0].Do(ctx)
-		}),
+	_, group, err := local.Owner(fmt.Sprint("/proc/", in.host.Find().ID))
+	write := func(text []byte) error { // only the server may read it, because values may be secrets
+		return durable.WriteFileWith(path, text, func(f *os.File) error { return errors.Join(f.Chown(-1, group), f.Chmod(0o640)) })
 	}
-	return database.Adoption{Steps: []database.Step{step}, Manual: manual}, nil
+	adopt := in.db.with(func(c *session, ctx context.Context) error {
+		taken, err := c.Adopt(ctx, "GLOBAL", can, manual)
+		return errors.Join(err, write([]byte(adoptedFile(string(written), taken))))
+	})
+	undo := in.host.IfItStaysDown((&dataDir{o: in.o, host: in.host}).exchange(), func() error { return write(written) })
+	return database.Adoption{Steps: []database.Step{{Text: setup.CopyText(can, path), Do: adopt, Undo: undo}}, Manual: manual}, err
 }
 
 // optionNames are the options whose variables have another name.
 var optionNames = map[string]string{"time_zone": "default_time_zone", "tx_isolation": "transaction_isolation"}
 
-// adoptedFile is the text of the option file with more settings. Those of earlier runs stay.
+// adoptedFile is the text of the option file with more settings. Those of earlier runs stay. The
+// prefix loose lets the server start after a plugin or an upgrade has removed an option.
 func adoptedFile(written string, more []database.Setting) string {
 	values := map[string]string{}
 	for line := range strings.Lines(written) {
 		if name, value, is := strings.Cut(strings.TrimSpace(line), "="); is && !strings.HasPrefix(name, "#") {
-			values[strings.TrimSpace(name)] = strings.TrimSpace(value)
+			values[strings.TrimPrefix(strings.TrimSpace(name), "loose_")] = strings.TrimSpace(value)
 		}
 	}
 	for _, set := range more {
@@ -205,11 +209,11 @@ func adoptedFile(written string, more []database.Setting) string {
 			charset, _, _ := strings.Cut(set.Configured(), "_")
 			values["character_set_server"] = `"` + charset + `"`
 		}
-		values[cmp.Or(optionNames[set.Name], set.Name)] = `"` + set.Configured() + `"`
+		values[cmp.Or(optionNames[set.Name], set.Name)] = `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(set.Configured()) + `"`
 	}
 	text := "# Written by solevip db init: values of the primary. They override the other files; you may change them.\n[mariadbd]\n"
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		text += name + " = " + values[name] + "\n"
+		text += "loose_" + name + " = " + values[name] + "\n"
 	}
 	return text
 }

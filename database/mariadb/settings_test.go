@@ -3,6 +3,7 @@
 package mariadb
 
 import (
+	"errors"
 	"os"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/tuning"
 )
 
 func TestAdoptedSettingsOutlastARestart(t *testing.T) {
@@ -109,5 +111,47 @@ func TestRelaySyncOfAnEarlierInitIsRemoved(t *testing.T) {
 		if s := n.look(); s.Life != life || strings.Contains(text(s), "sync_relay_log") != (row.want == "1") {
 			t.Errorf("%s: %+v", row.name, s)
 		}
+	}
+}
+
+func TestEverySettingThatFitsIsCopied(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	a := newPlain(t, "a", `long_query_time = 0.5
+default_time_zone = +02:00
+character_set_server = latin2
+transaction_isolation = READ-COMMITTED
+ft_min_word_len = 2
+innodb_io_capacity = 3000
+innodb_io_capacity_max = 6000
+innodb_buffer_pool_size = 256M
+slave_parallel_workers = 2
+optimizer_switch = index_merge=off
+thread_handling = pool-of-threads
+innodb_log_file_size = 12M
+expire_logs_days = 3
+secure_file_priv = DIR`)
+	b := newPlain(t, "b", "tmp_table_size = 1M\nloose_innodb_buffer_pool_size_max = 32M")
+	must(t, a.Start(a.ctx(), database.Replica))
+	must(t, b.Start(b.ctx(), database.Replica))
+	a.do(`SET GLOBAL init_connect = 'DO "a#b\\\\"'`, "SET GLOBAL bulk_insert_buffer_size = 1 << 45")
+	steps := tuning.Adopt(t, b, a, func() {
+		must(t, b.host.Stop(b.ctx()))
+		must(t, b.Start(b.ctx(), database.Replica))
+	}, "bulk_insert_buffer_size secure_file_priv")
+	if info, err := os.Stat(b.dir + "/conf.d/zz-solevip_adopted.cnf"); err != nil || info.Mode() != 0o640 {
+		t.Errorf("the file of the values: %v, %v", info, err)
+	}
+	if got := b.get("SELECT CONCAT_WS(' ', @@ft_min_word_len, @@global.time_zone, @@innodb_io_capacity, @@init_connect)"); got != `2 +02:00 3000 DO "a#b\\"` {
+		t.Errorf("the standby has %s", got)
+	}
+	if err := steps[0].Undo(t.Context()); !errors.Is(err, database.ErrStays) {
+		t.Errorf("undone while the server runs: %v", err)
+	}
+	must(t, b.host.Stop(t.Context()))
+	must(t, steps[0].Undo(t.Context()))
+	must(t, b.Start(b.ctx(), database.Replica))
+	if got := b.get("SELECT @@ft_min_word_len"); got != "4" {
+		t.Errorf("after the step was undone: %s", got)
 	}
 }

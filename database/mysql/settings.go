@@ -2,37 +2,38 @@ package mysql
 
 import (
 	"context"
-	"strconv"
+	"path/filepath"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/setup"
+	"github.com/solevip/solevip/database/local"
 )
 
-// settings reports a number that was set with SET PERSIST_ONLY as pending. Other values have
-// several spellings, so they can't be compared with the running ones.
+const variablesQuery = "SELECT variable_name, '' AS value FROM performance_schema.variables_info"
+
 func (i *installer) settings(ctx context.Context) ([]database.Setting, error) {
-	all, err := i.host.Settings(ctx, "SELECT 1 FROM performance_schema.tls_channel_status WHERE channel = 'mysql_main' AND property = 'Enabled' AND value = 'Yes'")
-	if err != nil {
-		return nil, err
-	}
-	c, err := i.host.Watch(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-	persisted, err := session{c}.persisted(ctx)
-	for n, set := range all {
-		now, err1 := strconv.ParseUint(set.Value, 10, 64)
-		next, err2 := strconv.ParseUint(persisted[set.Name], 10, 64)
-		if err1 == nil && err2 == nil && now != next {
-			all[n].Pending, all[n].Next = true, persisted[set.Name]
-		}
-	}
-	return all, err
+	return i.host.Settings(ctx, variablesQuery+" WHERE variable_source <> 'COMPILED' UNION ALL SELECT * FROM performance_schema.persisted_variables",
+		"SELECT 1 FROM performance_schema.tls_channel_status WHERE channel = 'mysql_main' AND property = 'Enabled' AND value = 'Yes'")
 }
 
 // planAdoption persists the settings, because a rebuild keeps this server's persisted settings.
 func (i *installer) planAdoption(ctx context.Context, wanted []database.Setting) (database.Adoption, error) {
-	can, manual, err := i.host.Adoptable(ctx, wanted)
-	return database.Adoption{Steps: i.statements(mysqlbase.Assignments("PERSIST", can)), Manual: manual}, err
+	can, manual, err := i.host.Adoptable(ctx, variablesQuery, wanted)
+	if err != nil || len(can) == 0 {
+		return database.Adoption{Manual: manual}, err
+	}
+	path, owner := filepath.Join(i.o.Data, persistedFile), local.OwnerOf(i.o.Data)
+	var before []byte // it is read late, because earlier steps persist the read-only start
+	steps := i.step(setup.CopyText(can, path), func(c session, ctx context.Context) error {
+		before, _ = owner.ReadFile(path) // without it the step is not undone
+		_, err := c.Adopt(ctx, "PERSIST", can, manual)
+		return err
+	})
+	steps[0].Undo = i.host.IfItStaysDown(dataDir{i.o, i.host}.exchange(), func() error {
+		if before == nil {
+			return database.ErrStays
+		}
+		return owner.WriteFile(path, before)
+	})
+	return database.Adoption{Steps: steps, Manual: manual}, nil
 }

@@ -3,6 +3,7 @@
 package mysql
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/tuning"
 )
 
 func TestAdoptedSettingsOutlastARestart(t *testing.T) {
@@ -101,5 +103,40 @@ func TestRelaySyncOfAnEarlierInitIsRemoved(t *testing.T) {
 		if s := n.look(); s.Life != incarnation || strings.Contains(fmt.Sprint(s.Problems), "sync_relay_log") != (row.want == "1") {
 			t.Errorf("%s: %+v", row.name, s)
 		}
+	}
+}
+
+func TestEverySettingThatFitsIsCopied(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	a := newServer(t, `long_query_time = 0.5
+default_time_zone = +02:00
+character_set_server = latin2
+transaction_isolation = READ-COMMITTED
+ft_min_word_len = 2
+innodb_io_capacity = 3000
+innodb_io_capacity_max = 6000
+innodb_buffer_pool_size = 256M
+slave_parallel_workers = 2
+optimizer_switch = index_merge=off
+plugin_load_add = connection_control.so
+connection_control_min_connection_delay = 2000`)
+	b := newServer(t, "tmp_table_size = 1M")
+	a.do(`SET GLOBAL init_connect = 'DO "a#b\\\\"'`, "SET GLOBAL bulk_insert_buffer_size = 1 << 45", "SET PERSIST_ONLY back_log = 77")
+	steps := tuning.Adopt(t, b, a, func() {
+		must(t, b.host.Stop(b.ctx))
+		b.start()
+	}, "bulk_insert_buffer_size connection_control_min_connection_delay")
+	if got := b.get("SELECT CONCAT_WS(' ', @@ft_min_word_len, @@global.time_zone, @@innodb_io_capacity, @@init_connect)"); got != `2 +02:00 3000 DO "a#b\\"` {
+		t.Errorf("the standby has %s", got)
+	}
+	if err := steps[0].Undo(t.Context()); !errors.Is(err, database.ErrStays) {
+		t.Errorf("undone while the server runs: %v", err)
+	}
+	must(t, b.host.Stop(t.Context()))
+	must(t, steps[0].Undo(t.Context()))
+	b.start()
+	if got := b.get("SELECT @@ft_min_word_len"); got != "4" {
+		t.Errorf("after the step was undone: %s", got)
 	}
 }

@@ -36,17 +36,28 @@ func (a *account) hasOtherTLS(f replstate.Facts) bool {
 		slices.ContainsFunc([]string{"sslmode", "sslrootcert", "sslcert", "sslkey"}, func(name string) bool { return f.Source[name] != want[name] })
 }
 
-// runUnlogged runs statements as one transaction that leaves no text in a log, and fires no
-// trigger.
+// runUnlogged runs statements in a session that leaves no text in a log, and fires no trigger.
 func (a *account) runUnlogged(ctx context.Context, statements ...string) error {
 	c, err := a.conns.connect(ctx, "postgres")
 	if err != nil {
 		return err
 	}
 	defer c.Drop()
-	return c.Do(ctx, `SET log_statement = none; SET log_min_error_statement = panic; SET log_min_duration_statement = -1; SET log_min_duration_sample = -1;
-		SET log_transaction_sample_rate = 0; SET track_activities = off; SET pg_stat_statements.track = none; SET pgaudit.log = none;
-		SET session_replication_role = replica`, strings.Join(statements, "; "))
+	return c.Do(ctx, append([]string{discreet}, statements...)...)
+}
+
+// discreet keeps a session's statements out of the logs and the statistics.
+const discreet = `SET log_statement = none; SET log_min_error_statement = panic; SET log_min_duration_statement = -1; SET log_min_duration_sample = -1;
+	SET log_transaction_sample_rate = 0; SET track_activities = off; SET pg_stat_statements.track = none; SET pgaudit.log = none;
+	SET session_replication_role = replica`
+
+// grantConnect gives the role a right that earlier releases left to PUBLIC. The commit doesn't wait
+// for the standby, which may need the right to connect.
+func (c *session) grantConnect(ctx context.Context) error {
+	if lacks, err := pgrole.LacksConnect(ctx, c); !lacks {
+		return err
+	}
+	return c.Do(ctx, "SET LOCAL synchronous_commit = local; "+pgrole.GrantConnect)
 }
 
 // create creates the schema and the account with a new password. With shared, the password is
@@ -77,7 +88,7 @@ func (a *account) create(ctx context.Context, c *session, shared bool) error {
 		verb = "CREATE"
 	}
 	statements = append(statements, verb+" ROLE "+pgrole.Name+" LOGIN REPLICATION NOSUPERUSER NOCREATEROLE NOCREATEDB PASSWORD "+pgsql.Quote(pgrole.Verifier(secret.Password)))
-	if err := a.runUnlogged(ctx, append(statements, pgrole.Grants...)...); err != nil || !shared {
+	if err := a.runUnlogged(ctx, strings.Join(append(statements, pgrole.Grants...), "; ")); err != nil || !shared {
 		return err
 	}
 	err = a.accept(ctx, c)

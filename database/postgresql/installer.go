@@ -114,11 +114,6 @@ func (in *installer) setup(ctx context.Context, p database.Plan) ([]database.Ste
 	if err != nil {
 		return nil, err
 	}
-	if len(account) == 0 && !f.Standby() { // a new password comes with all grants
-		if account, err = in.grantSteps(ctx, c); err != nil {
-			return nil, err
-		}
-	}
 	if p.Managed || f.Standby() {
 		return slices.Concat(setup.Lasting(dropIn), access, in.settingSteps(ctx, p, f), account), nil
 	}
@@ -150,17 +145,6 @@ func (in *installer) accountSteps(ctx context.Context, c *session, p database.Pl
 	}
 	create := func(c *session, ctx context.Context) error { return in.account.create(ctx, c, shared) }
 	return []database.Step{{Text: text, Do: in.conns.with(create)}}, pgrole.CheckSchemaOwner(ctx, c)
-}
-
-// grantSteps repairs a role that can't log in. The commit must not wait for the standby, which may
-// need the grant to connect.
-func (in *installer) grantSteps(ctx context.Context, c *session) ([]database.Step, error) {
-	if lacks, err := pgrole.LacksConnect(ctx, c); !lacks {
-		return nil, err
-	}
-	return []database.Step{{Text: pgrole.GrantConnect, Do: in.conns.with(func(c *session, ctx context.Context) error {
-		return c.Do(ctx, "SET LOCAL synchronous_commit = local; "+pgrole.GrantConnect)
-	})}}, nil
 }
 
 // postponed says why the password can't leave its table yet.

@@ -59,11 +59,7 @@ func (p *probe) checkRare(ctx context.Context, c *session, f replstate.Facts) []
 		return old.found
 	}
 	if lacksConnect && !f.Standby() {
-		found = append(found, database.Problem{
-			Code:   problem.ReplicationAccount,
-			Text:   "the role " + pgrole.Name + " has no CONNECT privilege on the database postgres, so no standby can rejoin",
-			Remedy: "to grant it (no data is replaced)", Verb: "init", Warns: true,
-		})
+		found = append(found, database.Problem{Code: problem.BeingMended, Text: "solevip grants CONNECT on the database postgres to " + pgrole.Name, Mendable: true})
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -275,7 +275,7 @@ func (s *Server) Restore(ctx context.Context, b database.Backup) error {
 
 // Settings implements [database.Configurable].
 func (s *Server) Settings(ctx context.Context) ([]database.Setting, error) {
-	return s.installer.settings(ctx)
+	return s.installer.conns.readSettings(ctx)
 }
 
 // Contents implements [database.Inspector].

@@ -1,6 +1,7 @@
 package postgresql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -9,14 +10,12 @@ import (
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/database/postgresql/internal/access"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
 )
-
-func (in *installer) settings(ctx context.Context) ([]database.Setting, error) {
-	return in.conns.readSettings(ctx)
-}
 
 // settingSteps applies the settings that a lossless failover needs, with a restart only if
 // necessary.
@@ -80,20 +79,22 @@ func (in *installer) startAsPrimary(ctx context.Context) error {
 // server's postgresql.auto.conf.
 func (in *installer) planAdoption(ctx context.Context, wanted []database.Setting) (database.Adoption, error) {
 	out := database.Adoption{Manual: map[string]string{}}
-	c, err := in.conns.session(ctx)
+	c, err := in.conns.connect(ctx, "postgres")
 	if err != nil {
 		return out, err
 	}
-	defer c.Close()
+	defer c.Drop()
 	paths, err := c.Row(ctx, `SELECT current_setting('hba_file') AS "`+access.HBAName+`", current_setting('ident_file') AS "`+access.IdentName+`",
 		(SELECT setting FROM pg_config WHERE name = 'PKGLIBDIR') AS libraries`)
-	if err != nil {
+	if err := cmp.Or(err, c.Do(ctx, discreet)); err != nil {
 		return out, err
 	}
-	var change, changed []string
+	reserve := setup.MemoryBudget(int(c.Conn().PID()), 75)
+	var change []database.Setting
+	var changed []string
 	var files []access.File
 	for _, set := range wanted {
-		switch why := settings.Obstacle(ctx, c, set, paths["libraries"]); {
+		switch why := settings.Obstacle(ctx, c, set, paths["libraries"], reserve); {
 		case why != "":
 			out.Manual[set.Name] = why
 		case set.Name == access.HBAName: // the primary's may have rules for the account that only fit there
@@ -101,17 +102,31 @@ func (in *installer) planAdoption(ctx context.Context, wanted []database.Setting
 		case set.Name == access.IdentName:
 			files = append(files, access.File{Path: paths[set.Name], Text: set.File})
 		default:
-			change, changed = append(change, settings.AlterSystem(set)), append(changed, strings.ToLower(set.Name))
+			change, changed = append(change, set), append(changed, strings.ToLower(set.Name))
 		}
 	}
 	if len(files) > 0 {
 		text, replace := in.conns.access().Replace(files)
-		out.Steps = append(out.Steps, database.Step{Text: text, Do: in.conns.with(func(c *session, ctx context.Context) error { return replace(ctx, c) })})
+		out.Steps = append(out.Steps, database.Step{Text: text, Do: in.conns.with(func(c *session, ctx context.Context) error {
+			err := replace(ctx, c)
+			if pgsql.HasCode(err, errBadPassword) { // the old rules are back
+				out.Manual[access.HBAName] = "with these rules solevip needs database.password_file, and the primary's roles from the base backup"
+				return nil
+			}
+			return err
+		})})
 	}
 	if len(change) > 0 {
 		out.Steps = append(out.Steps, database.Step{
-			Text: strings.Join(change, "; "),
-			Do:   in.conns.reloading(change...),
+			Text: setup.CopyText(change, datadir.SettingsFile),
+			Do: func(ctx context.Context) error {
+				for _, set := range change {
+					if in.account.runUnlogged(ctx, settings.AlterSystem(set)...) != nil { // the error may quote the value
+						out.Manual[set.Name] = setup.Refused
+					}
+				}
+				return in.conns.reloading()(ctx)
+			},
 			Undo: in.ifItStaysDown(in.pg.autoconf().Snapshot(changed)),
 		})
 	}

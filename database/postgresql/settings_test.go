@@ -16,6 +16,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/hba"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/tuning"
 )
 
 // setting is what the server reports under a name.
@@ -213,4 +214,27 @@ func TestAValueThatStopsTheServerIsTakenBack(t *testing.T) {
 	}
 	must(t, plan.Steps[0].Undo(n.ctx()))
 	must(t, n.Start(n.ctx(), database.Replica))
+}
+
+func TestEverySettingThatFitsIsCopied(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	a := newNode(t, "a", "work_mem = 32768", "statement_timeout = 300s", "idle_session_timeout = 1h", `search_path = '"$user", Sales, "Odd One"'`,
+		`app.secret = 'hush ''a'' \\b'`, "shared_preload_libraries = pg_stat_statements", "pg_stat_statements.max = 200", "session_preload_libraries = auto_explain",
+		"auto_explain.log_min_duration = 60000", "tcp_keepalives_idle = 61", "archive_command = hush", "app.file = '/no/such'", "cluster_name = a",
+		"default_transaction_isolation = 'repeatable read'", "log_statement = all")
+	b := newNode(t, "b", "random_page_cost = 2", "log_statement = all")
+	a.open()
+	b.open()
+	a.do("ALTER SYSTEM SET shared_buffers = '7TB'", "ALTER DATABASE postgres SET work_mem = '1MB'")
+	tuning.Adopt(t, b, a, b.restartClosed, "app.file archive_command shared_buffers")
+	for name, want := range map[string]string{"work_mem": "32MB", "statement_timeout": "5min", "idle_session_timeout": "1h", "search_path": "$user,sales,Odd One",
+		"app.secret": `hush 'a' \b`, "pg_stat_statements.max": "200", "auto_explain.log_min_duration": "1min", "tcp_keepalives_idle": "61", "random_page_cost": "4"} {
+		if got := b.setting(name).Value; got != want {
+			t.Errorf("%s is %q, want %q", name, got, want)
+		}
+	}
+	if log, err := os.ReadFile(b.dir + "/log"); err != nil || strings.Contains(string(log), "'hush") {
+		t.Errorf("the server's log has a statement with the secret, or: %v", err)
+	}
 }

@@ -168,7 +168,10 @@ func connectIsRevoked(b *bed, primary, standby string) {
 
 	primary, standby = standby, primary
 	b.mustDo(primary, "REVOKE CONNECT ON DATABASE postgres FROM solevip_replica") // earlier releases did not grant it
-	b.tells(primary, "no CONNECT privilege")
-	b.must(b.command(primary, "db", "init", group, "--yes"))
+	b.await("solevip grants it without db init", func() bool {
+		has, _ := b.do(standby, "SELECT has_database_privilege('solevip_replica', 'postgres', 'CONNECT')::int")
+		again, _ := b.do(primary, "SELECT has_database_privilege('solevip_replica', 'postgres', 'CONNECT')::int")
+		return has == "1" && again == "1"
+	})
 	b.switchover(standby)
 }

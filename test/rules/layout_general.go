@@ -91,6 +91,7 @@ var generalArea = area{
 		"test/unsynced":   {why: leaf},
 		"test/ocf":        {why: leaf},
 		"test/nstest":     {why: leaf},
+		"test/tuning":     {may: []string{"database", "internal/db/drift"}, why: "one check for every kind of server knows none of them"},
 		"test/ports":      {why: leaf},
 		"test/postgres":   {why: leaf},
 		"test/memdir":     {why: leaf},

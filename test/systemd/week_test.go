@@ -45,6 +45,7 @@ func TestAnOrdinaryWeek(t *testing.T) {
 				{"reboot of the switch", w.rebootSwitch},
 				{"reboot of each node", w.rebootEach},
 				{"upgrade", w.upgrade},
+				{"tuning and hardening", w.tuneAndHarden},
 				{"off and on, the holder last", w.offAndOnInTurn},
 				{"off and on, the backup last", w.offAndOnBackupLast},
 				{"off and on, all at once", w.offAndOnAtOnce},

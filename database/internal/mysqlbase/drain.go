@@ -189,13 +189,16 @@ const (
 	gate     = "DO IF(LEFT(USER(), 8) = 'solevip_', 0, GET_LOCK(" + gateLock + ", 3600) + RELEASE_LOCK(" + gateLock + "))"
 )
 
+// withoutGate returns the operator's part of init_connect.
+func withoutGate(text string) string { return strings.TrimPrefix(strings.TrimPrefix(text, gate), "; ") }
+
 func (d *drain) closeGate(ctx context.Context) error {
 	row, err := d.c.Row(ctx, "SELECT @@global.init_connect AS statements, GET_LOCK("+gateLock+", 1) AS locked")
 	if err != nil {
 		d.c.spent = true // it may have got the lock
 		return err
 	}
-	d.gated, d.onInit = true, strings.TrimPrefix(strings.TrimPrefix(row["statements"], gate), "; ")
+	d.gated, d.onInit = true, withoutGate(row["statements"])
 	return d.c.Exec(ctx, "SET GLOBAL init_connect = ?", strings.TrimSuffix(gate+"; "+d.onInit, "; "))
 }
 

@@ -28,7 +28,7 @@ func (h *Host) connect(ctx context.Context, c *mysql.Config) (*link, error) {
 	// Whatever the server's files say, these sessions neither give up a wait for the replica nor
 	// write by halves, and they may be idle for a year.
 	c.Params = map[string]string{"lock_wait_timeout": fmt.Sprint(lockWait), "innodb_lock_wait_timeout": fmt.Sprint(lockWait),
-		h.kind.TimeLimit: "0", "autocommit": "1", "wait_timeout": "31536000", "sql_mode": "''"}
+		h.kind.TimeLimit: "0", "autocommit": "1", "wait_timeout": "31536000", "sql_mode": "''", "sql_safe_updates": "0", "sql_big_selects": "1"}
 	if c.Net == "tcp" { // the server notices no machine that has lost its power
 		c.Params["wait_timeout"] = "600"
 	}
@@ -73,7 +73,7 @@ func (h *Host) logIn(ctx context.Context, widen bool) (l *link, err error) {
 	h.own[fmt.Sprint(l.id)] = h.process
 	h.mu.Unlock()
 	// MariaDB's thread pool then serves it before the clients that queue. Other servers go without.
-	_, _ = l.conn.ExecContext(ctx, "/*M! SET SESSION thread_pool_priority = 'high' */")
+	_, _ = l.conn.ExecContext(ctx, "/*M! SET SESSION thread_pool_priority = 'high', idle_transaction_timeout = 0, idle_write_transaction_timeout = 0 */")
 	return l, nil
 }
 

@@ -3,6 +3,7 @@ package mysqlbase
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -10,13 +11,23 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/setup"
+	"github.com/solevip/solevip/database/local"
 )
 
-// adoptable are the variables that both servers should share, and that change while a server runs.
-// The character set comes before the collation, because setting it resets the collation.
-var adoptable = strings.Fields(`character_set_server collation_server sql_mode time_zone lc_time_names transaction_isolation tx_isolation
-	explicit_defaults_for_timestamp innodb_strict_mode log_bin_trust_function_creators local_infile group_concat_max_len
-	max_connections max_allowed_packet max_prepared_stmt_count wait_timeout`)
+// uncompared matches the variables in which the members may differ.
+var uncompared = regexp.MustCompile(`^(` +
+	// The machine's paths, addresses and identity.
+	`\w*(dir|directory|directories|_path|(pid|log|query|info)_file|socket|_address|ssl_(ca|capath|cert|key|crl|crlpath))|(\w+_)?port|` +
+	`log_error|(log_bin|relay_log)(_basename|_index)?|server_u*id|report_\w+|version\w*|auto_increment_offset|open_files_limit|` +
+	// The role, and what solevip sets or checks itself.
+	`(super_|tx_|transaction_)?read_only|offline_mode|event_scheduler|(enforce_gtid|gtid|rpl_semi_sync|replicate|wsrep)_\w+|` +
+	`\w*(slave|replica)_(start|updates|net_timeout|exec_mode|skip_\w+)|sync_(binlog|relay_log)|innodb_flush_log_at_trx_commit|binlog_error_action|` +
+	// Commands, and values that follow from others.
+	`innodb_(\w+_(now|abort)|monitor_\w+)|(character_set|collation)_(client|connection|database|results|system))$`)
+
+// untracked matches the variables that a server reports as defaults even if an option has set them.
+var untracked = regexp.MustCompile(`^((character_set|collation|lc)_\w+|\w+_storage_engine|time_zone|(tx|transaction)_isolation|autocommit|slave_parallel_mode|binlog_expire_logs_seconds)$`)
 
 // The names of facts that are no variables of the server.
 const (
@@ -35,9 +46,6 @@ var manual = map[string]string{
 	everywhereName:             "set bind_address = * in the server's option file, and restart the server",
 	pluginsName:                "accounts that use these plugins can't log in; load the plugins in the server's option file, and restart the server",
 	"require_secure_transport": "set it yourself, once TLS works on both servers",
-	"skip_name_resolve":        "this setting changes which accounts match; set it in the server's option file, and restart the server",
-	"lower_case_table_names":   "this setting must match the data; reinitialize this server with the primary's value before it is rebuilt",
-	"innodb_page_size":         "this setting must match the data; reinitialize this server with the primary's value before it is rebuilt",
 }
 
 // zoneQuestion asks for the offsets in January and in July. The zone's name would depend on the
@@ -45,28 +53,22 @@ var manual = map[string]string{
 const zoneQuestion = `SELECT CONCAT(TIMESTAMPDIFF(MINUTE, '2025-01-15', CONVERT_TZ('2025-01-15', '+00:00', 'SYSTEM')), '/',
 	TIMESTAMPDIFF(MINUTE, '2025-07-15', CONVERT_TZ('2025-07-15', '+00:00', 'SYSTEM')), ' minutes from UTC in January/July') AS zone`
 
-// Settings are those that both servers should share. The query tlsQuestion returns a row if the
-// server offers TLS.
-func (h *Host) Settings(ctx context.Context, tlsQuestion string) ([]database.Setting, error) {
+// Settings returns the variables that both servers should share. explicitQuery lists those that were
+// set, with any persisted value. tlsQuestion returns a row if the server offers TLS.
+func (h *Host) Settings(ctx context.Context, explicitQuery, tlsQuestion string) ([]database.Setting, error) {
 	c, err := h.Watch(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	names := slices.Concat(adoptable, slices.Sorted(maps.Keys(manual)))
-	quoted := make([]string, len(names))
-	for i, name := range names {
-		quoted[i] = Quote(name)
-	}
-	values, err := c.Pairs(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name IN ("+strings.Join(quoted, ", ")+", 'ssl_ca', 'ssl_capath', 'bind_address')")
-	if err != nil {
+	values, err1 := c.Pairs(ctx, "SHOW GLOBAL VARIABLES")
+	explicit, err2 := c.Pairs(ctx, explicitQuery)
+	if err := cmp.Or(err1, err2); err != nil {
 		return nil, err
 	}
+	values["init_connect"] = withoutGate(values["init_connect"])
 	if limit, err := strconv.Atoi(values["max_connections"]); err == nil {
 		values["max_connections"] = strconv.Itoa(h.operatorsLimit(limit))
-	}
-	if _, has := values["transaction_isolation"]; has { // two names for one variable
-		delete(values, "tx_isolation")
 	}
 	if tls, err := c.Row(ctx, tlsQuestion); err == nil {
 		values[tlsName] = OnOff(tls != nil)
@@ -82,10 +84,18 @@ func (h *Host) Settings(ctx context.Context, tlsQuestion string) ([]database.Set
 		values[pluginsName] = strings.Join(missing, ", ")
 	}
 	var out []database.Setting
-	for _, name := range names {
-		if value, known := values[name]; known {
-			out = append(out, database.Setting{Name: name, Value: value})
+	newerName := strings.NewReplacer("slave", "replica", "master", "source", "tx_", "transaction_") // some variables have two names
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		newer := newerName.Replace(name)
+		if _, has := values[newer]; has && newer != name || uncompared.MatchString(name) {
+			continue
 		}
+		next, isSet := explicit[name]
+		set := database.Setting{Name: name, Value: values[name], Explicit: isSet, Default: !isSet && manual[name] == "" && !untracked.MatchString(name)}
+		if next != set.Value && integer.MatchString(next) && integer.MatchString(set.Value) { // other values have several spellings
+			set.Pending, set.Next = true, next
+		}
+		out = append(out, set)
 	}
 	return out, ctx.Err()
 }
@@ -103,46 +113,87 @@ func (c *Session) missingPlugins(ctx context.Context) (missing []string, err err
 	return missing, cmp.Or(err1, err2)
 }
 
-// plainValue matches what can be written into a statement and into an option file as it is.
-var plainValue = regexp.MustCompile(`^[A-Za-z0-9_,+:/.-]*$`)
+var (
+	ofTheData = regexp.MustCompile(`^(lower_case_table_names|innodb_(page_size|undo_tablespaces)|aria_block_size)$`)
+	// risky matches the variables that need files, keys or hardware, or that disable a protection.
+	risky = regexp.MustCompile(`(^|_)encrypt(_|ion$|$)|key_management|keyring|[._]file(name)?$|^(secure_file_priv|large_pages|relay_log_\w+|skip_(networking|grant_tables)|` +
+		`innodb_(read_only|force_recovery|doublewrite|dedicated_server|\w+_aio))$`)
+	buffer  = regexp.MustCompile(`(buffer|buffer_pool|query_cache)_size$`)
+	integer = regexp.MustCompile(`^\d+$`)
+	numeric = regexp.MustCompile(`^-?\d+(\.\d+)?$`)
+)
 
-// Adoptable splits the wanted settings into those that this server can take over while it runs, and
-// the others. For each of the others it says what a person must do.
-func (h *Host) Adoptable(ctx context.Context, wanted []database.Setting) (can []database.Setting, cannot map[string]string, err error) {
-	c, err := h.Session(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer c.Close()
-	cannot = map[string]string{}
+// Adoptable splits the wanted settings into those that fit this server, and the others with the
+// reason. The query storableQuery lists the names of the variables that the server can store.
+func (h *Host) Adoptable(ctx context.Context, storableQuery string, wanted []database.Setting) (can []database.Setting, cannot map[string]string, err error) {
+	storable, err := h.rows(ctx, storableQuery)
+	cannot, reserve := map[string]string{}, setup.MemoryBudget(h.Find().ID, 90)
 	for _, set := range wanted {
-		switch {
-		case manual[set.Name] != "":
-			cannot[set.Name] = manual[set.Name]
-		case !slices.Contains(adoptable, set.Name) || !plainValue.MatchString(set.Configured()):
-			cannot[set.Name] = "set it yourself"
-		case set.Name == "time_zone" && !c.knowsZone(ctx, set.Configured()):
-			cannot[set.Name] = "this server has no time zone tables until it gets the base backup; run db init again after that"
+		name, value := set.Name, set.Configured()
+		size, _ := strconv.ParseUint(value, 10, 64)
+		known := slices.ContainsFunc(storable, func(r map[string]string) bool { return strings.EqualFold(r["variable_name"], name) })
+		switch why := cmp.Or(manual[name], setup.Obstacle(set)); {
+		case why != "":
+			cannot[name] = why
+		case ofTheData.MatchString(name):
+			cannot[name] = "this setting must match the data; reinitialize this server with the primary's value before it is rebuilt"
+		case risky.MatchString(name) || uncompared.MatchString(name) || value != "" && len(value)%1024 == 0: // servers cut long values off
+			cannot[name] = "solevip can't check that it is safe on this machine; set it yourself"
+		case !known && !untracked.MatchString(name):
+			cannot[name] = setup.Refused
+		case buffer.MatchString(name) && !reserve(size):
+			cannot[name] = setup.TooLarge
+		case (name == "innodb_log_file_size" || name == "innodb_redo_log_capacity") && Room(h.o.Data, 3*size) != nil:
+			cannot[name] = "the value needs too much of this machine's disk; choose a value yourself"
 		default:
 			can = append(can, set)
 		}
 	}
-	return can, cannot, ctx.Err()
+	return can, cannot, cmp.Or(err, ctx.Err())
 }
 
-func (c *Session) knowsZone(ctx context.Context, zone string) bool {
-	r, err := c.Row(ctx, "SELECT CONVERT_TZ('2025-01-15', '+00:00', ?) AS at", zone)
-	return err == nil && r["at"] != ""
-}
+// Errors for a variable that can't change while the server runs, or while it replicates.
+const errReadOnlyVariable, errReplicaRuns = 1238, 1198
 
-// Assignments are the statements that set the variables in a scope, such as GLOBAL.
-func Assignments(scope string, all []database.Setting) (out []string) {
-	for _, set := range all {
-		value := set.Configured()
-		if _, err := strconv.ParseUint(value, 10, 64); err != nil {
-			value = Quote(value)
-		}
-		out = append(out, "SET "+scope+" "+set.Name+" = "+value)
+// assign sets a variable in a scope. One that needs a restart is only persisted, or left to the
+// option file. That excludes an empty value, which may stand for NULL.
+func (c *Session) assign(ctx context.Context, scope string, set database.Setting) error {
+	value := set.Configured()
+	if !numeric.MatchString(value) {
+		value = Quote(value)
 	}
-	return out
+	switch err := c.Exec(ctx, "SET "+scope+" "+set.Name+" = "+value); {
+	case !Is(err, errReadOnlyVariable) && !Is(err, errReplicaRuns) || set.Configured() == "":
+		return err
+	case scope == "PERSIST":
+		return c.Exec(ctx, "SET PERSIST_ONLY "+set.Name+" = "+value)
+	}
+	return nil
+}
+
+// Adopt sets variables in the scope GLOBAL or PERSIST, and returns those that the server took. It
+// records the others in refused.
+func (c *Session) Adopt(ctx context.Context, scope string, all []database.Setting, refused map[string]string) (taken []database.Setting, err error) {
+	err = c.Discreetly(ctx, func() error {
+		for _, set := range all {
+			if err := c.assign(ctx, scope, set); err != nil { // its text may quote the value
+				refused[set.Name] = fmt.Sprintf("%s (error %d)", setup.Refused, number(err))
+			} else {
+				taken = append(taken, set)
+			}
+		}
+		return ctx.Err()
+	})
+	return taken, err
+}
+
+// IfItStaysDown takes settings back when the server started neither with a base backup nor with its
+// old data. They may be the cause, and the daemon could never start it.
+func (h *Host) IfItStaysDown(swap local.Exchange, restore func() error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if _, down := h.places(ctx); down == nil || swap.Pending() {
+			return database.ErrStays
+		}
+		return restore()
+	}
 }

@@ -1,6 +1,6 @@
 // Package setup has the steps that the setups of all servers share: files that can be taken back, a
-// restart that goes back to the old settings, and the search for programs. It knows no kind of
-// server, and runs no step itself.
+// restart that goes back to the old settings, and checks of programs and memory. It knows no kind
+// of server, and runs no step itself.
 package setup
 
 import (

@@ -3,7 +3,10 @@
 package drift
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -18,33 +21,49 @@ type Server struct {
 	Settings []database.Setting
 }
 
-// Difference is a setting that two servers don't share.
+// Difference is a setting that two servers don't share. It has no name on a side that lacks it.
 type Difference struct {
 	Here, There database.Setting
 	Self, Peer  string
 }
 
-// Compare lists the differences between the configured values. A setting that only one server
-// reports is unknown on the other, which is no difference.
+// Name is the setting's name.
+func (d Difference) Name() string { return cmp.Or(d.Here.Name, d.There.Name) }
+
+// Compare lists the differences between the configured values, sorted by name. Two defaults are no
+// difference, because they may depend on the machine and the version.
 func Compare(here, there Server) []Difference {
+	ours, weListAll := here.byName()
+	theirs, theyListAll := there.byName()
+	all := maps.Clone(ours)
+	maps.Copy(all, theirs)
 	var out []Difference
-	for _, own := range here.Settings {
-		i := slices.IndexFunc(there.Settings, func(s database.Setting) bool { return s.Name == own.Name })
-		if i < 0 || own.Local || there.Settings[i].Local {
-			continue
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		own, other := ours[name], theirs[name]
+		differs := own.Configured() != other.Configured() || !slices.Equal(own.Rules, other.Rules) || !slices.Equal(own.Secrets, other.Secrets)
+		if own.Name == "" || other.Name == "" { // a custom setting, or a plugin's
+			differs = all[name].Explicit && weListAll && theyListAll
 		}
-		other := there.Settings[i]
-		if own.Configured() != other.Configured() || !slices.Equal(own.Rules, other.Rules) || !slices.Equal(own.Secrets, other.Secrets) {
+		if differs && !own.Local && !other.Local && !(own.Default && other.Default) {
 			out = append(out, Difference{Here: own, There: other, Self: here.Node, Peer: there.Node})
 		}
 	}
 	return out
 }
 
-// String names the setting and both values, in one line.
+// byName also reports whether the list is complete. An older release sends only some settings.
+func (s Server) byName() (all map[string]database.Setting, complete bool) {
+	all = map[string]database.Setting{}
+	for _, set := range s.Settings {
+		all[strings.ToLower(set.Name)], complete = set, complete || set.Default
+	}
+	return all, complete
+}
+
+// String names the setting and both values, in one line. Only db init prints it.
 func (d Difference) String() string {
 	if len(d.Here.Rules)+len(d.There.Rules) == 0 {
-		return fmt.Sprintf("%s is %s on %s, and %s on %s", d.Here.Name, shown(d.Here.Configured()), d.Self, shown(d.There.Configured()), d.Peer)
+		return fmt.Sprintf("%s is %s on %s, and %s on %s", d.Name(), shown(d.Here), d.Self, shown(d.There), d.Peer)
 	}
 	if slices.Equal(d.Here.Rules, d.There.Rules) {
 		return fmt.Sprintf("%s has different passwords on %s than on %s", d.Here.Name, d.Self, d.Peer)
@@ -55,9 +74,6 @@ func (d Difference) String() string {
 	}
 	return d.Here.Name + " differs: " + strings.Join(parts, "; ")
 }
-
-// rulesShown is how many rules of one server a line names.
-const rulesShown = 5
 
 // onlyOn is the part of a sentence that names the rules which the others lack, if there are any.
 func onlyOn(node string, rules, others []string) []string {
@@ -70,41 +86,52 @@ func onlyOn(node string, rules, others []string) []string {
 	if len(only) == 0 {
 		return nil
 	}
-	if more := len(only) - rulesShown; more > 0 {
-		only = append(only[:rulesShown], fmt.Sprintf("and %d more", more))
-	}
 	return []string{"only " + node + " has " + strings.Join(only, ", ")}
 }
 
-func shown(value string) string {
-	if value == "" {
+// confidential matches the names of settings that may hold a secret. A dot marks a custom setting.
+var confidential = regexp.MustCompile(`\.|^init_|command|conninfo|passw(or)?d$|pwd|secret|token$|(api|access|private)_key$|auth$|url$`)
+
+func shown(set database.Setting) string {
+	switch {
+	case set.Name == "":
+		return "not set"
+	case set.Configured() == "":
 		return "empty"
+	case confidential.MatchString(set.Name):
+		return "(hidden)"
 	}
-	return printable.Shorten(printable.Line(value), 300)
+	return printable.Shorten(printable.Line(set.Configured()), 300)
 }
 
-// Problems are the warnings about this node's server and those of its peers.
+// Problems name the settings that differ or wait for a restart, without their values. They are
+// notes: none of them changes a verdict or sends a notification.
 func Problems(group string, here Server, peers []Server) []database.Problem {
 	out := pending(here)
 	for _, peer := range peers {
+		var names []string
 		for _, d := range Compare(here, peer) {
-			remedy := "make them equal, or clients may fail after a failover: solevip db init " + group + ", on the standby"
-			out = append(out, database.Problem{Code: problem.SettingsDiffer, Text: d.String(), Remedy: remedy})
+			names = append(names, d.Name())
 		}
-		out = append(out, pending(peer)...)
+		remedy := "to see the values and copy the primary's, run on the standby: solevip db init " + group
+		out = slices.Concat(out, note(problem.SettingsDiffer, "settings differ between "+here.Node+" and "+peer.Node, names, remedy), pending(peer))
 	}
 	return out
 }
 
-func pending(s Server) (out []database.Problem) {
+func pending(s Server) []database.Problem {
+	var names []string
 	for _, set := range s.Settings {
 		if set.Pending {
-			out = append(out, database.Problem{
-				Code:   problem.RestartPending,
-				Text:   fmt.Sprintf("restart pending on %s: %s is %s, and is configured as %s", s.Node, shown(set.Name), shown(set.Value), shown(set.Next)),
-				Remedy: `see "Changing a setting" in docs/databases.md`,
-			})
+			names = append(names, set.Name)
 		}
 	}
-	return out
+	return note(problem.RestartPending, "restart pending on "+s.Node, names, `see "Changing a setting" in docs/databases.md`)
+}
+
+func note(code problem.Code, text string, names []string, remedy string) []database.Problem {
+	if len(names) == 0 {
+		return nil
+	}
+	return []database.Problem{{Code: code, Text: text + ": " + printable.Line(strings.Join(names, ", ")), Remedy: remedy}}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 func TestProblems(t *testing.T) {
@@ -23,9 +24,14 @@ func TestProblems(t *testing.T) {
 		{"unknown on one side", set{Name: "a", Value: "1"}, set{Name: "b", Value: "2"}, nil},
 		{"both values are named", set{Name: "a"}, set{Name: "a", Value: "2"}, []string{"a is empty on db2, and 2 on db1"}},
 		{"only a restart is missing", set{Name: "a", Value: "1", Pending: true, Next: "2"}, set{Name: "a", Value: "2"},
-			[]string{"restart pending on db2: a is 1, and is configured as 2"}},
+			[]string{"restart pending on db2: a"}},
 		{"a local setting is pending on the peer", set{Name: "a", Value: "1"}, set{Name: "a", Value: "2", Pending: true, Next: "3", Local: true},
-			[]string{"restart pending on db1: a is 2, and is configured as 3"}},
+			[]string{"restart pending on db1: a"}},
+		{"two defaults", set{Name: "a", Value: "1", Default: true}, set{Name: "a", Value: "2", Default: true}, nil},
+		{"set on one side", set{Name: "a", Value: "1", Default: true}, set{Name: "a", Value: "2", Explicit: true}, []string{"a is 1 on db2, and 2 on db1"}},
+		{"an older release sends only some", set{Name: "a", Value: "1", Explicit: true}, set{Name: "b"}, nil},
+		{"a secret", set{Name: "archive_command"}, set{Name: "archive_command", Value: "hush"}, []string{"archive_command is empty on db2, and (hidden) on db1"}},
+		{"a custom setting", set{Name: "app.pin", Value: "1", Explicit: true}, set{Name: "b", Default: true}, []string{"app.pin is (hidden) on db2, and not set on db1"}},
 		{"comments don't count", set{Name: "f", Rules: []string{"x"}, File: "x # y"}, set{Name: "f", Rules: []string{"x"}, File: "x"}, nil},
 		{"rules are named", set{Name: "f", Rules: []string{"x", "y"}}, set{Name: "f", Rules: []string{"x", "z"}},
 			[]string{`f differs: only db1 has "z"; only db2 has "y"`}},
@@ -35,7 +41,16 @@ func TestProblems(t *testing.T) {
 			[]string{"f has its rules in a different order on db2 than on db1"}},
 	} {
 		var got []string
-		for _, p := range Problems("orders", Server{"db2", []set{c.here}}, []Server{{"db1", []set{c.there}}}) {
+		here, there := Server{"db2", []set{c.here, {Name: "z", Default: true}}}, Server{"db1", []set{c.there}}
+		for _, p := range Problems("orders", here, []Server{there}) {
+			if p.Warns || p.Breaks {
+				t.Errorf("%s: %+v is more than a note", c.name, p)
+			}
+			if p.Text == "settings differ between db2 and db1: "+c.here.Name { // only db init has the details
+				p.Text = Compare(here, there)[0].String()
+			} else if p.Code == problem.SettingsDiffer {
+				t.Errorf("%s: the status says %q", c.name, p.Text)
+			}
 			got = append(got, p.Text)
 		}
 		if !slices.Equal(got, c.want) {

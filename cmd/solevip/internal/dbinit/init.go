@@ -102,12 +102,13 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 		return Plan{}, fmt.Errorf("the server of %s: %w", p.Group, err)
 	}
 	i.checkRestarts(plan.steps, p)
+	differs := false
 	if i.Align != nil && !p.Data {
 		steps, notes, err := i.Align(ctx, d.Writer)
 		if err != nil {
 			return Plan{}, err
 		}
-		plan.steps, plan.Warnings = append(plan.steps, steps...), notes
+		plan.steps, plan.Warnings, differs = append(plan.steps, steps...), notes, len(notes) > 0
 	}
 	if p.Replaced || !p.Managed {
 		plan.explains = len(plan.steps)
@@ -137,10 +138,26 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 	case p.Data && (len(plan.steps) > 0 || unheld(g, p.Node) != nil):
 		plan.steps = append(plan.steps, i.held())
 	}
+	if p.Replaced && differs {
+		plan.steps[len(plan.steps)-1].Settles = true
+		plan.steps = append(plan.steps, i.alignAgain(d.Writer))
+	}
 	for _, s := range plan.steps {
 		plan.Steps = append(plan.Steps, s.Text)
 	}
 	return plan, context.Cause(ctx)
+}
+
+// alignAgain copies the settings that need something in the data: a plugin, a time zone, a password.
+func (i Init) alignAgain(primary string) database.Step {
+	return database.Step{Text: "compare the settings again, because some only work with the primary's data", Do: func(ctx context.Context) error {
+		steps, _, err := i.Align(ctx, primary)
+		for _, step := range steps {
+			fmt.Fprintln(i.Runner.Out, "  "+step.Text)
+			err = errors.Join(err, step.Do(ctx))
+		}
+		return err
+	}}
 }
 
 // Do carries a plan out. It changes nothing before the ledger can take the record.

@@ -34,14 +34,6 @@ var limits = []struct{ name, label string }{
 	{"max_locks_per_transaction", "max_locks_per_xact"},
 }
 
-// Names lists the settings that are such limits.
-func Names() (out []string) {
-	for _, l := range limits {
-		out = append(out, l.name)
-	}
-	return out
-}
-
 const (
 	// Mark ends each line of the settings file that is only there during a start.
 	Mark = " # solevip: only for this start\n"

@@ -30,9 +30,10 @@ var Grants = []string{
 // GrantConnect lets the role log in where that right was revoked from PUBLIC.
 const GrantConnect = "GRANT CONNECT ON DATABASE postgres TO " + Name
 
-// LacksConnect reports whether the role exists, and needs [GrantConnect] to log in.
+// LacksConnect reports whether the role exists, and was not given [GrantConnect].
 func LacksConnect(ctx context.Context, c pgsql.Querier) (bool, error) {
-	r, err := c.Row(ctx, "SELECT rolname FROM pg_roles WHERE NOT has_database_privilege(oid, 'postgres', 'CONNECT') AND rolname = "+pgsql.Quote(Name))
+	r, err := c.Row(ctx, `SELECT rolname FROM pg_roles WHERE oid NOT IN (SELECT grantee FROM pg_database, aclexplode(datacl)
+		WHERE datname = 'postgres' AND privilege_type = 'CONNECT') AND rolname = `+pgsql.Quote(Name))
 	return r != nil, err
 }
 
