@@ -71,6 +71,8 @@ type State struct {
 	Commits string
 	// Log is the position that db status shows. It is nil unless this check has read it.
 	Log *lag.Position
+	// Tables is set by a server whose sessions can create tables without logging that.
+	Tables dbstate.Tables
 	// Acks is set on a primary whose replication connections could be read.
 	Acks *dbstate.Acks
 	// Due lists the housekeeping that the server needs and could run now. The tasks that concern

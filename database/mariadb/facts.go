@@ -75,7 +75,7 @@ func (c *session) activity(ctx context.Context, f facts) (_ facts, err error) {
 // server waits for while that is full. The short one has no query_id, and whole seconds only.
 func (c *session) threads(ctx context.Context, f facts) ([]map[string]string, error) {
 	if local.FullDisk(filepath.SplitList(f.set["tmpdir"])) == "" {
-		return c.Rows(ctx, `SELECT id, user, host, command, COALESCE(state, '') AS state, time, time_ms, query_id, LEFT(info, 80) AS info
+		return c.Rows(ctx, `SELECT id, user, host, db, command, COALESCE(state, '') AS state, time, time_ms, query_id, LEFT(info, 80) AS info
 			FROM information_schema.processlist WHERE id <> CONNECTION_ID()`)
 	}
 	const short = "SHOW PROCESSLIST /* solevip */"

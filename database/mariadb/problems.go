@@ -110,7 +110,7 @@ func (pr *probe) problems(f facts) []database.Problem {
 	out = append(out, pr.installationProblems(f)...)
 	out = append(out, pr.replicaProblems(f)...)
 	out = append(out, pr.optionFile.relaySync.Problems(f.set[relaysync.Variable], pr.optionFile.storesRelaySync)...)
-	return append(out, mysqlbase.InBackground(pr.o.Log, &pr.reads, &pr.schema, "schema", mysqlbase.SurveyEvery, pr.schemaProblems)...)
+	return append(out, mysqlbase.InBackground(pr.o.Log, &pr.reads, &pr.schema, "schema", pr.host.SurveyEvery(pr.schema.Last()), pr.schemaProblems)...)
 }
 
 func (pr *probe) schemaProblems(ctx context.Context) ([]database.Problem, error) {

@@ -22,6 +22,7 @@ import (
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/proc"
@@ -59,6 +60,7 @@ func (e *errantCheck) result() comparison {
 type comparison struct {
 	copy, own string // the replica then: see [facts.own]
 	errant    string // the transactions that the primary lacked
+	unlogged  string // those of them that are in no binary log
 	harmless  bool
 }
 
@@ -71,11 +73,12 @@ func (e *errantCheck) compare(ctx context.Context, c, there session, f facts) (c
 	theirs, err2 := there.logged(ctx)
 	primary, err3 := there.value(ctx, "@@server_uuid")
 	errant, err4 := c.lacking(ctx, own, theirs)
-	if err := cmp.Or(err1, err2, err3, err4); err != nil {
+	unlogged, err5 := c.value(ctx, "GTID_SUBTRACT(?, GTID_SUBTRACT(?, @@global.gtid_purged))", errant, errant)
+	if err := cmp.Or(err1, err2, err3, err4, err5); err != nil {
 		return comparison{}, err
 	}
 	was := e.result()
-	is := comparison{copy: f.copy, own: partOf(own, f.set["server_uuid"]), errant: errant, harmless: was.harmless}
+	is := comparison{copy: f.copy, own: partOf(own, f.set["server_uuid"]), errant: errant, unlogged: strings.ReplaceAll(unlogged, "\n", ""), harmless: was.harmless}
 	if errant != "" && (errant != was.errant || f.copy != was.copy) {
 		// The primary would reuse GTIDs with its own UUID, and this server would skip them.
 		harmless, err := e.files.harmless(ctx, c, errant)
@@ -113,11 +116,11 @@ func (d dataDir) harmless(ctx context.Context, c session, set string) (bool, err
 
 // errantProblems reports a replica's errant transactions, and starts a comparison when one is due.
 func (p *probe) errantProblems(f facts) (unsure string, problems []database.Problem) {
-	if !f.isReplica() || !f.byOurAccount() {
-		return "", nil
-	}
-	last := p.errant.result()
-	switch {
+	switch last := p.errant.result(); {
+	case f.replica == nil && f.on("read_only") && last.copy == f.copy && last.own == f.own() && last.unlogged != "" && !last.harmless: // a former primary
+		return "", []database.Problem{{Code: problem.OnlyCopy, Warns: true, Remedy: dbstate.SaveOnlyCopy,
+			Text: "the server has transactions that are neither on the primary nor in a binary log, as after loading a dump that sets gtid_purged: " + last.unlogged}}
+	case !f.isReplica() || !f.byOurAccount():
 	case last.copy == f.copy && last.errant != "" && !last.harmless:
 		p.refresh(&p.comparing, "compare", recompareEvery, p.errant.recompare)
 		return "", []database.Problem{{
@@ -180,7 +183,7 @@ func (d dataDir) describeErrant(ctx context.Context, c session, set string) *dat
 	defer file.Close()
 	text, tables := summary(file)
 	if text == "" {
-		out.Detail = "the errant transactions change no data, or are no longer in the binary log"
+		out.Detail = "the binary log has no statements or rows of the errant transactions"
 		return out
 	}
 	out.Rows, out.Detail = private.New(text), "saved in full in "+path

@@ -31,6 +31,7 @@ type facts struct {
 	logKnown    bool              // this server process has answered that query
 	oldestLog   string            // see [dataDir.oldestLog]
 	backup      string            // see [database.State.Backup]
+	bypassed    string            // see [probe.findBypassed]
 	failure     failure
 	ackSources
 }

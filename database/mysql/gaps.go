@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -18,6 +20,8 @@ import (
 const (
 	// gapShown is how long such a gap is reported. The keeper remembers it until the ledger knows.
 	gapShown = 3 * time.Second
+	// purgedEvery is how often a replica reads its source's gtid_purged.
+	purgedEvery = 2500 * time.Millisecond
 	// scanPerCheck is how many bytes of a replica's log one check reads.
 	scanPerCheck = 32 << 20
 )
@@ -46,6 +50,9 @@ func (g *gaps) note(f facts, text string) {
 }
 
 func (g *gaps) problems(f facts) []database.Problem {
+	if f.bypassed != "" {
+		return []database.Problem{database.Problem(dbstate.Bypassed("the replica lacks transactions that are in no binary log of the primary, as after loading a dump that sets gtid_purged: " + f.bypassed))}
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.copy != f.copy || time.Since(g.at) > gapShown {
@@ -61,18 +68,39 @@ func (c session) gapBetween(ctx context.Context, was, is facts) (string, error) 
 		return "", nil
 	}
 	row, err := c.Row(ctx, "SELECT GTID_SUBSET(?, ?) AS kept, GTID_SUBSET(?, ?) AS logged",
-		was.set["gtid_executed"], is.set["gtid_executed"], is.set["gtid_purged"], was.set["gtid_executed"])
+		was.set["gtid_executed"], is.set["gtid_executed"], is.set["gtid_purged"], was.set["gtid_executed"]+","+is.own())
+	unlogged := row["logged"] != "1" && is.on("log_replica_updates") && is.oldestLog != "" && is.oldestLog == was.oldestLog
 	switch replica := was.isReplica() && is.isReplica(); {
 	case err != nil:
 		return "", err
 	case row["kept"] != "1":
 		return "the binary log and its GTIDs were reset, so replicas may skip transactions", nil
-	case replica && row["logged"] != "1" && is.on("log_replica_updates") && is.oldestLog != "" && is.oldestLog == was.oldestLog:
+	case unlogged && !is.on("read_only"):
+		return "data bypassed the binary log, as when a dump that sets gtid_purged is loaded", nil
+	case unlogged && replica:
 		return "transactions were marked as applied without being logged: gtid_purged has grown", nil
 	case replica && is.counts[filterChanges] != was.counts[filterChanges] && len(was.filters)+len(is.filters) == 0:
 		return "CHANGE REPLICATION FILTER was run, so the replica may have left transactions out", nil
 	}
 	return "", nil
+}
+
+// findBypassed returns other servers' GTIDs that a replica lacks, and its source has in no binary log.
+// A dump adds those to gtid_purged, which replication ignores while it stays connected. This needs no
+// earlier check, so it also finds a dump that was loaded while a daemon was down.
+func (p *probe) findBypassed(ctx context.Context, c session, f facts) (string, error) {
+	source, member := p.replicas.member(f.source())
+	if !member || !f.isReplica() || !f.byOurAccount() {
+		return "", nil
+	}
+	last := mysqlbase.InBackground(p.o.Log, &p.lane, &p.purged, "purged", purgedEvery, func(ctx context.Context) (map[string]string, error) {
+		dial := func(ctx context.Context) (*mysqlbase.Session, error) { return p.host.Dial(ctx, source) }
+		return mysqlbase.Once(ctx, dial, "SELECT @@server_uuid AS uuid, GTID_SUBTRACT(@@global.gtid_purged, CONCAT(@@server_uuid, ':1-9223372036854775806')) AS gtids")
+	})
+	if last["gtids"] == "" || last["uuid"] != f.replica["source_uuid"] {
+		return "", nil
+	}
+	return c.lacking(ctx, last["gtids"], f.replica["retrieved_gtid_set"], f.replica["executed_gtid_set"])
 }
 
 // findSkipped continues to read a replica's own log, and reports a transaction skipped by hand. An

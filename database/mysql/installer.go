@@ -27,7 +27,7 @@ type installer struct {
 
 func (i *installer) cautions(ctx context.Context, p database.Plan) ([]database.Problem, error) {
 	tables, err := i.host.MemoryTables(ctx, p)
-	return slices.Concat(missingPrograms(), tables, i.host.AccountCautions(ctx, p)), err
+	return slices.Concat(missingPrograms(), tables, i.db.cloneRoom(ctx), i.host.AccountCautions(ctx, p)), err
 }
 
 // privileges are what the account may do: read the binary log, and ask how replication stands.

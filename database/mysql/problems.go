@@ -106,10 +106,10 @@ func (f facts) checkAppliesAll() error {
 
 func (p *probe) problems(f facts) []database.Problem {
 	out := slices.Concat(f.logProblems(), f.problems(), p.replicaProblems(f), p.host.Storage(f.set),
-		mysqlbase.InBackground(p.o.Log, &p.lane, &p.tables, "tables", mysqlbase.SurveyEvery, p.checkTables),
+		mysqlbase.InBackground(p.o.Log, &p.lane, &p.tables, "tables", p.host.SurveyEvery(p.tables.Last()), p.checkTables),
 		missingPrograms(), p.relaySync.Problems(f.set[relaysync.Variable], p.files.storesRelaySync))
 	if missingSchedulerFile(p.o, f) != "" {
-		out = append(out, mysqlbase.InBackground(p.o.Log, &p.lane, &p.earlyEvents, "events", mysqlbase.SurveyEvery, p.checkEarlyEvents)...)
+		out = append(out, mysqlbase.InBackground(p.o.Log, &p.lane, &p.earlyEvents, "events", p.host.SurveyEvery(p.earlyEvents.Last()), p.checkEarlyEvents)...)
 	}
 	if p.o.Control == "" {
 		for _, found := range unitProblems(p.o.Unit, p.host.Unit().DropIn()) { // only a primary's stop acknowledges
@@ -228,7 +228,7 @@ func (p *probe) checkTables(ctx context.Context) (out []database.Problem, err er
 		out = slices.Concat(tables, asleep)
 		return cmp.Or(err1, err2)
 	})
-	return out, err
+	return append(out, p.db.cloneRoom(ctx)...), err
 }
 
 var callsLeave = regexp.MustCompile(`(?m)^ExecStop=.* db leave .*--stopping`)

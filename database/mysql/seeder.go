@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -22,6 +23,7 @@ import (
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // seeder sends base backups, and replaces or trims this server's data. Some methods take a server
@@ -48,7 +50,7 @@ func (s *seeder) send(ctx context.Context, to io.Writer) error {
 	return s.db.with(ctx, func(c session, _ facts) error {
 		var dir string
 		err := s.db.withoutHeartbeats(ctx, func() (err error) {
-			if err = cmp.Or(c.clonable(ctx), s.awaitCommits(ctx, c)); err == nil {
+			if err = cmp.Or(c.clonable(ctx), s.awaitCommits(ctx, c), s.refuseLoad(ctx, c)); err == nil {
 				dir, err = s.clone(ctx, c)
 			}
 			return err
@@ -85,19 +87,34 @@ func (s *seeder) awaitCommits(ctx context.Context, c session) error {
 	})
 }
 
-// clone returns a directory with a copy. The caller removes its parent. The server refuses a place
-// within its data. AppArmor and SELinux may refuse one beside them, but allow secure_file_priv.
-func (s *seeder) clone(ctx context.Context, c session) (string, error) {
-	data, err1 := filepath.EvalSymlinks(s.o.Data)
-	files, err2 := c.value(ctx, "@@secure_file_priv")
-	if err := cmp.Or(err1, err2); err != nil {
-		return "", err
+// clonePlaces lists where a clone may go. The server refuses a place within its data. AppArmor and
+// SELinux may refuse one beside them, but allow secure_file_priv.
+func (db connections) clonePlaces(ctx context.Context) ([]string, error) {
+	data, err1 := filepath.EvalSymlinks(db.o.Data)
+	row, err2 := mysqlbase.Once(ctx, db.host.Watch, "SELECT @@secure_file_priv AS files")
+	return slices.DeleteFunc([]string{filepath.Dir(data), row["files"]}, func(place string) bool { return !filepath.IsAbs(place) }), cmp.Or(err1, err2)
+}
+
+const makeCloneRoom = "mount a volume with room for the data at the directory of secure_file_priv (usually /var/lib/mysql-files), or configure a rebuild_command"
+
+// cloneRoom reports a server that is known to have no room for its clone.
+func (db connections) cloneRoom(ctx context.Context) []database.Problem {
+	places, err := db.clonePlaces(ctx)
+	size := mysqlbase.SizeOf(db.o.Data)
+	if err != nil || db.o.HasBackup || slices.ContainsFunc(places, func(place string) bool { return mysqlbase.Room(place, size) == nil }) {
+		return nil
 	}
-	var failures error
-	for _, place := range []string{filepath.Dir(data), files} {
-		if !filepath.IsAbs(place) {
-			continue
-		}
+	return []database.Problem{{Code: problem.CannotCopy, Remedy: makeCloneRoom,
+		Text: fmt.Sprintf("no standby can be built from this server: there is no room for its temporary clone (about %d MB) in %s", (size+size/10)>>20, strings.Join(places, " or "))}}
+}
+
+// clone returns a directory with a copy. The caller removes its parent.
+func (s *seeder) clone(ctx context.Context, c session) (string, error) {
+	places, failures := s.db.clonePlaces(ctx)
+	if failures != nil {
+		return "", failures
+	}
+	for _, place := range places {
 		dir := filepath.Join(place, fmt.Sprintf("solevip-copy-%d", s.o.Port), "data")
 		err := s.cloneTo(ctx, c, dir)
 		if err == nil {
@@ -105,7 +122,7 @@ func (s *seeder) clone(ctx context.Context, c session) (string, error) {
 		}
 		failures = errors.Join(failures, fmt.Errorf("clone into %s: %w", place, err), os.RemoveAll(filepath.Dir(dir)))
 	}
-	return "", failures
+	return "", fmt.Errorf("%w; if room is lacking on the primary, %s", failures, makeCloneRoom)
 }
 
 func (s *seeder) cloneTo(ctx context.Context, c session, dir string) error {
@@ -234,7 +251,7 @@ func extract(from io.Reader, entry *tar.Header, dir *os.Root) error {
 }
 
 func (s *seeder) describe(ctx context.Context) (any, error) {
-	if err := s.db.with(ctx, func(c session, _ facts) error { return c.clonable(ctx) }); err != nil { // a backup would lack those rows too
+	if err := s.db.with(ctx, func(c session, _ facts) error { return cmp.Or(c.clonable(ctx), s.refuseLoad(ctx, c)) }); err != nil { // a backup would lack those rows too
 		return nil, err
 	}
 	row, err := mysqlbase.Once(ctx, s.host.Session, "SELECT @@global.gtid_purged AS purged")
@@ -282,4 +299,17 @@ func (c session) compareBackup(ctx context.Context, holds, purged string) error 
 		return c.Exec(ctx, "SET GLOBAL gtid_purged = ?", "+"+unknown)
 	}
 	return nil
+}
+
+// refuseLoad fails while another session bypasses the binary log. A copy would have a dump's GTIDs
+// and only its first rows, and nothing would show that later.
+func (s *seeder) refuseLoad(ctx context.Context, c session) error {
+	rows, err := c.Rows(ctx, `SELECT processlist_id AS id FROM performance_schema.variables_by_thread JOIN performance_schema.threads USING (thread_id)
+		WHERE variable_name = 'sql_log_bin' AND variable_value = 'OFF' AND connection_type IS NOT NULL`)
+	for _, r := range rows {
+		if !s.host.Owns(r["id"], s.host.Find()) {
+			return fmt.Errorf("session %s on the primary has sql_log_bin = 0, as while a dump is loading, so a copy would miss its next writes; try again when that session has ended", r["id"])
+		}
+	}
+	return err
 }

@@ -28,6 +28,8 @@ const (
 	CommitsDontWait    Code = "database-commits-dont-wait"
 	Stranger           Code = "database-stranger"
 	WritesLeftOut      Code = "database-writes-left-out"
+	LogBypassed        Code = "database-log-bypassed"
+	OnlyCopy           Code = "database-only-copy"
 	UnsafeSetting      Code = "database-unsafe-setting"
 )
 

@@ -51,7 +51,7 @@ var generalArea = area{
 		"internal/status/verdict":   {may: []string{"api"}, why: "it is pure: whether a group would survive the next failure"},
 		"internal/status/findings":  {may: []string{"api", "arbiter", "internal/status/lasterror", "internal/service"}, why: "it is pure: how findings are kept in the ledger"},
 		"internal/status/lasterror": {may: []string{"internal/text/printable"}, why: "it packs values, and knows neither the ledger nor who reads them"},
-		"internal/db/proof":         {may: []string{"arbiter", "internal/db/lag"}, why: "it is pure: the verdict on a partner, from what the nodes report"},
+		"internal/db/proof":         {may: []string{"arbiter", "internal/db/dbstate", "internal/db/lag"}, why: "it is pure: the verdict on a partner, from what the nodes report"},
 		"internal/db/drift":         {may: []string{"database", "internal/text/printable"}, why: "it compares settings, and knows no kind of server and no transport"},
 
 		"internal/host/sockdiag": {why: leaf},

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // statements is a daemon's way to the database server of its machine: [database.Server].
@@ -128,6 +129,7 @@ func (s *Server) state() database.State {
 	if s.queried {
 		out.Unsure, out.Replay.Blocked = "a query blocks replay", "a query blocks replay"
 	}
+	out.Tables = dbstate.Tables{Count: s.tables, From: 1, To: 1} // no logged write makes one, so lag is of no account
 	s.showAilments(&out)
 	s.showBlunders(&out)
 	s.showAcks(&out)

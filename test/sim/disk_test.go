@@ -19,6 +19,7 @@ type disk struct {
 	ended int    // how many of them are known not to be this server's alone; a replica that starts drops the rest
 
 	unlogged []int // committed, and not in the log
+	tables   int   // created without being logged
 	skipped  []int // in the log, and not in the tables
 }
 

@@ -17,6 +17,7 @@ var proofStories = []story{
 	{"the writer's log is switched off, and only a heartbeat shows it", spoilable(), spoiledThenDies(logOffUnseen)},
 	{"the writer's log is switched off right before a switchover", spoilable(), spoiledThenMoves(logOff)},
 	{"the writer's log is off for a part of a long copy", spoilable(slowCopies), gapInCopy},
+	{"a table is loaded past the log", spoilable(), loadedThenDies},
 	{"a new copy is replaced by hand before the ledger trusts it", spoilable(), swappedCopy},
 	{"the writer's wait is switched off", spoilable(), spoiledThenDies(waitOff)},
 	{"a lock stops the partner's applier", spoilable(), spoiledThenDies(blocked)},
@@ -96,6 +97,21 @@ func spoiledThenDies(kind blunderKind) func(*World) {
 		if w.audit.Excused > 0 {
 			w.fail("G7", "%d acknowledged writes are lost", w.audit.Excused)
 		}
+	}
+}
+
+// loadedThenDies is a table that only the primary has, and which must outlast that machine's crash.
+func loadedThenDies(w *World) {
+	primary, _, ok := w.proved()
+	if !ok {
+		return
+	}
+	d := w.data[0]
+	d.written++
+	primary.tables, primary.unlogged, d.spoiled = 1, append(primary.unlogged, d.written), true
+	w.runTo(w.now + 5*time.Second)
+	if w.writerDies(); d.named(d.record.Data.Writer).tables != 1 {
+		w.fail("G7", "the loaded table is lost")
 	}
 }
 
@@ -373,6 +389,9 @@ var proofMistakes = []mistake{
 	}}},
 	{name: "a partner is trusted again when its filter is gone", in: spoilable(), play: spoiledThenDies(filtered), edits: []edit{{
 		"database/internal/control/trust.go", "noteMissed(why string) {", "noteMissed(why string) {\nif planted {\n return\n}",
+	}}},
+	{name: "tables are not compared", in: spoilable(), play: loadedThenDies, edits: []edit{{
+		"database/internal/control/gap.go", "primary.Open && overlap", "primary.Open && overlap && !planted",
 	}}},
 	{name: "nothing is mended", in: spoilable(), play: spoiledThenDies(lax), edits: []edit{{
 		"database/internal/control/choose.go", `case fixable != ""`, `case !planted && fixable != ""`,

@@ -44,6 +44,7 @@ func TestAnOrdinaryWeek(t *testing.T) {
 				{"bulk load", w.bulkLoad},
 				{"reboot of the switch", w.rebootSwitch},
 				{"reboot of each node", w.rebootEach},
+				{"load a dump", w.loadDump},
 				{"upgrade", w.upgrade},
 				{"tuning and hardening", w.tuneAndHarden},
 				{"off and on, the holder last", w.offAndOnInTurn},

@@ -171,7 +171,7 @@ func DatabaseWarnings(cl *snapshot.Cluster, g *snapshot.Group, r database.Report
 	if side.Lacks != "" {
 		out = append(out, c.Outdated(side))
 	}
-	if in.Data.Writer != self && side.Life != "" && !side.Trusted && in.Writes() {
+	if in.Data.Writer != self && side.Life != "" && !side.Trusted && in.Writes() && !side.OnlyCopy && side.BreaksCode != problem.LogBypassed {
 		out = append(out, c.NeedsCopy(self, proof.Untrusted(self)))
 	}
 	if in.Holder == cl.Boot && in.Writes() {
@@ -180,7 +180,7 @@ func DatabaseWarnings(cl *snapshot.Cluster, g *snapshot.Group, r database.Report
 	if r.Stop.Ordered {
 		return append(out, proof.Stopped(self, r.Stop.Undo))
 	}
-	if r.Extra != nil {
+	if r.Extra != nil && !side.OnlyCopy {
 		out = append(out, c.HasExtra(self))
 	}
 	for _, p := range r.Problems {

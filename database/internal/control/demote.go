@@ -3,6 +3,7 @@ package control
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -93,7 +94,8 @@ func (m *Machine) WhyPointless(now time.Duration, h Handover) error {
 	case !standby.Alive:
 		return fmt.Errorf("%s is not responding", standby.Node)
 	case m.ledger.Data.Partner != standby.Node:
-		return fmt.Errorf("%s is no longer the synchronous standby", standby.Node)
+		why := m.ledger.whyNotStandby(m.facts(now), standby)
+		return errors.New(strings.TrimSuffix(standby.Node+" is no longer the synchronous standby: "+why, ": "))
 	case s.stop.Ordered && m.ledger.standbyLags():
 		return ErrStandbyLags
 	}

@@ -43,7 +43,7 @@ func (m *Machine) facts(now time.Duration) proof.Facts {
 	f := proof.Facts{
 		Serial: s.serial, Up: s.Up, Open: s.Writable, Gap: missed != "", Lacks: m.Rejection(),
 		FullDisk: arbiter.Brief(s.FullDisk), Stopped: s.stop.Ordered, Start: s.stop.Undo, NoProver: !m.Heartbeats,
-		Extra: m.Errant() != nil, NotSetUp: m.steps.notSetUp,
+		Extra: m.Errant() != nil, OnlyCopy: m.mayBeOnlyCopy(), NotSetUp: m.steps.notSetUp,
 		Refusals: m.switchovers.refusals, Refused: m.switchovers.refused, Backup: arbiter.Brief(s.Backup),
 		LockedOut: s.LockedOut || s.Writable && m.heartbeat.last.Cause == LoginRefused,
 	}
@@ -73,6 +73,7 @@ func (m *Machine) primaryFacts(now time.Duration, f proof.Facts) proof.Facts {
 	if timedOut := h.fails() && m.stall.cause == behindLock; h.last.Err != nil && !f.Beating && !timedOut {
 		f.Unsure = cmp.Or(f.Unsure, arbiter.Brief("the heartbeat write failed: "+h.last.Err.Error()))
 	}
+	f.Tables = m.server.Tables
 	code, text := m.describeStall(now)
 	f.HindranceCode, f.Hindrance = code, arbiter.Brief(text)
 	// In failsafe mode replies can stay held for long. Commits then end only as clients give up.

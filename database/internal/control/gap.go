@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // MarkGapTask names the action [MarkGap] in the upkeep lane.
@@ -44,4 +45,37 @@ func (m *Machine) gapMarked(succeeded bool) {
 	if g.pending = !succeeded || !g.final || g.seen; g.pending {
 		m.emit(SetTimer{GapTimer, CheckEvery / 2})
 	}
+}
+
+// tableDifference is the last comparison of a replica's tables with its primary's. It stays while
+// DDL statements prevent a new one.
+type tableDifference struct {
+	primary, copyID string
+	missing         int // on the replica; negative if it has more
+}
+
+// compareTables reports tables that bypassed the log. A replica that isn't connected is not compared,
+// because its heartbeats may be from another history.
+func (m *Machine) compareTables(s dbstate.State) []dbstate.Problem {
+	d, primary := &m.replica.tables, m.Side(m.ledger.Data.Writer)
+	overlap := min(s.Tables.From, primary.Tables.From) > 0 && max(s.Tables.From, primary.Tables.From) <= min(s.Tables.To, primary.Tables.To)
+	if s.Connected && s.Source == m.Primary().Address && primary.Open && overlap {
+		*d = tableDifference{primary.Node, s.Copy, primary.Tables.Count - s.Tables.Count}
+	}
+	switch {
+	case d.missing == 0 || d.primary != primary.Node || d.copyID != s.Copy:
+		*d = tableDifference{}
+		return nil
+	case d.missing > 0 && gapIn(s) != "": // the driver knows the cause
+		return nil
+	case d.missing < 0:
+		return []dbstate.Problem{{Code: problem.OnlyCopy, Warns: true, Remedy: dbstate.SaveOnlyCopy,
+			Text: "the server has tables that the primary lacks, because they were created or dropped with sql_log_bin = 0"}}
+	}
+	return []dbstate.Problem{dbstate.Bypassed("the replica lacks tables that the primary has, as after a load with sql_log_bin = 0 (myloader's default)")}
+}
+
+// mayBeOnlyCopy reports whether this replica has data that neither the primary nor any log has.
+func (m *Machine) mayBeOnlyCopy() bool {
+	return dbstate.FirstProblem(m.server.State, func(p dbstate.Problem) bool { return p.Code == problem.OnlyCopy }) != ""
 }

@@ -52,10 +52,11 @@ func (e Observed) apply(m *Machine, now time.Duration) {
 
 func (m *Machine) observe(now time.Duration, e Observed) {
 	s := m.upkeep.Observe(now, e.State, m.ledger.expected().Members)
-	s.Problems = problemsIn(s, m.Group)
 	if m.Heartbeats && e.IsReplica(s) {
 		s.Lag = e.ledger.lag(s, e.Reading)
+		s.Problems = append(m.compareTables(s), s.Problems...)
 	}
+	s.Problems = problemsIn(s, m.Group)
 	o := &m.server
 	o.State, o.stop, o.killCommand, o.replication = s, e.Stop, e.KillCommand, e.ledger.replication(s, e.Reading)
 	o.number, o.began, o.at, o.serial = e.number, e.began, now, e.ledger.Data.Serial

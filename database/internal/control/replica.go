@@ -39,6 +39,7 @@ type replica struct {
 type following struct {
 	interruptedSince          time.Duration
 	errant                    Outcome // of the last Follow, if errant transactions made it fail
+	tables                    tableDifference
 	lastFailover              lastFailover
 	nextRebuild, rebuildPause time.Duration
 }
@@ -144,7 +145,7 @@ func (m *Machine) rebuildIsDue(now time.Duration) bool {
 func (m *Machine) MayRebuild(primary, copyID string) bool {
 	g := m.ledger
 	return g.Data.Writer == primary && !m.server.stop.Ordered && !g.Maintenance && !g.Data.IsDetached() &&
-		!g.isStandby() && g.Data.Trusts(g.Self, copyID) && m.WhyNoCopy() == nil
+		!g.isStandby() && g.Data.Trusts(g.Self, copyID) && m.WhyNoCopy() == nil && !m.mayBeOnlyCopy()
 }
 
 func (r *replica) stepEnded(now time.Duration, e StepEnded) {

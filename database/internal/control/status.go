@@ -30,10 +30,10 @@ func (m *Machine) Status() Status {
 	r.Problems = slices.Concat(r.Problems, m.stallProblems(r.At))
 	if m.trust.primaryLacks { // nothing may advise a rebuild
 		r.Failed, r.Errant, r.Doing = "", nil, "don't rebuild this node: "+g.Data.Writer+" may be missing writes that this node has"
-		for i, p := range r.Problems {
-			if p.Breaks {
-				r.Problems[i].Remedy, r.Problems[i].Command, r.Problems[i].Verb = "", "", ""
-			}
+	}
+	for i, p := range r.Problems {
+		if p.Breaks && (m.trust.primaryLacks || m.mayBeOnlyCopy()) {
+			r.Problems[i].Remedy, r.Problems[i].Command, r.Problems[i].Verb = "", "", ""
 		}
 	}
 	if r.LockedOut { // its problem says why a step failed

@@ -174,6 +174,8 @@ func (m *Machine) WhyNoCopy() error {
 		return fmt.Errorf("the data on %s were replaced or restored, and that server has not been promoted since; this node's data may be the only complete copy", primary.Node)
 	case primary.Gap && primary.Open:
 		return fmt.Errorf("%s: %s; a rebuilt replica would miss writes unnoticed", primary.Node, primary.Breaks)
+	case m.replica.tables.missing > 0 && primary.Tables.Loader != "":
+		return fmt.Errorf("an administrator's session %s on %s may still be loading data with sql_log_bin = 0, which a copy would miss; try again when that session has ended", primary.Tables.Loader, primary.Node)
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/proc"
 )
@@ -39,6 +40,8 @@ type Options struct {
 	// Settings is the file that the setup writes, in a directory that the server reads. With a
 	// Control there may be none.
 	Settings string
+	// HasBackup says that rebuilds use a rebuild_command, so they need no base backup of this server.
+	HasBackup bool
 	// Account says who the members are, and how they share the replication password. It may be nil.
 	Account *account.Options
 	Log     *slog.Logger
@@ -64,6 +67,7 @@ type Host struct {
 	remotes remotes
 	meter   meter
 	stalls  stalls
+	tables  runner.Cache[tableCount]
 	login   loginCheck
 
 	onTrial   atomic.Bool // see [local.Exchange.OnTrial]

@@ -18,9 +18,6 @@ func Soon(ctx context.Context, most time.Duration) (context.Context, context.Can
 	return context.WithTimeoutCause(ctx, most, fmt.Errorf("no response within %v", most))
 }
 
-// SurveyEvery is how often tables and accounts are checked.
-const SurveyEvery = 10 * time.Minute
-
 // backgroundTime limits one attempt of [InBackground].
 const backgroundTime = 30 * time.Second
 

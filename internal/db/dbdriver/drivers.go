@@ -42,16 +42,17 @@ var (
 
 // Options say where the server is. The driver finds on the node what is left empty.
 type Options struct {
-	Socket   string
-	Data     string // the data directory
-	Port     uint16
-	Unit     string // the systemd unit
-	Control  string // the program that starts the server where there is no systemd
-	User     string
-	Password string
-	RoleFile string // where the unit reads [Driver.Environment]
-	Account  *account.Options
-	Log      *slog.Logger
+	Socket    string
+	Data      string // the data directory
+	Port      uint16
+	Unit      string // the systemd unit
+	Control   string // the program that starts the server where there is no systemd
+	User      string
+	Password  string
+	RoleFile  string // where the unit reads [Driver.Environment]
+	Account   *account.Options
+	Log       *slog.Logger
+	HasBackup bool // a rebuild_command is configured
 }
 
 // New returns the driver of a kind. The server needn't run.
@@ -70,7 +71,7 @@ func New(kind string, o Options) (Driver, error) {
 func (o Options) forMySQL() mysql.Options {
 	return mysql.Options{
 		Socket: o.Socket, Data: o.Data, Port: o.Port, Unit: o.Unit, Control: o.Control,
-		User: o.User, Password: o.Password, RoleFile: o.RoleFile, Account: o.Account, Log: o.Log,
+		User: o.User, Password: o.Password, RoleFile: o.RoleFile, HasBackup: o.HasBackup, Account: o.Account, Log: o.Log,
 	}
 }
 

@@ -1,6 +1,6 @@
 // Package dbstate has the values that the pure packages of the database layer decide on.
 //
-// Those in this file mirror released types of package database, which documents their fields. That
+// Most in this file mirror released types of package database, which documents their fields. That
 // package imports the pure ones, so they can't import it. database/convert.go translates.
 package dbstate
 
@@ -31,6 +31,7 @@ type State struct {
 	Process   Process
 	Stall     Stall
 	Log       *lag.Position
+	Tables    Tables
 	Acks      *Acks
 	Due       []Task
 }
@@ -104,4 +105,22 @@ func FirstProblem(s State, matches func(Problem) bool) string {
 		return s.Problems[i].Text
 	}
 	return ""
+}
+
+// Tables is how many tables of users a server had at each heartbeat from From to To. A heartbeat
+// has the same place in every member's log, so servers can be compared whatever their lag.
+type Tables struct {
+	Count int    `json:"count,omitempty"`
+	From  uint64 `json:"from,omitempty"` // 0 where nothing is known
+	To    uint64 `json:"to,omitempty"`
+	// Loader is a session that may have created tables past the log, and may still be filling them.
+	Loader string `json:"loader,omitempty"`
+}
+
+// SaveOnlyCopy is the remedy for [problem.OnlyCopy].
+const SaveOnlyCopy = `this server may have the only complete copy, so keep its data; see "Data that only a replica has" in docs/loading.md`
+
+// Bypassed is the problem of a replica that lacks data which are not in the primary's log.
+func Bypassed(text string) Problem {
+	return Problem{Code: problem.LogBypassed, Text: text, Remedy: "when the load has finished, rebuild this replica", Verb: "rebuild", Breaks: true, Gap: true}
 }

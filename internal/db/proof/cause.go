@@ -254,6 +254,8 @@ func (c Case) unable(s Side) cause {
 		return cause{Problem: c.NeedsCopy(s.Node, s.Node+" is not set up as a replica yet")}
 	case data.IsOrdinary(s.Node):
 		return cause{Problem: c.NeedsCopy(s.Node, s.Node+"'s database server is detached")}
+	case s.OnlyCopy && (s.Extra || !s.Trusted):
+		return cause{Problem: c.lookAt(problem.OnlyCopy, s.Node, s.Node+" has data that the primary lacks, and may be the only complete copy")}
 	case s.Extra || !s.Reports && problem.ServerHasExtra(told.Note):
 		return cause{Problem: c.HasExtra(s.Node)}
 	case told.Life == "" && c.starting(s):

@@ -8,6 +8,7 @@ import (
 	"hash/fnv"
 	"strconv"
 
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -34,6 +35,7 @@ type Facts struct {
 	Stopped    bool         `json:"stopped,omitempty"`    // by an operator
 	Start      string       `json:"start,omitempty"`      // the command that ends that stop
 	Extra      bool         `json:"extra,omitempty"`      // it has transactions that the writer lacks
+	OnlyCopy   bool         `json:"only_copy,omitempty"`  // some of its data are neither on the primary nor in a log
 	NotSetUp   bool         `json:"not_set_up,omitempty"` // db init has not run on its node
 	NoProver   bool         `json:"no_prover,omitempty"`  // this kind of server commits no heartbeats
 
@@ -50,6 +52,8 @@ type Facts struct {
 	Unanswered bool   `json:"unanswered,omitempty"` // a commit waited in vain, and no heartbeat ended since
 	Committing bool   `json:"committing,omitempty"` // clients' commits end, although the heartbeat is late
 	Sending    bool   `json:"sending,omitempty"`    // the heartbeat is late while the partner receives a backlog
+
+	Tables dbstate.Tables `json:"tables,omitzero"` // each replica compares its own with them
 
 	// Hindrance is what a late heartbeat waits for, unless that is the partner. It only explains.
 	Hindrance     string       `json:"hindrance,omitempty"`
@@ -111,6 +115,7 @@ func Parse(text string) (Facts, bool) {
 // every second, and the wording of a reason, can wait for the next beat.
 func (f Facts) Gist() string {
 	f.Applied, f.Received, f.Position, f.Replication = min(f.Applied, 1), 0, "", nil
+	f.Tables = dbstate.Tables{}
 	for _, reason := range []*string{&f.Breaks, &f.Unsure, &f.Lacks, &f.Obstacle, &f.Hindrance} {
 		*reason = strconv.FormatBool(*reason != "")
 	}

@@ -127,10 +127,12 @@ func TestEveryFactButTheNumbersIsNews(t *testing.T) {
 			v.SetString("x")
 		case reflect.Pointer:
 			v.Set(reflect.New(field.Type.Elem()))
+		case reflect.Struct:
+			v.FieldByName("To").SetUint(5)
 		default:
 			v.SetUint(5)
 		}
-		routine := field.Name == "Applied" || field.Name == "Received" || field.Name == "Position" || field.Name == "Replication"
+		routine := field.Name == "Applied" || field.Name == "Received" || field.Name == "Position" || field.Name == "Replication" || field.Name == "Tables"
 		if news := changed.Gist() != base.Gist(); news == routine {
 			t.Errorf("%s: news is %v", field.Name, news)
 		}

@@ -113,7 +113,7 @@ func overlap(a, b string) bool { return strings.Contains(a, b) || strings.Contai
 func (l *list) addUncoded(self string, g api.Group) {
 	add := func(p api.Problem, text string) {
 		shown := func(has api.Problem) bool {
-			explains := has.Node == p.Node && slices.Contains([]problem.Code{problem.ServerStopped, problem.ExtraTransactions, problem.NeedsCopy}, has.Code)
+			explains := has.Node == p.Node && slices.Contains([]problem.Code{problem.ServerStopped, problem.ExtraTransactions, problem.NeedsCopy, problem.OnlyCopy}, has.Code)
 			return explains || strings.Contains(has.String(), text)
 		}
 		if text != "" && !strings.Contains(Headline(g), text) && !slices.ContainsFunc(*l, shown) {

@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/status/dbstatus"
 	"github.com/solevip/solevip/internal/text/printable"
 )
@@ -47,6 +48,9 @@ func PlanRebuild(c Cluster, s Servers) (Rebuild, error) {
 		Errant: c.errant(), OldData: c.oldData(s), Failover: c.failover(s), Warnings: c.warnings(),
 	}
 	warn := func(format string, args ...any) { p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...)) }
+	if i := slices.IndexFunc(c.Database.Server.Problems, func(p api.DatabaseProblem) bool { return p.Code == problem.OnlyCopy }); i >= 0 {
+		warn("%s; %s", c.Database.Server.Problems[i].Text, c.Database.Server.Problems[i].Remedy)
+	}
 	if s.PrimaryErr != nil {
 		warn("the primary %s could not be checked: %v", p.Primary, s.PrimaryErr)
 	}

@@ -28,7 +28,7 @@ func Driver(g config.Group, runDir string, log *slog.Logger, members *account.Op
 	b := g.Database
 	return dbdriver.New(b.Kind, dbdriver.Options{
 		Socket: b.Socket, Data: b.Data, Port: b.Port, Unit: b.Unit, Control: b.Control,
-		User: b.Username, Password: b.Password.Reveal(), Account: members,
+		User: b.Username, Password: b.Password.Reveal(), Account: members, HasBackup: b.RebuildCommand.Path != "",
 		RoleFile: filepath.Join(runDir, g.Name+".server"),
 		Log:      log.With("component", b.Kind, "group", g.Name),
 	})

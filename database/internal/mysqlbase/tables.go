@@ -1,0 +1,100 @@
+package mysqlbase
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/runner"
+	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/dbstate"
+)
+
+const (
+	// countTables reads only names, so it opens no table. MariaDB lists foreign directories and the
+	// intermediate tables of ALTER TABLE with a leading #.
+	countTables   = "SELECT COUNT(*) AS n FROM information_schema.tables WHERE table_schema NOT IN " + ownSchemas + " AND table_schema NOT LIKE '#%' AND table_name NOT LIKE '#%'"
+	countDDL      = "SHOW GLOBAL STATUS WHERE variable_name REGEXP '^Com_(create|alter|rename|drop)_(table|view|sequence|db)$'"
+	heartbeatOnly = "SELECT number AS n FROM " + HeartbeatTable
+)
+
+var mayBeDDL = regexp.MustCompile(`(?is)^\s*((/\*|--|#|SET\s).*)?(CREATE|ALTER|RENAME|DROP|EXECUTE)\b`)
+
+// tableCount is the result of the counts since the last DDL statement.
+type tableCount struct {
+	dbstate.Tables
+	process local.Process
+	ddl     map[string]string // the server's counters of such statements
+	admins  []string          // the sessions that could switch sql_log_bin off at the first count
+}
+
+// Tables returns [database.State.Tables], and counts again when that is due. Many tables are counted
+// less often. It looks for a loader among the threads.
+func (h *Host) Tables(lane *runner.Lane, process local.Process, threads []map[string]string) dbstate.Tables {
+	every := time.Second/2 + time.Duration(h.tables.Last().Count)*5*time.Millisecond
+	t := InBackground(h.o.Log, lane, &h.tables, "count-tables", every, h.countTables)
+	if t.process != process {
+		return dbstate.Tables{}
+	}
+	for _, thread := range threads {
+		if thread["db"] != "" && slices.Contains(t.admins, thread["id"]) {
+			t.Loader = thread["id"]
+		}
+	}
+	return t.Tables
+}
+
+// countTables extends the last result unless a DDL statement has begun since. Equal counts alone
+// would miss a table that was dropped and created again in between.
+func (h *Host) countTables(ctx context.Context) (tableCount, error) {
+	t := h.tables.Last()
+	c, err := h.Watch(ctx)
+	if err != nil {
+		return t, err
+	}
+	defer c.Close()
+	if process := h.Find(); process != t.process {
+		t = tableCount{process: process}
+	}
+	before, err1 := c.number(ctx, heartbeatOnly)
+	count, err2 := c.number(ctx, countTables)
+	ddl, err3 := c.Pairs(ctx, countDDL)
+	t.To = max(t.To, before)
+	if err := cmp.Or(err1, err2, err3); err != nil || t.From != 0 && int(count) == t.Count && maps.Equal(ddl, t.ddl) {
+		return t, err
+	}
+	threads, err1 := c.Rows(ctx, "SHOW FULL PROCESSLIST")
+	admins, err2 := c.Rows(ctx, "SELECT user FROM mysql.user WHERE super_priv = 'Y'")
+	after, err3 := c.number(ctx, heartbeatOnly)
+	t.Count, t.From, t.ddl, t.admins = int(count), after+1, ddl, nil
+	for _, thread := range threads {
+		// A table can be listed before its statement is logged. A dump can bring an old heartbeat back.
+		if mayBeDDL.MatchString(thread["info"]) || after < t.To {
+			t.From = 0
+		}
+		if slices.ContainsFunc(admins, func(a map[string]string) bool { return a["user"] == thread["user"] }) {
+			t.admins = append(t.admins, thread["id"])
+		}
+	}
+	return t, cmp.Or(err1, err2, err3)
+}
+
+func (c *Session) number(ctx context.Context, query string) (uint64, error) {
+	row, err1 := c.Row(ctx, query)
+	n, err2 := strconv.ParseUint(row["n"], 10, 64)
+	return n, cmp.Or(err1, err2)
+}
+
+// SurveyEvery is how often tables and accounts are checked, given the last findings. A problem that
+// was fixed must soon leave the status, but the check may have to open every table.
+func (h *Host) SurveyEvery(found []database.Problem) time.Duration {
+	if len(found) == 0 {
+		return 10 * time.Minute
+	}
+	return min(5*time.Second+time.Duration(h.tables.Last().Count)*50*time.Millisecond, 10*time.Minute)
+}

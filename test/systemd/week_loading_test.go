@@ -1,0 +1,44 @@
+//go:build linux
+
+package systemd
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/test/manual"
+	"github.com/solevip/solevip/test/nspawn"
+)
+
+func (w *week) loadDump() {
+	for _, section := range map[nspawn.Database][]string{
+		nspawn.MariaDB: {"mariadb-dump", "mydumper"}, nspawn.MySQL: {"mysqldump", "mydumper"}, nspawn.PostgreSQL: {"pg_dump"},
+	}[w.engine.kind] {
+		w.dumpAndLoad(section)
+	}
+}
+
+// dumpAndLoad dumps a database, drops it, and loads it again, as a section of docs/loading.md says.
+func (w *week) dumpAndLoad(section string) {
+	commands := manual.Blocks(w.t, "docs/loading.md", section, "sh", 2)
+	crm := w.engine
+	crm.shell = strings.Replace(crm.shell, " shop ", " crm ", 1)
+	pair := w.settled()
+	w.nothingMoves(func() {
+		w.run(pair.holder, w.engine.sql("create database crm"))
+		w.run(pair.holder, crm.sql("create table c (id int primary key); insert into c values (1), (2), (3)"))
+		w.run(pair.holder, "cd /tmp\n"+commands[0])
+		w.run(pair.holder, w.engine.sql("drop database crm"))
+		w.run(pair.holder, "cd /tmp\n"+commands[1])
+		w.run(pair.holder, crm.sql("insert into c values (4)"))
+		w.await("the standby has the loaded rows", func() error {
+			if rows, err := w.try(pair.backup, crm.sql("select count(*) from c")); strings.TrimSpace(rows) != "4" {
+				return fmt.Errorf("%q rows: %v", rows, err)
+			}
+			return nil
+		})
+		time.Sleep(6 * time.Second) // in which a false alarm would end the standby's trust
+		w.run(pair.holder, w.engine.sql("drop database crm"))
+	})
+}
