@@ -46,6 +46,9 @@ type Plan struct {
 	// Replaced says that a copy follows. Its start brings the settings into force, so no step
 	// restarts the server.
 	Replaced bool
+	// Kept says that this replica is to keep its data. The setup refuses one that lacks the
+	// replication account, and can't receive it.
+	Kept bool
 	// ID is the server_id: another one on each node. Zero: the server keeps its own, or gets one made from its machine's id.
 	ID uint32
 }

@@ -7,7 +7,7 @@ umask 022
 . "$(dirname "$0")/setup-common.sh"
 
 folder=$cache/systemd-lab
-[ $# -gt 0 ] || set -- mariadb mysql postgresql firewalls ansible
+[ $# -gt 0 ] || set -- mariadb mysql postgresql firewalls ansible keepalived patroni
 
 if [ -n "${SOLEVIP_DEBIAN_MIRROR:-}" ]; then
 	listed_mirror() { echo "$SOLEVIP_DEBIAN_MIRROR"; }
@@ -109,6 +109,8 @@ for kind; do
 	storage) make_layer storage udev kmod nfs-kernel-server redis-server ;; # for setup-machines.sh
 	firewalls) (later="firewalld ufw iptables-persistent" && make_layer firewalls iptables python3-firewall) ;; # they exclude each other
 	ansible) make_layer ansible ansible-core ;;
-	*) fail "there are none, mariadb, mysql, postgresql, storage, firewalls and ansible, but no $kind" ;;
+	keepalived) make_layer keepalived keepalived ;;
+	patroni) (later=etcd-server && make_layer patroni patroni python3-etcd vip-manager) ;; # only one machine runs etcd
+	*) fail "there are none, mariadb, mysql, postgresql, storage, firewalls, ansible, keepalived and patroni, but no $kind" ;;
 	esac
 done

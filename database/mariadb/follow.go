@@ -73,7 +73,7 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 	if source["id"] == f.set["server_id"] {
 		return fmt.Errorf("%s and this server have the same server_id, %s: give each its own", primary.Node, source["id"])
 	}
-	from, err := re.compare(ctx, c, source["state"])
+	from, err := re.compare(ctx, c, there)
 	if err != nil {
 		return err
 	}
@@ -128,12 +128,12 @@ func (re *replication) resume(ctx context.Context, c *session, f facts, standby 
 
 // compare fails with an [*database.Extra] if this server has errant transactions. If all of them
 // are harmless, it returns where the log ends without them.
-func (re *replication) compare(ctx context.Context, c *session, state string) (from position, err error) {
+func (re *replication) compare(ctx context.Context, c, there *session) (from position, err error) {
 	own, err := c.Row(ctx, "SELECT @@global.gtid_binlog_state AS state, @@global.gtid_binlog_pos AS last, @@global.gtid_slave_pos AS applied")
 	if err != nil {
 		return nil, err
 	}
-	theirs, err1 := parsePosition(state)
+	theirs, err1 := there.gtids(ctx, "@@global.gtid_binlog_state") // read last, because a running replica advances
 	logged, err2 := parsePosition(own["state"])
 	last, err3 := parsePosition(own["last"])
 	applied, err4 := parsePosition(own["applied"])

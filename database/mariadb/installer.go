@@ -66,7 +66,7 @@ func (in *installer) setup(ctx context.Context, server database.Server, p Plan) 
 	if err != nil {
 		return nil, err
 	}
-	if err := f.usable(); err != nil {
+	if err := cmp.Or(f.usable(), c.CheckSource(ctx, p, f.replica, f.writable())); err != nil {
 		return nil, err
 	}
 	if err := c.refuseOmissions(ctx, f); err != nil {
@@ -139,6 +139,11 @@ func wanted(p Plan, f facts, file settingsText) []setting {
 			name = now
 		}
 		out = append(out, setting{name: "log_bin", value: cmp.Or(name, "binlog"), restart: true})
+	}
+	// With the unlimited timeout, the administrator's semi-sync would block commits while the replica is away.
+	const semiSync = "rpl_semi_sync_master_enabled"
+	if inherited := !p.Managed && f.set[semiSync] == "ON" && !f.waits(); inherited || file.values[semiSync] != "" {
+		out = slices.Insert(out, 0, setting{name: semiSync, value: "OFF", once: !inherited})
 	}
 	seconds := file.values["binlog_expire_logs_seconds"]
 	if kept, known := mysqlbase.LogsKept(f.set); !known || seconds != "" { // by default all are kept, until the disk is full

@@ -46,7 +46,7 @@ func (i *installer) setup(ctx context.Context, server database.Server, p databas
 		if err != nil {
 			return err
 		}
-		if err := cmp.Or(in.usable(), i.host.FitsCopy(ctx)); err != nil {
+		if err := cmp.Or(in.usable(), c.CheckSource(ctx, p, f.replica, !f.on("read_only")), in.checkGTIDs(p), i.host.FitsCopy(ctx)); err != nil {
 			return err
 		}
 		account, err1 := i.accountSteps(ctx, c, p)
@@ -84,7 +84,9 @@ func (in installation) usable() error {
 	case in.plugins["group_replication"] == "ACTIVE" || in.plugins["wsrep"] == "ACTIVE":
 		return errors.New("this server uses Group Replication or Galera, which manage failover themselves; solevip can't manage it")
 	case in.plugins["rpl_semi_sync_master"] != "" || in.plugins["rpl_semi_sync_slave"] != "":
-		return errors.New("the deprecated plugins rpl_semi_sync_master and rpl_semi_sync_slave conflict with their replacements; remove them with UNINSTALL PLUGIN, and from the server's option file")
+		return errors.New("the deprecated plugins rpl_semi_sync_master and rpl_semi_sync_slave conflict with their replacements; " +
+			"on the primary and then on each replica, turn rpl_semi_sync_master_enabled and rpl_semi_sync_slave_enabled off, and restart the replication I/O thread; " +
+			"then run UNINSTALL PLUGIN with super_read_only off, and remove their settings from the option files (see docs/migrating.md)")
 	case !in.on("persisted_globals_load"):
 		return errors.New("the server ignores SET PERSIST, so it would start writable; start it with persisted_globals_load = ON, and without --no-defaults")
 	case !in.on("performance_schema"):
@@ -159,6 +161,15 @@ func (c session) missingAtStart(ctx context.Context) (statements []string, err e
 	return statements, err
 }
 
+// checkGTIDs refuses to switch GTIDs on at only one end of running replication, which would stop it.
+func (in installation) checkGTIDs(p database.Plan) error {
+	if in.set["gtid_mode"] == "ON" || p.Replaced || len(in.dumps()) == 0 && len(in.channels) == 0 && in.replica == nil {
+		return nil
+	}
+	return fmt.Errorf("gtid_mode is %s, and turning it on here alone would break replication from or to this server; "+
+		"first turn GTIDs on for all servers together (see docs/migrating.md), or remove that replication", in.set["gtid_mode"])
+}
+
 // gtidSteps switch GTIDs on while the server runs. It takes one mode at a time, and the last one
 // only after all transactions without a GTID have ended.
 func (i *installer) gtidSteps(in installation) []database.Step {
@@ -167,7 +178,7 @@ func (i *installer) gtidSteps(in installation) []database.Step {
 	if len(modes) == 0 {
 		return nil
 	}
-	text := "SET PERSIST enforce_gtid_consistency = ON, gtid_mode = ON: existing replicas of this server need GTIDs, too"
+	text := "SET PERSIST enforce_gtid_consistency = ON, gtid_mode = ON: a replica without GTIDs can't connect afterwards"
 	return i.step(text, func(c session, ctx context.Context) error {
 		if err := c.Exec(ctx, "SET PERSIST enforce_gtid_consistency = ON"); err != nil {
 			return err
@@ -237,15 +248,10 @@ func settingsDir(etc string) string {
 // restoreWritable returns a function that makes a restarted server writable again. It returns nil
 // if the server was read-only, or if the daemon will promote it.
 func (i *installer) restoreWritable(server database.Server, p database.Plan, f facts) func(context.Context) error {
-	switch {
-	case p.Managed || f.on("read_only"):
+	if p.Managed || f.on("read_only") {
 		return nil
-	case f.replica == nil:
-		return func(ctx context.Context) error { return server.Open(ctx, false) }
 	}
-	return func(ctx context.Context) error { // a promotion would refuse a replica
-		return i.db.with(ctx, func(c session, _ facts) error { return c.Exec(ctx, "SET GLOBAL read_only = OFF") })
-	}
+	return func(ctx context.Context) error { return server.Open(ctx, false) }
 }
 
 // statements returns a step that runs the statements, if there are any.

@@ -41,7 +41,7 @@ func (in *installer) detach(ctx context.Context, primary bool, promote database.
 		steps = append(steps, promote)
 	}
 	// A promotion sets synchronous_standby_names and makes a slot, so both are undone after it.
-	set, err := c.ownSettings(ctx)
+	set, err := c.resetStatements(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -74,16 +74,22 @@ func (in *installer) detach(ctx context.Context, primary bool, promote database.
 // resetAtDetach are the settings of ALTER SYSTEM that would harm an unmanaged server.
 var resetAtDetach = []string{"synchronous_standby_names", "primary_slot_name", "synchronized_standby_slots", "default_transaction_read_only", "restart_after_crash"}
 
-// ownSettings returns those of them that are set. A slot that solevip didn't create stays in use.
-func (c *session) ownSettings(ctx context.Context) (names []string, err error) {
-	rows, err := c.Rows(ctx, "SELECT name, setting FROM pg_file_settings WHERE sourcefile LIKE "+pgsql.Quote("%/"+datadir.SettingsFile))
+// resetStatements undo those of them that are set. A slot that solevip didn't create stays in use.
+// A standby or slot that another file names, as Patroni's does, may be gone, and stays overridden.
+func (c *session) resetStatements(ctx context.Context) (statements []string, err error) {
+	rows, err := c.Rows(ctx, `SELECT name, setting, name IN ('synchronous_standby_names', 'primary_slot_name')
+		AND EXISTS (SELECT FROM pg_file_settings WHERE lower(name) = f.name AND sourcefile <> f.sourcefile AND setting <> '') AS overrides
+		FROM pg_file_settings AS f WHERE sourcefile LIKE `+pgsql.Quote("%/"+datadir.SettingsFile))
 	for _, r := range rows {
-		foreign := strings.Contains(r["name"], "_slot") && r["setting"] != "" && !strings.HasPrefix(r["setting"], slots.Prefix)
-		if slices.Contains(resetAtDetach, r["name"]) && !foreign {
-			names = append(names, r["name"])
+		switch foreign := strings.Contains(r["name"], "_slot") && r["setting"] != "" && !strings.HasPrefix(r["setting"], slots.Prefix); {
+		case foreign || !slices.Contains(resetAtDetach, r["name"]):
+		case r["overrides"] != "t":
+			statements = append(statements, "ALTER SYSTEM RESET "+r["name"])
+		case r["setting"] != "":
+			statements = append(statements, "ALTER SYSTEM SET "+r["name"]+" = ''")
 		}
 	}
-	return names, err
+	return statements, err
 }
 
 // resetSettings ends synchronous replication. It writes the note first, like
@@ -95,13 +101,9 @@ func (c *session) resetSettings(ctx context.Context) error {
 	if err := c.resumeArchive(ctx); err != nil {
 		return err
 	}
-	names, err := c.ownSettings(ctx)
+	statements, err := c.resetStatements(ctx)
 	if err != nil {
 		return err
-	}
-	var statements []string
-	for _, name := range names {
-		statements = append(statements, "ALTER SYSTEM RESET "+name)
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second) // Ctrl-C must not leave out the reload
 	defer cancel()

@@ -8,9 +8,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/solevip/solevip/database"
 	accounts "github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
@@ -96,7 +98,7 @@ func (in *installer) setup(ctx context.Context, p database.Plan) ([]database.Ste
 	if major, _ := strconv.Atoi(strings.FieldsFunc(f.Settings["server_version"], func(r rune) bool { return r < '0' || r > '9' })[0]); major < 13 {
 		return nil, fmt.Errorf("PostgreSQL %s is too old; 13 or later is needed", f.Settings["server_version"])
 	}
-	if err := settings.CheckFiles(ctx, c); err != nil {
+	if err := cmp.Or(c.refusePatroni(ctx), settings.CheckFiles(ctx, c), c.checkKept(ctx, p)); err != nil {
 		return nil, err
 	}
 	if err := setup.CanReceive(p, in.pg.programs.Needed()); err != nil {
@@ -120,6 +122,19 @@ func (in *installer) setup(ctx context.Context, p database.Plan) ([]database.Ste
 	// A primary gets the drop-in last. Until then it stays writable after an interrupted init,
 	// and its restart keeps the rows of unlogged tables.
 	return slices.Concat(access, in.settingSteps(ctx, p, f), account, dropIn), nil
+}
+
+// checkKept refuses a standby that lacks the replication account, and doesn't stream. By default a
+// standby reconnects every 5 s.
+func (c *session) checkKept(ctx context.Context, p database.Plan) error {
+	if !p.Kept || poll.Briefly(ctx, 6*time.Second, func() (bool, error) {
+		_, missing := pgrole.PasswordInTable(ctx, c)
+		f, err := c.facts(ctx)
+		return missing == nil || f.Receiver["status"] == "streaming", err
+	}) {
+		return nil
+	}
+	return errors.New("this server is not streaming from the primary, so its data can't be kept; check primary_conninfo and the PostgreSQL log")
 }
 
 func (in *installer) accountSteps(ctx context.Context, c *session, p database.Plan) ([]database.Step, error) {

@@ -37,6 +37,9 @@ const (
 	Firewalls Database = "firewalls"
 	// Ansible is no database either. Every machine has ansible-core, and with it Python.
 	Ansible Database = "ansible"
+	// Keepalived and Patroni are extras, from which a pair can migrate. Patroni comes with vip-manager.
+	Keepalived Database = "keepalived"
+	Patroni    Database = "patroni"
 )
 
 // The account of each BMC.
@@ -63,7 +66,7 @@ type Lab struct {
 
 // Available says why machines with that database can't run here, or nil.
 func Available(database Database) error {
-	if !slices.Contains([]Database{None, MariaDB, MySQL, PostgreSQL, Firewalls, Ansible}, database) {
+	if !slices.Contains([]Database{None, MariaDB, MySQL, PostgreSQL, Firewalls, Ansible, Keepalived, Patroni}, database) {
 		return fmt.Errorf("database %q: there are mariadb, mysql and postgresql", database)
 	}
 	if err := rights.NetNamespaces(); err != nil {

@@ -1,7 +1,9 @@
 package mysqlbase
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"net/netip"
@@ -156,4 +158,26 @@ func (c *Session) DoUninterrupted(ctx context.Context, statements ...string) err
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 	defer cancel()
 	return c.Do(ctx, statements...)
+}
+
+// CheckSource refuses a setup that doesn't fit the server's own replication. Status is its row of
+// SHOW REPLICA STATUS, or nil.
+func (c *Session) CheckSource(ctx context.Context, p database.Plan, status map[string]string, writable bool) error {
+	source := column(status, "source_host")
+	if p.Data && !p.Managed && writable && status != nil { // its promotion would disconnect the clients, and drop the source
+		return fmt.Errorf("this server is writable and also a replica of %s, as in a dual-master pair; if it is to be the primary, make %[1]s read-only, "+
+			"let this server catch up, and run STOP REPLICA; RESET REPLICA ALL here (see docs/migrating.md)", source)
+	}
+	if !p.Kept {
+		return nil
+	}
+	switch _, err := c.Password(ctx); {
+	case !errors.Is(err, database.ErrNotSetUp): // with the account, the daemon connects the server
+		return err
+	case status == nil:
+		return errors.New("this server is not a replica, so its data can't be kept")
+	case cmp.Or(status["replica_io_running"], status["slave_io_running"]) == "No", cmp.Or(status["replica_sql_running"], status["slave_sql_running"]) == "No", status["last_io_errno"] == "1045":
+		return fmt.Errorf("replication from %s is not running, so this server's data can't be kept: %s", source, cmp.Or(status["last_sql_error"], status["last_io_error"], "run START REPLICA"))
+	}
+	return nil
 }

@@ -82,15 +82,17 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 	} else if err != nil {
 		return Plan{}, hint.With(err, "nothing was changed; the server and solevip must both run: see solevip db status")
 	}
+	if err := i.checkOwnReplication(ctx, g.Database); err != nil {
+		return Plan{}, err
+	}
 	d, p := i.afterFollowing(ctx, g.Database), i.For
 	if err := i.mayAttach(d); err != nil {
 		return Plan{}, err
 	}
 	p.Managed, p.Data = d.Writer != "" && d.DetachedBy == "", d.Writer == "" || d.Writer == p.Node
 	vouches := !p.Data && i.Vouch != nil && !i.hasCopy(d)
-	if vouches && !i.follows(d) {
-		return Plan{}, hint.With(fmt.Errorf("this server doesn't replicate from %s, so its data can't be kept: %s", d.Writer, cmp.Or(d.Server.Extra, d.Server.Failed, d.Server.Doing)),
-			"nothing was changed; without --keep-data the server is rebuilt from the primary")
+	if vouches && (!i.follows(d) || d.Server.Extra != "") {
+		return Plan{}, notKept(d)
 	}
 	p.Replaced = !p.Data && !i.hasCopy(d) && !vouches
 	plan := Plan{Node: p.Node, Writer: d.Writer, Next: nextStep(p, d), group: p.Group, explains: -1}
@@ -240,7 +242,7 @@ func (i Init) follows(d *api.Database) bool { return d.Server.LagMS >= 0 }
 // data are to be kept gets more attempts: its own replication has to bring it the account first.
 func (i Init) afterFollowing(ctx context.Context, d *api.Database) *api.Database {
 	untried := func() bool {
-		failed := d.Server.Extra != "" || d.Server.Failed != "" && i.Vouch == nil
+		failed := d.Server.Extra != "" || d.Server.Failed != "" && (i.Vouch == nil || !d.Server.NotSetUp)
 		return d.Writer != "" && d.Writer != i.For.Node && d.DetachedBy == "" && !i.hasCopy(d) && !i.follows(d) && !failed
 	}
 	if !untried() {

@@ -1,6 +1,7 @@
 package dbinit
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -25,6 +26,8 @@ type node struct {
 	overloaded, missesLook                              bool          // an overloaded one misses the look after it has listed its databases
 	copying                                             time.Duration // how long a copy takes
 	writer                                              string
+	failed, errant                                      string // of the daemon's attempt to replicate
+	broken                                              error  // why the server's own replication has stopped
 	entrust                                             func(*node) error
 	plan                                                database.Plan
 }
@@ -39,8 +42,9 @@ func (n *node) Status(context.Context) (api.Status, error) {
 	if n.follows > 0 && n.is(n.follows) {
 		d.Server.LagMS = 0
 	} else if n.keep {
-		d.Server.Failed = database.ErrNotSetUp.Error()
+		d.Server.Failed, d.Server.NotSetUp = cmp.Or(n.failed, database.ErrNotSetUp.Error()), n.failed == ""
 	}
+	d.Server.Extra = n.errant
 	d.Nodes = []api.DatabaseNode{{Node: "db1", MayTakeOver: n.partner, Untrusted: n.untrusted}, {Node: "db2", MayTakeOver: true}}
 	if done := uint64(time.Since(n.began) / time.Second); n.copying > 0 {
 		d.Server.Copying = api.Copying{Phase: "receiving", Bytes: done << 30, TotalBytes: 5 << 40, BytesPerSecond: 1 << 30, LeftMS: 61000}
@@ -96,6 +100,9 @@ func (n *node) state() database.State {
 func (n *node) Setup(ctx context.Context, p database.Plan) ([]database.Step, error) {
 	if n.plan = p; !n.Look(ctx).Up {
 		return nil, errors.New("no such socket")
+	}
+	if p.Kept && n.broken != nil {
+		return nil, n.broken
 	}
 	if n.restartsInVain {
 		return []database.Step{with(n.step("restart", 0, nil), func(s *database.Step) { s.Whole = true })}, nil

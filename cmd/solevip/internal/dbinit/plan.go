@@ -71,7 +71,7 @@ func (i Init) inspect(ctx context.Context, plan *Plan, p database.Plan, d *api.D
 		case !state.Up:
 			plan.Warnings = append(plan.Warnings, "whether this server is a replica could not be read; if another node is the primary, run solevip db init there first")
 		case !state.Writable || state.Lag >= 0:
-			plan.Warnings = append(plan.Warnings, "this server is read-only or a replica; if another node is the primary, run solevip db init there first")
+			plan.Warnings = append(plan.Warnings, "this server is read-only or a replica, and its promotion ends any replication into it; if another node is the primary, run solevip db init there first")
 		}
 		return
 	}

@@ -18,7 +18,8 @@ import (
 func (i Init) record() database.Step {
 	self := i.For.Node
 	request := api.EntrustRequest{Group: i.For.Group, To: self, First: true, Operator: i.Operator, Reason: "db init"}
-	text := fmt.Sprintf("record %s as the primary of %s; from then on solevip promotes and demotes its server", self, i.For.Group)
+	text := fmt.Sprintf("record %s as the primary of %s; from then on solevip promotes and demotes its server; "+
+		"writable servers on other members become read-only and disconnect their clients; commits are asynchronous until a standby is set up", self, i.For.Group)
 	step := waiting(text, readyWithin, func(ctx context.Context) error {
 		switch _, g, err := i.status(ctx); {
 		case err != nil:
@@ -94,16 +95,6 @@ func (i Init) replace(plan Plan) database.Step {
 			return err
 		},
 	}
-}
-
-// vouch is the step that has the ledger trust this replica's data. It waits for a server that an
-// earlier step has restarted.
-func (i Init) vouch(writer string) database.Step {
-	text := fmt.Sprintf("keep the data of this server, on your word that it is identical to the data on %s; "+
-		"solevip compares nothing, and a row that is missing here is lost at a failover", writer)
-	return waiting(text, readyWithin, func(ctx context.Context) error {
-		return i.Vouch(ctx, api.VouchRequest{Group: i.For.Group, Operator: i.Operator})
-	})
 }
 
 // checkRestarts has a restart fail if the server needs another one after it. Otherwise each run

@@ -128,11 +128,20 @@ func Limit(data datadir.Dir) uint64 {
 
 // Problems reports slots that can fill the disk.
 func Problems(ctx context.Context, c pgsql.Querier, f replstate.Facts) ([]database.Problem, error) {
-	slots, err := c.Rows(ctx, "SELECT slot_name AS name FROM pg_replication_slots WHERE NOT temporary ORDER BY 1")
+	slots, err := c.Rows(ctx, `SELECT slot_name AS name, slot_type = 'physical' AND NOT active AND restart_lsn IS NOT NULL AS idle
+		FROM pg_replication_slots WHERE NOT temporary ORDER BY 1`)
 	if err != nil {
 		return nil, err
 	}
 	var out []database.Problem
+	for _, r := range slots {
+		if r["idle"] == "t" && !strings.HasPrefix(r["name"], Prefix) {
+			out = append(out, database.Problem{
+				Code: problem.SlotKeepsLog, Text: "the inactive replication slot " + r["name"] + " retains WAL",
+				Remedy: "if nothing needs it: SELECT pg_drop_replication_slot(" + pgsql.Quote(r["name"]) + ")",
+			})
+		}
+	}
 	if len(slots) > 0 && f.Settings["max_slot_wal_keep_size"] == "-1" {
 		var names []string
 		for _, r := range slots {

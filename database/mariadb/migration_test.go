@@ -1,0 +1,21 @@
+//go:build linux
+
+package mariadb
+
+import (
+	"testing"
+
+	"github.com/solevip/solevip/test/tier"
+)
+
+// A replica that applies while it is compared is ahead of any earlier reading of the primary.
+func TestRunningReplicaIsNotErrant(t *testing.T) {
+	tier.Long(t)
+	a, b := newPair(t)
+	defer a.shop(4).stop()
+	for range 20 {
+		b.do("STOP SLAVE", "CHANGE MASTER TO MASTER_USE_GTID = current_pos", "START SLAVE")
+		b.await("it replicates", func() bool { return b.look().Connected })
+		must(t, b.Follow(b.ctx(), a.peer, true))
+	}
+}
