@@ -24,23 +24,36 @@ const (
 
 // client is the application. It writes numbered rows through the address, from the machine client.
 type client struct {
-	stop func() // returns when the last write has ended
+	stop      func() // returns when the last write has ended
+	statement string // with a verb for the row's number
 
 	mu           sync.Mutex
 	sent         int // the number of the newest row
 	acknowledged []int
 	lastError    error
+	noticed      disturbance
+}
+
+// disturbance is what a client has noticed.
+type disturbance struct {
+	errors  int
+	longest time.Duration // of its statements
 }
 
 func startClient(lab *nspawn.Lab, e engine) *client {
+	return startRepeating(lab, e, "insert into t values (%d)")
+}
+
+func startRepeating(lab *nspawn.Lab, e engine, statement string) *client {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	c := &client{stop: func() { cancel(); running.Wait() }}
+	c := &client{statement: statement, stop: func() { cancel(); running.Wait() }}
 	running.Go(func() {
 		for ; ctx.Err() == nil; time.Sleep(4 * writePause) {
 			err := c.writeUntilError(ctx, e, dialerIn(lab.Namespace(nspawn.Client)))
 			c.mu.Lock()
 			c.lastError = err
+			c.noticed.errors++
 			c.mu.Unlock()
 		}
 	})
@@ -69,12 +82,14 @@ func (c *client) write(ctx context.Context, s session) error {
 	c.sent++
 	row := c.sent
 	c.mu.Unlock()
-	if err := s.execute(ctx, fmt.Sprintf("insert into t values (%d)", row)); err != nil {
+	began := time.Now()
+	if err := s.execute(ctx, fmt.Sprintf(c.statement, row)); err != nil {
 		return err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.acknowledged = append(c.acknowledged, row)
+	c.noticed.longest = max(c.noticed.longest, time.Since(began))
 	return nil
 }
 
@@ -83,6 +98,14 @@ func (c *client) progress() (sent int, acknowledged []int, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.sent, slices.Clone(c.acknowledged), c.lastError
+}
+
+// takeDisturbance returns what the client has noticed since the last call.
+func (c *client) takeDisturbance() (d disturbance) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	d, c.noticed = c.noticed, disturbance{}
+	return d
 }
 
 // dialerIn makes its sockets in a network namespace.

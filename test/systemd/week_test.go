@@ -21,6 +21,9 @@ import (
 type week struct {
 	*site
 	disks string // has a mount point for each node
+	load  workload
+
+	mayPage bool // the present step has an outage, or ends the protection for long
 }
 
 // TestAnOrdinaryWeek plays routine events with the file that init wrote. After each one a failover
@@ -34,6 +37,11 @@ func TestAnOrdinaryWeek(t *testing.T) {
 			t.Parallel()
 			w := &week{disks: mountDisks(t)}
 			w.site = newSite(t, e)
+			t.Cleanup(func() {
+				if w.load.reader != nil {
+					w.load.reader.stop()
+				}
+			})
 			for _, step := range []struct {
 				name string
 				do   func()
@@ -42,6 +50,9 @@ func TestAnOrdinaryWeek(t *testing.T) {
 				{"snapshot of each disk", w.snapshotEach},
 				{"snapshot of all disks", func() { w.snapshot(8*time.Second, nodes...) }},
 				{"bulk load", w.bulkLoad},
+				{"work on the standby", w.withDatabase(w.workOnStandby)},
+				{"alter a table", w.withDatabase(w.alterTable)},
+				{"restart while the standby lags", w.withDatabase(w.restartWhileStandbyLags)},
 				{"reboot of the switch", w.rebootSwitch},
 				{"reboot of each node", w.rebootEach},
 				{"load a dump", w.loadDump},
@@ -51,12 +62,34 @@ func TestAnOrdinaryWeek(t *testing.T) {
 				{"off and on, the backup last", w.offAndOnBackupLast},
 				{"off and on, all at once", w.offAndOnAtOnce},
 			} {
-				if !t.Run(step.name, func(t *testing.T) { w.play(t, func(*site) { step.do(); w.settled() }) }) {
+				if step.do != nil && !t.Run(step.name, func(t *testing.T) { w.play(t, func(*site) { w.do(step.do) }) }) {
 					return
 				}
 			}
 		})
 	}
+}
+
+// do plays a step, and checks what must hold after each.
+func (w *week) do(step func()) {
+	w.mayPage = false
+	step()
+	w.settled()
+	if w.engine.kind == nspawn.None {
+		return
+	}
+	w.checkWorkload()
+	if pages := w.takePages(); pages != "" && !w.mayPage {
+		w.t.Errorf("an operator was paged:\n%s", pages)
+	}
+}
+
+// withDatabase leaves a step out of the week of a group that has only services.
+func (w *week) withDatabase(step func()) func() {
+	if w.engine.kind == nspawn.None {
+		return nil
+	}
+	return step
 }
 
 // onHost runs a shell script outside of the machines. Its arguments begin at $0.
@@ -96,6 +129,8 @@ func (w *week) setUp() {
 		w.adoptShop()
 	} else {
 		w.protectDatabase()
+		w.installPager()
+		w.startWorkload()
 	}
 }
 
@@ -145,6 +180,7 @@ func (w *week) snapshot(long time.Duration, machines ...string) {
 
 // rebootSwitch brings the holder's port up late, as spanning tree may.
 func (w *week) rebootSwitch() {
+	w.mayPage = true
 	before := w.settled()
 	for _, node := range []string{"arb", before.backup, before.holder} {
 		w.must(w.lab.Unplug(node))
@@ -209,6 +245,7 @@ func (w *week) offAndOnAtOnce() {
 // shutDown does what a UPS's agent does on each machine.
 func (w *week) shutDown(machines ...string) {
 	w.t.Helper()
+	w.mayPage = true
 	began := time.Now()
 	w.must(w.onAll(machines, "systemd-run --no-block --on-active=1 --timer-property=AccuracySec=1ms systemctl poweroff"))
 	w.await("the machines are off", func() error {

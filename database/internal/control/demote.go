@@ -33,7 +33,7 @@ func (m *Machine) demotionMethod(e DemotionBegan) Method {
 	switch s := m.server; {
 	case m.role.neverWritable && e.Stopped: // the group came during its shutdown, which must finish
 		return LeaveAsIs
-	case m.role.neverWritable && s.Replay.Pending && !s.Writable && m.ledger.isStandby():
+	case m.role.neverWritable && m.hasBacklog() && !s.Writable && m.ledger.isStandby():
 		return LeaveAsIs // a demotion could wait behind replay, and end in a kill
 	case m.failover.decided: // otherwise it could finish commits that the standby lacks
 		return Kill

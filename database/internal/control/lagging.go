@@ -27,6 +27,11 @@ const (
 // ErrStandbyLags refuses the switchover that precedes a stop, since the stop may be part of a restart.
 var ErrStandbyLags = errors.New("the standby is far behind, and takes over only if it catches up before this server is back")
 
+// hasBacklog also counts heartbeats, because a replay process that hangs may look idle.
+func (m *Machine) hasBacklog() bool {
+	return m.server.Replay.Pending || m.replica.Received > m.replica.Applied.Number
+}
+
 // lags reports whether the last check found a backlog that would delay this replica's promotion.
 func (m *Machine) lags() bool {
 	s, r := m.server, m.replica
@@ -34,7 +39,7 @@ func (m *Machine) lags() bool {
 		return m.ledger.Heartbeat.Number > r.Applied.Number+uint64(limit/proof.Every)
 	}
 	switch {
-	case !s.Replay.Pending:
+	case !m.hasBacklog():
 		return false
 	case r.blockedAt != 0 && s.at-r.blockedAt < LagLimit: // as in [proof.Side.CatchesUp]
 		return !s.Replay.SmallBacklog && behind(proof.CatchUpTime)

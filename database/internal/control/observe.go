@@ -62,9 +62,9 @@ func (m *Machine) observe(now time.Duration, e Observed) {
 	o.number, o.began, o.at, o.serial = e.number, e.began, now, e.ledger.Data.Serial
 	o.copyID = cmp.Or(s.Copy, o.copyID)
 
-	since(&m.replica.stuckSince, now, s.Replay.Pending && s.Position == o.lastUp.Position)
-	m.noteProgress(now, s)
 	m.replica.note(now, s, e.Reading)
+	since(&m.replica.stuckSince, now, m.hasBacklog() && s.Position == o.lastUp.Position)
+	m.noteProgress(now, s)
 	m.noteTrust(now, s)
 	m.noteHeartbeat(now, s)
 	m.standby.waits.note(now, s, m.heartbeat.runningFor(now))
