@@ -322,11 +322,12 @@ func (s *stepper) tendDatabase(now time.Duration, g *group) {
 	}
 	cl := s.cluster(now)
 	is := g.snapshot(cl)
-	g.db.proof.Note(now, status.DatabaseCase(cl, is))
+	known := status.DatabaseCase(cl, is)
+	g.db.proof.Note(now, known)
 	if g.keeper == nil {
 		return
 	}
-	if in := cl.Record.Groups[is.LedgerName]; in.Data.Partner != "" || in.Holder.IsZero() {
+	if in := cl.Record.Groups[is.LedgerName]; in.Data.Partner != "" || in.Holder.IsZero() || known.AwayOnPurpose() {
 		g.db.aloneSince = never - proof.PairingTime
 	} else {
 		g.db.aloneSince = min(g.db.aloneSince, now)

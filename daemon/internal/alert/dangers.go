@@ -110,6 +110,8 @@ func ServerDownAt(previous, now time.Duration, r database.Report) time.Duration 
 	switch {
 	case r.At == 0 || r.Up || r.LockedOut:
 		return sysclock.Never
+	case !r.Serves && (r.Stop.Ordered || r.Copying.Phase != ""): // the verdict reports planned work that lasts
+		return sysclock.Never
 	case r.Serves && !r.Stop.Ordered:
 		return min(previous, now)
 	default:
@@ -139,8 +141,6 @@ func databaseDangers(cl *snapshot.Cluster, g *snapshot.Group, r database.Report,
 	}
 	switch {
 	case r.At == 0 || !in.Data.Known(): // db init may restart the server
-	case !r.Up && in.Data.Writer != cl.Self && (r.Stop.Ordered || r.Copying.Phase != ""):
-		kind = unprovedKind // planned work on a replica; the primary warns if it lasts
 	case !r.Up && cl.Now >= g.Server.DownAt:
 		kind = serverDownKind
 	case !r.Up || r.Stop.Ordered:

@@ -3,6 +3,7 @@ package proof
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -43,6 +44,14 @@ func (c Case) group() arbiter.Group { return c.Record.Groups[c.Group] }
 func (c Case) gone(node string) bool {
 	n, known := c.Record.Nodes[node]
 	return !known || n.Fenced || !c.Alive(node)
+}
+
+// AwayOnPurpose reports whether every replica is stopped or being rebuilt, so that a primary without
+// a standby is no surprise.
+func (c Case) AwayOnPurpose() bool {
+	return len(c.Members) > 1 && !slices.ContainsFunc(c.Members, func(node string) bool {
+		return node != c.group().Data.Writer && !c.Side(node).Leaves() && !c.Side(node).rebuilding()
+	})
 }
 
 // held reports whether a node that still beats has the group's addresses up.
