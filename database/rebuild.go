@@ -107,8 +107,15 @@ func (k *Keeper) rebuild(ctx context.Context, began *control.Standing, replace f
 	err := k.withPrograms(ctx, func(ctx context.Context) error {
 		ctx, end := gauge.Guarded(ctx)
 		defer end()
+		ctx, stop := cancelWhen(ctx, control.CheckEvery/10, func() error { // a promotion waits for this lane
+			if m := k.view(); m.In(control.Promotion) && !m.In(control.Withdrawal) {
+				return errMustTakeOver
+			}
+			return nil
+		})
+		defer stop()
 		defer k.record(control.Ended{Phase: control.Withdrawal})
-		return replace(runner.BeforeStop(ctx, func() { k.withdraw(ctx) }))
+		return replace(runner.BeforeStop(ctx, func() error { return k.withdraw(ctx) }))
 	})
 	if err != nil {
 		return k.keepQuote(err)
@@ -118,11 +125,17 @@ func (k *Keeper) rebuild(ctx context.Context, began *control.Standing, replace f
 
 // withdraw announces a stop of this replica, and waits until commits no longer depend on it. A rebuild
 // does that only after the transfer, so that the standby can take over until then.
-func (k *Keeper) withdraw(ctx context.Context) {
+func (k *Keeper) withdraw(ctx context.Context) error {
 	k.record(control.Began{Phase: control.Withdrawal})
 	k.checkNow.send()
-	poll.Briefly(ctx, control.LeastTolerance, func() (bool, error) { return !k.view().AwaitsDrop(), nil })
+	poll.Briefly(context.WithoutCancel(ctx), control.LeastTolerance, func() (bool, error) { return !k.view().AwaitsDrop(), nil })
+	if k.view().MustTakeOver() {
+		return errMustTakeOver
+	}
+	return nil
 }
+
+var errMustTakeOver = errors.New("the primary has failed, so this standby keeps its data")
 
 // CheckRebuild returns the error with which [Keeper.RebuildFrom], or for a backup [Keeper.Restore],
 // would refuse before the transfer. It changes nothing. The directory is "" if it is unknown.

@@ -42,6 +42,11 @@ func (k *Keeper) perform(ctx context.Context, step control.Step, log *slog.Logge
 	switch step {
 	case control.Start:
 		log.Info("starting the database server")
+		if g.Data.Writer == g.Self { // crash recovery may take long, and a failover cancels it
+			var end context.CancelFunc
+			ctx, end = gauge.Patient(ctx)
+			defer end()
+		}
 		return "start the database server", k.withPrograms(ctx, k.start)
 	case control.MakeReadOnly:
 		log.Warn("demoting the database server")
@@ -86,6 +91,12 @@ func (k *Keeper) perform(ctx context.Context, step control.Step, log *slog.Logge
 	case control.Follow:
 		log.Info("starting or resuming replication from the primary", "writer", m.Primary().Node)
 		return "start replication from the primary", k.withPrograms(ctx, func(ctx context.Context) error { return k.follow(ctx, m) })
+	case control.Unblock:
+		log.Warn("resuming replay, so that this standby can take over")
+		if _, err = k.o.Server.Complete(ctx); ctx.Err() != nil { // replay goes on without this step
+			err = nil
+		}
+		return "resume replay", err
 	case control.Rebuild:
 		log.Warn("rebuilding this replica from the primary", "writer", g.Data.Writer)
 		return "rebuild this replica", k.withPrograms(ctx, func(ctx context.Context) error { return k.rebuildByItself(ctx, m) })

@@ -176,7 +176,9 @@ func (s *seeder) prepareExchange(ctx context.Context, swap local.Exchange) error
 		}
 	}
 	if s.pg.runs() {
-		runner.AnnounceStop(ctx)
+		if err := runner.AnnounceStop(ctx); err != nil {
+			return err
+		}
 		if err := s.process.stop(ctx); err != nil {
 			return err
 		}

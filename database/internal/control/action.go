@@ -102,6 +102,7 @@ const (
 	DropStandby  Step = "go-alone" // in the ledger first, then on the server
 	AddStandby   Step = "pair"     // on the server first, then in the ledger
 	Follow       Step = "follow"
+	Unblock      Step = "unblock"  // replay, as a promotion would
 	DisableSync  Step = "unpair"   // the database is detached
 	EnableSync   Step = "wait"     // with alone_after: never, commits wait even without a standby
 	Distrust     Step = "distrust" // a copy may have missed writes
@@ -115,7 +116,7 @@ func (s Step) isMinor() bool { return s == RegisterCopy || s == Fix }
 
 // Limit is how long a step may go without progress.
 func (s Step) Limit() time.Duration {
-	if s.isMinor() {
+	if s.isMinor() || s == Unblock {
 		return minorPause
 	}
 	return 30 * time.Second

@@ -113,7 +113,7 @@ func (m *Machine) mustFailOver(now time.Duration) bool {
 		return true
 	case c == unresponsive && m.stall.unwitnessed != 0 && now-m.stall.unwitnessed < m.DownAfter:
 		return false
-	case c == unresponsive && !m.server.lastUp.Up && g.standbyLags():
+	case c == unresponsive && !m.server.lastUp.Up && g.standbyReplays():
 		return false // it is starting
 	case c == dead || c == unresponsive:
 		return tooLong && g.standbyIsAble()

@@ -14,7 +14,7 @@ import (
 // primary, or goes back to it, for as long as the standby lags. Then failover.go applies as usual.
 //
 // The standby keeps the group while the primary's node is away or unfit, and for [deferralPause] after
-// that node has failed its turn. Only a promotion ends the sessions that block replay.
+// that node has failed its turn.
 
 const (
 	// LagLimit is how long one transaction's replay may take until the standby counts as lagging.
@@ -30,6 +30,20 @@ var ErrStandbyLags = errors.New("the standby is far behind, and takes over only 
 // hasBacklog also counts heartbeats, because a replay process that hangs may look idle.
 func (m *Machine) hasBacklog() bool {
 	return m.server.Replay.Pending || m.replica.Received > m.replica.Applied.Number
+}
+
+// noteBacklog must precede [Machine.noteProgress]. A missed check is no sign of progress.
+func (m *Machine) noteBacklog(now time.Duration) {
+	if s, primary := m.server, m.ledger.side(m.ledger.Data.Writer); s.Up {
+		since(&m.replica.stuckSince, now, m.hasBacklog() && s.Position == s.lastUp.Position)
+		since(&m.replica.orphanedSince, now, !s.Connected && primary.Reports && !primary.Up)
+	}
+}
+
+// mustUnblock reports whether a session or a pause keeps this standby from catching up during an outage.
+func (m *Machine) mustUnblock(now time.Duration) bool {
+	s, orphaned := m.server, m.replica.orphanedSince
+	return m.ledger.isStandby() && m.lags() && (s.Unsure != "" || s.Replay.Blocked != "") && orphaned != 0 && now-orphaned >= m.Tolerance()
 }
 
 // lags reports whether the last check found a backlog that would delay this replica's promotion.
@@ -48,6 +62,12 @@ func (m *Machine) lags() bool {
 }
 
 func (g Standing) standbyLags() bool { return g.side(g.Data.Partner).Lagging }
+
+// standbyReplays also covers a standby whose daemon has not watched it for long enough to report lag.
+func (g Standing) standbyReplays() bool {
+	s := g.side(g.Data.Partner)
+	return s.Lagging || s.Received > s.Applied && s.ReplayBlocked == ""
+}
 
 // deferral says that this standby leaves the group to the last primary.
 type deferral struct {

@@ -63,11 +63,14 @@ func (m *Machine) observe(now time.Duration, e Observed) {
 	o.copyID = cmp.Or(s.Copy, o.copyID)
 
 	m.replica.note(now, s, e.Reading)
-	since(&m.replica.stuckSince, now, m.hasBacklog() && s.Position == o.lastUp.Position)
+	m.noteBacklog(now)
 	m.noteProgress(now, s)
 	m.noteTrust(now, s)
 	m.noteHeartbeat(now, s)
 	m.standby.waits.note(now, s, m.heartbeat.runningFor(now))
+	if s.Up && m.steps.last == Start { // no back-off may keep a server waiting that has started after all
+		m.steps.failures = 0
+	}
 	since(&o.downSince, now, !s.Up)
 	if m.onlyMissesChecks(now) { // safe, because a promotion reads the incarnation again
 		o.Life = o.lastUp.Life

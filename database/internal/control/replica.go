@@ -27,11 +27,12 @@ type Reading struct {
 // replica is what the machine remembers while the server follows another.
 type replica struct {
 	Reading
-	appliedAt  time.Duration // when Applied was first read
-	undated    bool          // the check before that read none, so it may have been applied long ago
-	advanced   time.Duration // when it last received or applied anything
-	stuckSince time.Duration // since when it has had something to replay, and has not moved
-	blockedAt  time.Duration // when a check last found replay blocked
+	appliedAt     time.Duration // when Applied was first read
+	undated       bool          // the check before that read none, so it may have been applied long ago
+	advanced      time.Duration // when it last received or applied anything
+	stuckSince    time.Duration // since when it has had something to replay, and has not moved
+	orphanedSince time.Duration // since when it is disconnected from a primary that is down
+	blockedAt     time.Duration // when a check last found replay blocked
 	following
 }
 
@@ -74,6 +75,8 @@ func (m *Machine) chooseAsReplica(now time.Duration) (Step, string) {
 	switch {
 	case !known:
 		return nothing, g.Data.Writer + " was the last primary, but isn't in this node's configuration"
+	case m.mustUnblock(now):
+		return Unblock, "replay is blocked, and the database server of " + primary.Node + " is down"
 	case !g.Holds || !present || g.side(primary.Node).Lacks != "":
 		return nothing, "waiting for " + primary.Node + ", the last primary, to be available again, or for a failover"
 	case !follows:

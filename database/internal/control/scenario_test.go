@@ -113,7 +113,7 @@ var (
 	stepNames = map[Step]string{
 		Start: "start", MakeReadOnly: "make-read-only", PromoteAgain: "promote-again", DropStandby: "drop-standby",
 		AddStandby: "add-standby", Follow: "follow", DisableSync: "disable-sync", EnableSync: "enable-sync",
-		Distrust: "distrust", RegisterCopy: "register-copy", Fix: "fix", Rebuild: "rebuild",
+		Distrust: "distrust", RegisterCopy: "register-copy", Fix: "fix", Unblock: "unblock", Rebuild: "rebuild",
 	}
 )
 

@@ -118,6 +118,13 @@ func (m *Machine) AwaitsDrop() bool {
 	return waits && primary.Open && g.Holds && !m.Never && !g.CutOff
 }
 
+// MustTakeOver reports whether this standby may have the only copy of acknowledged commits that is left.
+func (m *Machine) MustTakeOver() bool {
+	g := m.ledger
+	primary, _ := g.member(g.Data.Writer)
+	return g.isStandby() && (!g.Holds || !primary.Alive || g.side(primary.Node).Ails())
+}
+
 // DropNeedsDiskTest reports whether the primary's disks must take a write before the standby is
 // dropped. One that may lack writes is dropped whatever they do.
 func (m *Machine) DropNeedsDiskTest() bool { return !m.standby.breached && m.ledger.hasIntactStandby() }

@@ -46,7 +46,9 @@ func (h *Host) replace(ctx context.Context, server database.Server, swap local.E
 	gauge.Wait(ctx, "stopping the server and replacing its data directory")
 	keep := !needless(ctx)
 	if h.Find() != (local.Process{}) {
-		runner.AnnounceStop(ctx)
+		if err := runner.AnnounceStop(ctx); err != nil {
+			return errors.Join(err, swap.Discard())
+		}
 		if err := h.Stop(ctx); err != nil {
 			return errors.Join(err, swap.Discard())
 		}
