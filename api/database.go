@@ -55,7 +55,7 @@ func (g Group) Data() string {
 	case d.DetachedBy != "":
 		return g.detached()
 	case d.node(d.Writer).Outdated:
-		return fmt.Sprintf("nobody writes; %s. Restore the newest data, or: solevip db accept-loss %s --to NODE --reason TEXT", d.node(d.Writer).Why, g.Name)
+		return fmt.Sprintf("nobody writes; %s. Restore the newest data, or finish any recovery and run: solevip db accept-loss %s --to NODE --reason TEXT", d.node(d.Writer).Why, g.Name)
 	case !g.Held && g.Verdict.State == StateUnknown && g.Verdict.Cause.Code == problem.NoQuorum:
 		return fmt.Sprintf("%s wrote last, as far as this node knows without a quorum", d.Writer)
 	case !g.Held && !g.UpInPart() || g.Holder != d.Writer:

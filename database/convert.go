@@ -15,7 +15,7 @@ func (s State) forMachine() dbstate.State {
 		Up: s.Up, Writable: s.Writable, LockedOut: s.LockedOut, Hangs: s.Hangs, Exiting: s.Exiting, Waits: s.Waits, Waiting: s.Waiting,
 		Source: s.Source, Connected: s.Connected, Applying: s.Applying, Acknowledges: s.Acknowledges, Renamed: s.Renamed, Lag: s.Lag,
 		Life: s.Life, Copy: s.Copy, Position: s.Position, Received: s.Received, Commits: s.Commits, Log: s.Log, Version: s.Version, Tables: s.Tables,
-		Unsure: s.Unsure, FullDisk: s.FullDisk, Backup: s.Backup, Answering: s.Answering, Acks: s.Acks, Due: s.Due,
+		Unsure: s.Unsure, FullDisk: s.FullDisk, Backup: s.Backup, Answering: s.Answering, Acks: s.Acks, Due: s.Due, Recovery: s.Recovery,
 		Replay: dbstate.Replay(s.Replay), Process: dbstate.Process(s.Process), Stall: dbstate.Stall{On: dbstate.Obstacle(s.Stall.On), Detail: s.Stall.Detail},
 	}
 	for _, p := range s.Problems {
@@ -29,7 +29,7 @@ func stateOf(s dbstate.State) State {
 		Up: s.Up, Writable: s.Writable, LockedOut: s.LockedOut, Hangs: s.Hangs, Exiting: s.Exiting, Waits: s.Waits, Waiting: s.Waiting,
 		Source: s.Source, Connected: s.Connected, Applying: s.Applying, Acknowledges: s.Acknowledges, Renamed: s.Renamed, Lag: s.Lag,
 		Life: s.Life, Copy: s.Copy, Position: s.Position, Received: s.Received, Commits: s.Commits, Log: s.Log, Version: s.Version, Tables: s.Tables,
-		Unsure: s.Unsure, FullDisk: s.FullDisk, Backup: s.Backup, Answering: s.Answering, Acks: s.Acks, Due: s.Due,
+		Unsure: s.Unsure, FullDisk: s.FullDisk, Backup: s.Backup, Answering: s.Answering, Acks: s.Acks, Due: s.Due, Recovery: s.Recovery,
 		Replay: Replay(s.Replay), Process: Process(s.Process), Stall: Stall{On: Obstacle(s.Stall.On), Detail: s.Stall.Detail},
 	}
 	for _, p := range s.Problems {

@@ -81,6 +81,9 @@ func (k *Keeper) makeWritable(ctx context.Context, epoch uint64) error {
 // applyReceived makes the server read-only, so it spares the writable server that db init named. That
 // one has everything, and has clients.
 func (k *Keeper) applyReceived(ctx context.Context) (State, error) {
+	if why := k.view().WhyRecoveryWaits(); why != "" {
+		return State{}, errors.New(why)
+	}
 	if k.view().Adopts() {
 		if s := k.checkPatiently(ctx); s.Writable && !s.Source.IsValid() {
 			return s, nil

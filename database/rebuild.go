@@ -206,6 +206,12 @@ func (k *Keeper) Vouch(ctx context.Context) error {
 	}
 	defer k.release()
 	s := k.check(ctx)
+	if m := k.view(); m.ReplicatesOnlyIfVouched() && m.WhyNoCopy() == nil {
+		if err := k.withPrograms(ctx, func(ctx context.Context) error { return k.follow(ctx, m) }); err != nil {
+			return k.keepQuote(err)
+		}
+		s = k.check(ctx)
+	}
 	if err := k.view().WhyNotVouch(s.forMachine()); err != nil {
 		return err
 	}

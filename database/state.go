@@ -22,6 +22,8 @@ type State struct {
 	// Copy identifies this copy of the data: one word that stays through restarts and rewinds, and
 	// changes when the files are replaced or restored. It is "" where that isn't known.
 	Copy string
+	// Recovery is set during an operator's point-in-time recovery, which Complete ends.
+	Recovery dbstate.Recovery
 	// Position is the end of its log, in the server's notation.
 	Position string
 	// Received changes whenever a replica receives something, also while it applies nothing.

@@ -219,7 +219,7 @@ func parentOf(path string) Exchange { return Exchange{Data: filepath.Dir(filepat
 // moveTo renames an entry of the directory into another folder.
 func (e Exchange) moveTo(path string, to *os.Root, as string) error {
 	return e.at(path, func(from *os.Root, name string) error {
-		old, err := from.Open(".")
+		old, err := openIn(from, filepath.Dir(name))
 		if err != nil {
 			return err
 		}
@@ -229,7 +229,7 @@ func (e Exchange) moveTo(path string, to *os.Root, as string) error {
 			return err
 		}
 		defer next.Close()
-		if err := renameAt(old, name, next, as); err != nil {
+		if err := renameAt(old, filepath.Base(name), next, as); err != nil {
 			return err
 		}
 		return errors.Join(next.Sync(), old.Sync())

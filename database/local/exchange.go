@@ -25,6 +25,8 @@ type Exchange struct {
 	Vital string
 	// Own are patterns of files that aren't part of the data, such as certificates: they stay.
 	Own []string
+	// Logs are patterns of the entries with the server's messages. They stay where they are.
+	Logs []string
 	// Linked is a folder that may be a link to another disk, or its mount point. Then that stays, and
 	// what is behind it is exchanged there: first of all, and it comes back whenever the other data do.
 	Linked string
@@ -238,7 +240,7 @@ func (e Exchange) deleteOld() error {
 func (e Exchange) stays(entry fs.DirEntry) bool {
 	name := entry.Name()
 	return strings.HasPrefix(name, ".solevip-") || strings.HasPrefix(name, e.insidePrefix()) || !strings.HasPrefix(name, e.only) ||
-		name == lostAndFound || name == e.Linked && e.mounted()
+		name == lostAndFound || matchesAny(e.Logs, name) || name == e.Linked && e.mounted()
 }
 
 const lostAndFound = "lost+found"

@@ -10,8 +10,10 @@ import (
 )
 
 // isOwnFile reports whether a name matches [Exchange.Own].
-func (e Exchange) isOwnFile(name string) bool {
-	return slices.ContainsFunc(e.Own, func(pattern string) bool {
+func (e Exchange) isOwnFile(name string) bool { return matchesAny(e.Own, name) }
+
+func matchesAny(patterns []string, name string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
 		matches, _ := filepath.Match(pattern, name)
 		return matches
 	})
@@ -71,7 +73,7 @@ func (e Exchange) SaveOwn(folder string) error {
 func (e Exchange) RestoreOwn(folder string) error {
 	return e.within(e.Data, func(data *os.Root) error {
 		return parentOf(folder).within(folder, func(from *os.Root) error {
-			return e.copyOwn(from, data, func(name string) string { return name })
+			return errors.Join(e.copyOwn(from, data, func(name string) string { return name }), e.returnLogs(folder, data))
 		})
 	})
 }

@@ -51,7 +51,7 @@ const (
 
 func (pr *probe) observe(ctx context.Context) database.State {
 	state := pr.check(ctx)
-	state.FullDisk = pr.host.FullDisk(pr.lastSettings())
+	state.FullDisk, state.Copy = pr.host.FullDisk(pr.lastSettings()), cmp.Or(state.Copy, pr.data.copyID())
 	return state
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/internal/runner"
+	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/lag"
 	"github.com/solevip/solevip/internal/problem"
@@ -61,6 +63,7 @@ func (p *probe) refresh(cache *runner.Cache[struct{}], name string, every time.D
 
 func (p *probe) observe(ctx context.Context) database.State {
 	state := p.check(ctx)
+	state.Copy = cmp.Or(state.Copy, local.CopyID(filepath.Join(p.o.Data, dictionary)))
 	state.FullDisk = p.host.FullDisk(p.lastFacts().set)
 	return state
 }

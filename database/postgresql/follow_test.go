@@ -179,7 +179,7 @@ func TestRuined(t *testing.T) {
 	must(t, a.Kill(a.ctx()))
 	waiting.stop()
 	b.takeOver()
-	must(t, a.replication.rewinder.saveOwnFiles())
+	must(t, a.replication.rewinder.saveOwnFiles(a.ctx()))
 	must(t, os.Truncate(a.pg.data().Path("global/pg_control"), 0)) // as a rewind may leave it
 	if err := a.Start(a.ctx(), database.Replica); !errors.Is(err, errRuined) {
 		t.Errorf("it starts with %v", err)

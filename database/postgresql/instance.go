@@ -2,6 +2,7 @@ package postgresql
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 
 	"github.com/solevip/solevip/database"
@@ -55,7 +56,19 @@ var ownFiles = []string{"*.conf", "*.crt", "*.key", "*.pem"}
 // exchange replaces the data directory. It keeps this node's configuration files, and leaves the
 // WAL and the tablespaces on their disks.
 func (pg *instance) exchange() local.Exchange {
-	return local.Exchange{Data: pg.o.Data, Vital: "global", Own: ownFiles, Linked: "pg_wal", Spaces: "pg_tblspc", OnTrial: pg.onTrial.Load()}
+	logs := []string{"log", "pg_log", "logfile", "*.log", "*.csv"}
+	return local.Exchange{Data: pg.o.Data, Vital: "global", Own: ownFiles, Logs: logs, Linked: "pg_wal", Spaces: "pg_tblspc", OnTrial: pg.onTrial.Load()}
+}
+
+// exchangeWithLogs also keeps a log_directory with an unusual name.
+func (pg *instance) exchangeWithLogs(ctx context.Context) local.Exchange {
+	e := pg.exchange()
+	dir, _ := pg.programs.Setting(ctx, "log_directory")
+	name, _, _ := strings.Cut(e.Relative(strings.TrimSpace(dir)), "/")
+	if name != "base" && name != e.Vital && (!strings.HasPrefix(name, "pg_") || name == "pg_logs") { // those hold data
+		e.Logs = append(e.Logs, name)
+	}
+	return e
 }
 
 // directories lists where the server writes. pg_wal may be a link to another disk.

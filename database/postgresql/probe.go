@@ -78,6 +78,9 @@ func (p *probe) observe(ctx context.Context) database.State {
 	if !state.Up {
 		state.Problems = p.lifecycle.spaces.Explain(p.pg.exchange(), state.Problems)
 	}
+	if !state.Up && p.pg.data().Recovering() {
+		state.Recovery = dbstate.Recovering
+	}
 	state.FullDisk = local.FullDisk(p.pg.directories())
 	state.Copy = local.CopyID(p.pg.data().Path(datadir.ControlFile)) // the server and pg_rewind write it in place
 	return state
@@ -220,6 +223,10 @@ func (p *probe) examine(ctx context.Context) (database.State, error) {
 	}
 	p.lifecycle.endsAtCrash.Store(life)
 	state := f.State()
+	if state.Recovery = p.pg.recoveryStage(ctx, f); state.Recovery != "" { // the advice for a standby would undo it
+		c.Close()
+		return state, nil
+	}
 	if f.Server["paused"] == "t" && !p.pg.limits().Suffice(ctx, f.Settings) {
 		state.Replay.Blocked = ""
 	}

@@ -75,7 +75,8 @@ func (p *process) prepare(ctx context.Context, role database.Role) error {
 	if p.pg.data().RewindUnfinished() {
 		return errRuined
 	}
-	if err := p.pg.data().Write(datadir.StandbyFile, ""); err != nil {
+	mark, _ := p.pg.data().Read(datadir.StandbyFile) // see [datadir.OperatorRecovery]
+	if err := p.pg.data().Write(datadir.StandbyFile, string(mark)); err != nil {
 		return err
 	}
 	p.pg.exchange().ShareLostAndFound()

@@ -17,12 +17,18 @@ import (
 )
 
 // isolateStart keeps the next start from reading the archive, and from timelines that the data
-// can't be on. Only a backup without its own WAL needs the archive.
+// can't be on. Only an operator's recovery and a backup without its own WAL need the archive.
 func (p *process) isolateStart(ctx context.Context) error {
 	if err := errors.Join(p.pg.autoconf().BlockArchive(false), p.pg.autoconf().Override(autoconf.NoDelay, false)); err != nil { // a step that failed may have left them
 		return err
 	}
+	if p.pg.data().RecoveryRequested() || p.pg.data().Recovering() {
+		return p.pg.beginRecovery()
+	}
 	c, err := p.pg.programs.Control(ctx)
+	if err == nil && c.Primary && !c.Restoring {
+		err = p.pg.clearTarget(ctx)
+	}
 	if err != nil || c.Restoring && !p.pg.data().HasBackupWAL(c) {
 		return err
 	}

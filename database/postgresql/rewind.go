@@ -77,7 +77,7 @@ func (rw *rewinder) rewind(ctx context.Context, l logs, primary database.Peer) e
 	if err := rw.dryRun(ctx, l, command, password); err != nil { // the data are as they were
 		return errors.Join(fmt.Errorf("%w: %w", errNotRewound, err), rw.restoreOwnFiles(), rw.process.start(ctx, database.Writer))
 	}
-	if err := rw.saveOwnFiles(); err != nil {
+	if err := rw.saveOwnFiles(ctx); err != nil {
 		return errors.Join(err, rw.restoreOwnFiles(), rw.process.start(ctx, database.Writer))
 	}
 	long, cancel := gauge.Guarded(context.WithoutCancel(ctx)) // an interrupted rewind corrupts the data
@@ -183,7 +183,7 @@ func (rw *rewinder) dryRun(ctx context.Context, l logs, command proc.Command, pa
 		}
 	}
 	if len(rw.pg.exchange().OwnLinks()) > 0 { // the dry run fails on links, too
-		if err := rw.saveOwnFiles(); err != nil {
+		if err := rw.saveOwnFiles(ctx); err != nil {
 			return err
 		}
 	}
@@ -193,8 +193,8 @@ func (rw *rewinder) dryRun(ctx context.Context, l logs, command proc.Command, pa
 // beginTimeline ends a stopped standby's recovery in single-user mode, which no client can reach.
 // The archive learns nothing of that timeline.
 func (rw *rewinder) beginTimeline(ctx context.Context, from wal.Timeline) (wal.Timeline, error) {
-	const recoveryFile = "recovery.signal" // standby.signal outranks it, so a crash leaves a standby
-	if err := errors.Join(rw.process.isolateStart(ctx), rw.pg.autoconf().BlockArchive(false), rw.pg.data().Write(recoveryFile, ""), os.RemoveAll(rw.pg.data().Path(datadir.StandbyFile))); err != nil {
+	const recoveryFile = datadir.RecoveryFile // standby.signal outranks it, so a crash leaves a standby
+	if err := errors.Join(rw.process.isolateStart(ctx), rw.pg.autoconf().BlockArchive(false), rw.pg.data().Write(recoveryFile, datadir.OwnRecovery), os.RemoveAll(rw.pg.data().Path(datadir.StandbyFile))); err != nil {
 		return 0, err
 	}
 	args := append([]string{"--single"}, rw.pg.programs.ServerArgs()...)
@@ -235,12 +235,15 @@ func (c *session) archiveOptions(ctx context.Context) ([]string, error) {
 
 // saveOwnFiles copies the server's own files to where a rewind doesn't reach. Files take the place
 // of links meanwhile: pg_rewind refuses a link where the primary has a file.
-func (rw *rewinder) saveOwnFiles() error {
+func (rw *rewinder) saveOwnFiles(ctx context.Context) error {
 	if rw.pg.data().RewindUnfinished() {
 		return nil
 	}
 	if err := rw.pg.exchange().SaveOwn(rw.pg.data().RewindDir()); err != nil {
 		return err
+	}
+	if err := rw.pg.exchangeWithLogs(ctx).SaveLogs(rw.pg.data().RewindDir()); err != nil {
+		rw.pg.o.Log.Warn("could not save the server's log files; pg_rewind replaces them", "err", err)
 	}
 	owner := local.OwnerOf(rw.pg.o.Data)
 	for _, link := range rw.pg.exchange().OwnLinks() {

@@ -45,6 +45,9 @@ func (r *role) asStandby(ctx context.Context) (replstate.Facts, error) {
 
 func (r *role) catchUp(ctx context.Context) (database.State, error) {
 	f, err := r.asStandby(ctx)
+	if err == nil && r.pg.data().Recovering() {
+		err = r.endRecovery(ctx)
+	}
 	if err != nil {
 		return database.State{}, err
 	}
@@ -120,7 +123,7 @@ func (c *session) staysAt(ctx context.Context, f replstate.Facts) (bool, error) 
 // of its WAL. A standby that paused for a limit exits, and its next start has the higher value.
 func (c *session) resume(ctx context.Context, f replstate.Facts) error {
 	if name := f.Target(); name != "" {
-		return fmt.Errorf("WAL replay is paused, and %s is set; remove that setting, and restart the server", name)
+		return fmt.Errorf("WAL replay is paused, and %s is set", name)
 	}
 	if c.pg.limits().Suffice(ctx, f.Settings) {
 		c.pg.o.Log.Warn("resuming WAL replay, which was paused by pg_wal_replay_pause()")

@@ -129,7 +129,7 @@ func (s *seeder) replace(ctx context.Context, from io.Reader) error {
 
 // replaceWith replaces the data with what fill has received. The old data come back if start fails.
 func (s *seeder) replaceWith(ctx context.Context, fill func() error, start func(context.Context) error) error {
-	swap := s.pg.exchange()
+	swap := s.pg.exchangeWithLogs(ctx)
 	if s.pg.runs() && s.probe.awaitUp(ctx).Writable {
 		return errors.New("this server is writable, so its data aren't replaced")
 	}
@@ -148,7 +148,7 @@ func (s *seeder) replaceWith(ctx context.Context, fill func() error, start func(
 		return errors.Join(err, swap.Undo())
 	}
 	ruined := s.pg.data().RewindUnfinished()
-	err := errors.Join(os.RemoveAll(s.pg.data().RewindDir()), s.pg.data().NewIncarnation())
+	err := errors.Join(os.RemoveAll(s.pg.data().RewindDir()), s.pg.data().NewIncarnation(), s.pg.clearTarget(ctx))
 	if err == nil {
 		err = start(ctx)
 	}

@@ -107,13 +107,14 @@ func (d *statements) Look(ctx context.Context) database.State {
 	if err == nil {
 		return answered
 	}
+	unanswered.Recovery = s.recovery
 	unanswered.Problems = []database.Problem{{Text: err.Error()}}
 	return unanswered
 }
 
 func (s *Server) state() database.State {
 	out := database.State{
-		Up: true, Writable: s.writable, Life: s.life(), Copy: s.copy, Position: fmt.Sprint(len(s.log)), Waits: s.waits, Waiting: len(s.commits), Acknowledges: s.acknowledges,
+		Up: true, Writable: s.writable, Life: s.life(), Copy: s.copy, Recovery: s.recovery, Position: fmt.Sprint(len(s.log)), Waits: s.waits, Waiting: len(s.commits), Acknowledges: s.acknowledges,
 	}
 	if s.source != nil {
 		out.Source = netip.AddrPortFrom(s.source.n.address, port)

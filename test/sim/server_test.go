@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Server is the database server behind a group on one node, and its disk. It keeps a log of numbered writes, as
@@ -45,6 +46,7 @@ type Server struct {
 
 	stop       atomic.Pointer[database.Stop] // that an operator ordered
 	stoppedAt  time.Duration
+	recovery   dbstate.Recovery
 	ordinary   bool     // it was detached
 	startsOpen bool     // as the writer
 	operated   *Process // that an operator's command waits for

@@ -61,6 +61,7 @@ func TestAnOrdinaryWeek(t *testing.T) {
 				{"off and on, the holder last", w.offAndOnInTurn},
 				{"off and on, the backup last", w.offAndOnBackupLast},
 				{"off and on, all at once", w.offAndOnAtOnce},
+				{"point-in-time recovery", w.withDatabase(w.recoverToPointInTime)},
 			} {
 				if step.do != nil && !t.Run(step.name, func(t *testing.T) { w.play(t, func(*site) { w.do(step.do) }) }) {
 					return

@@ -73,6 +73,8 @@ func (m *Machine) choose(now time.Duration, own proof.Facts) (Step, string) {
 		return Distrust, m.trust.missed
 	case s.stop.Ordered && !writable: // a primary that is handing over still needs its standby managed
 		return nothing, s.stop.String()
+	case s.Recovery != "":
+		return nothing, "the server is left as it is during its recovery from a backup"
 	case s.LockedOut:
 		return nothing, "the server is left as it is until solevip can log in"
 	case m.failover.why != "" && !(serves && s.Writable):

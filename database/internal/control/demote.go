@@ -35,6 +35,8 @@ func (m *Machine) demotionMethod(e DemotionBegan) Method {
 		return LeaveAsIs
 	case m.role.neverWritable && m.hasBacklog() && !s.Writable && m.ledger.isStandby():
 		return LeaveAsIs // a demotion could wait behind replay, and end in a kill
+	case m.demotionSparesRestore():
+		return LeaveAsIs
 	case m.failover.decided: // otherwise it could finish commits that the standby lacks
 		return Kill
 	case m.role.neverWritable && (!s.Up && s.Process == dbstate.ProcessRuns || s.LockedOut):

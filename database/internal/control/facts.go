@@ -44,6 +44,7 @@ func (m *Machine) facts(now time.Duration) proof.Facts {
 		Serial: s.serial, Up: s.Up, Open: s.Writable, Gap: missed != "", Lacks: m.Rejection(),
 		FullDisk: arbiter.Brief(s.FullDisk), Stopped: s.stop.Ordered, Start: s.stop.Undo, NoProver: !m.Heartbeats,
 		Extra: m.Errant() != nil, OnlyCopy: m.mayBeOnlyCopy(), NotSetUp: m.steps.notSetUp,
+		Restored: m.restored(), Recovering: s.Recovery != "", AtTarget: s.Recovery == dbstate.Recovered,
 		Refusals: m.switchovers.refusals, Refused: m.switchovers.refused, Backup: arbiter.Brief(s.Backup),
 		LockedOut: s.LockedOut || s.Writable && m.heartbeat.last.Cause == LoginRefused,
 	}

@@ -174,7 +174,7 @@ func (m *Machine) Fault(now time.Duration) string {
 	g, s, promoted := m.ledger, m.server, m.role.epoch != 0
 	primary, _ := g.member(g.Data.Writer)
 	// Only a claim starts this server, and only a start shows whether the right data were put back.
-	mustStart := !s.Up && !promoted && g.hasStandby() && now-s.downSince >= m.Tolerance()
+	mustStart := s.Recovery == "" && !s.Up && !promoted && g.hasStandby() && now-s.downSince >= m.Tolerance()
 	switch {
 	case s.at == 0 || g.Data.Writer == "" || g.Data.IsDetached():
 		return ""
@@ -206,6 +206,8 @@ func (m *Machine) faultWhileStopped(now time.Duration) string {
 	switch succeeds := paired && standby.Alive && standby.Life == m.ledger.Data.Life; {
 	case m.role.epoch == 0 || succeeds && m.server.stop.Done && !mayRestart:
 		return "the database server was stopped"
+	case m.server.stop.Done && m.anyRestored():
+		return "the database server was stopped, and a backup was restored"
 	case succeeds && !m.server.Up && now-m.server.downSince >= max(ShutdownLimit, m.DownAfter):
 		return dead.String()
 	}

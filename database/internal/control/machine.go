@@ -7,6 +7,7 @@
 //   - lagging.go leaves the group to the last primary while the standby has much to replay.
 //   - replica.go keeps the other members replicating.
 //   - promote.go and demote.go have the conditions of a role change that the daemon asks for.
+//   - restored.go protects a backup that an operator has restored.
 //   - upkeep.go schedules what runs beside the steps, such as an eviction.
 //
 // The scenarios in testdata show the machine at work. Released names say Writer for the primary,

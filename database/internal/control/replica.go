@@ -79,6 +79,8 @@ func (m *Machine) chooseAsReplica(now time.Duration) (Step, string) {
 		return Unblock, "replay is blocked, and the database server of " + primary.Node + " is down"
 	case !g.Holds || !present || g.side(primary.Node).Lacks != "":
 		return nothing, "waiting for " + primary.Node + ", the last primary, to be available again, or for a failover"
+	case m.ReplicatesOnlyIfVouched():
+		return nothing, "the data were replaced or restored, and stay as they are until db rebuild, db init or db accept-loss"
 	case !follows:
 		return Follow, "not replicating from " + primary.Node
 	case !s.Acknowledges && m.ShouldAcknowledge():

@@ -22,6 +22,7 @@ import (
 //	primary, standby      begin as that member of a healthy pair with db2
 //	config FIELDS         change the Config; FIELDS are JSON members, whose names need no quotes
 //	server FIELDS         change what the checks find; "server new FIELDS" starts from nothing
+//	unit FIELDS           change what the unit has noted of a stop
 //	ledger FIELDS         change the Standing
 //	db2 FIELDS            change the facts that db2 reports
 //	heartbeats hang|work  say how heartbeats end from now on
@@ -54,6 +55,7 @@ type player struct {
 
 	ledger   Standing
 	server   dbstate.State
+	stop     dbstate.Stop
 	db2      proof.Facts
 	row      dbstate.Heartbeat
 	transfer string
@@ -76,6 +78,8 @@ func (p *player) play(line string) {
 			p.server = dbstate.State{}
 		}
 		p.set(&p.server, rest)
+	case "unit":
+		p.set(&p.stop, rest)
 	case "ledger":
 		p.set(&p.ledger, rest)
 	case "db2":
@@ -160,7 +164,7 @@ func (p *player) second() {
 		}
 		p.step(p.replies)
 	}
-	p.step(Observed{Observe: p.m.Step(p.now, CheckBegan{})[0].(Observe), State: p.server})
+	p.step(Observed{Observe: p.m.Step(p.now, CheckBegan{})[0].(Observe), State: p.server, Stop: p.stop})
 	if _, running := p.m.Heartbeat(); !running {
 		p.step(HeartbeatDue{})
 	}

@@ -64,6 +64,8 @@ func (m *Machine) noteGap(now time.Duration, s dbstate.State) {
 		m.trust.missed = ""
 	case why != "" && s.Writable == g.isPrimary(): // a read-only primary has committed nothing
 		m.noteMissed(why)
+	case g.wouldUndoRecovery():
+		m.noteMissed(g.Data.Writer + " is being recovered from a backup, which a failover would undo")
 	}
 }
 
@@ -142,6 +144,8 @@ func (m *Machine) WhyNotVouch(s dbstate.State) error {
 	switch g, primary := m.ledger, m.Primary(); {
 	case g.Data.Writer == "" || g.isPrimary():
 		return fmt.Errorf("%s is not a replica", g.Self)
+	case s.Recovery != "":
+		return errors.New("the database server was restored with recovery.signal, so it doesn't replicate")
 	case gapIn(s) != "":
 		return errors.New(gapIn(s))
 	case m.Errant() != nil:
@@ -195,7 +199,7 @@ func (m *Machine) GapMayEnd() bool {
 }
 
 // Rejection says why this server must stay read-only, or "".
-func (m *Machine) Rejection() string { return m.trust.rejected.why }
+func (m *Machine) Rejection() string { return cmp.Or(m.WhyRecoveryWaits(), m.trust.rejected.why) }
 
 func (e DataRejected) apply(m *Machine, now time.Duration) {
 	m.trust.rejected = rejection{e.Why, e.State.Life, e.State.Copy, m.ledger.Data.Serial}

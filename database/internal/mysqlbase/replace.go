@@ -34,6 +34,9 @@ func (h *Host) replace(ctx context.Context, server database.Server, swap local.E
 	if err := swap.Begin(); err != nil {
 		return err
 	}
+	if set, _ := h.places(ctx); set["log_error"] != "" {
+		swap.Logs = append(swap.Logs, swap.Relative(set["log_error"]))
+	}
 	if err := receive(); err != nil {
 		return errors.Join(err, swap.Discard())
 	}
@@ -217,7 +220,7 @@ func (h *Host) FitsCopy(ctx context.Context) error {
 func (h *Host) places(ctx context.Context) (map[string]string, error) {
 	ctx, cancel := Soon(ctx, 10*time.Second)
 	defer cancel()
-	rows, err := h.rows(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('"+strings.Join(enginePlaces, "', '")+"')")
+	rows, err := h.rows(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('log_error', '"+strings.Join(enginePlaces, "', '")+"')")
 	set := map[string]string{}
 	for _, r := range rows {
 		set[r["variable_name"]] = r["value"]

@@ -30,11 +30,21 @@ type State struct {
 	Problems  []Problem
 	Process   Process
 	Stall     Stall
+	Recovery  Recovery
 	Log       *lag.Position
 	Tables    Tables
 	Acks      *Acks
 	Due       []Task
 }
+
+// Recovery is the progress of an operator's recovery from a backup, where the server shows it.
+type Recovery string
+
+// The stages of a recovery. Without one the value is "".
+const (
+	Recovering Recovery = "running" // the server is down, or has not reached its target
+	Recovered  Recovery = "done"    // the server waits at its target, and is read-only
+)
 
 // The parts of a state, and of a server's place in its group.
 type (

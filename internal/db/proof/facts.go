@@ -27,6 +27,11 @@ type Facts struct {
 	Unsure string `json:"unsure,omitempty"` // what could not be read, or isn't confirmed yet
 	Lacks  string `json:"lacks,omitempty"`  // why it was not opened: its data are not the ones that count
 
+	// Restored says that an operator has replaced its data.
+	Restored   bool `json:"restored,omitempty"`
+	Recovering bool `json:"recovering,omitempty"` // the operator's recovery has not been ended
+	AtTarget   bool `json:"at_target,omitempty"`
+
 	// These only explain. No [Level] follows from them.
 	BreaksCode problem.Code `json:"breaks_code,omitempty"`
 	FullDisk   string       `json:"full_disk,omitempty"`  // a directory of the data or the log that has no room left

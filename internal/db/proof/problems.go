@@ -94,9 +94,18 @@ func (c Case) acceptLoss() string {
 
 // Outdated is the problem of a writer whose data lack acknowledged writes.
 func (c Case) Outdated(s Side) problem.Problem {
+	remedy := "restore the newest data, or finish any point-in-time recovery and choose the node with the best data: " + c.acceptLoss()
+	switch {
+	case s.AtTarget:
+		remedy = "check the data; to give up all later writes: " + problem.Solevip("db", "accept-loss", c.Name, "--to", s.Node) + " --reason TEXT"
+	case s.Recovering && (s.Up || s.Runs):
+		remedy = "wait; if replay stands still, correct what the server's log reports, and restart the server"
+	case s.Recovering:
+		remedy = "set restore_command and the recovery target, then start the server; if it exits, see its log"
+	}
 	return problem.Problem{
 		Code: problem.DatabaseOutdated, Node: s.Node, What: s.Lacks + ", so solevip refuses to make that server the primary",
-		Remedy: "restore the newest data, or choose the node with the best remaining data: " + c.acceptLoss(),
+		Remedy: remedy,
 	}
 }
 
@@ -120,7 +129,11 @@ func (c Case) NeedsCopy(node, what string) problem.Problem {
 	if c.Side(node).rebuilding() {
 		return problem.Problem{Code: problem.NeedsCopy, Node: node, What: node + " is being rebuilt from the primary", Remedy: "wait until that has finished"}
 	}
-	return problem.Problem{Code: problem.NeedsCopy, Node: node, What: what, Remedy: "to clone " + node + " from the primary as a replica, run", Command: problem.Solevip("db", "init", c.Name), RunOn: node}
+	verb := "init"
+	if d, s := c.group().Data, c.Side(node); d.GivenUp > 0 && d.Distrusts > 1 && s.Applied > 0 && !s.NotSetUp && !d.IsOrdinary(node) {
+		verb = "rebuild" // it was a replica until db accept-loss; db init counts one distrust
+	}
+	return problem.Problem{Code: problem.NeedsCopy, Node: node, What: what, Remedy: "to clone " + node + " from the primary as a replica, run", Command: problem.Solevip("db", verb, c.Name), RunOn: node}
 }
 
 // HasExtra is the problem of a replica that can't follow the writer.

@@ -47,14 +47,18 @@ func (n Note) Unpaired() Note {
 // Note reads the note. Data without a note of their own get an incarnation ID that is derived from
 // their creation time.
 func (d Dir) Note() Note {
+	n, _ := d.readNote()
+	return n
+}
+
+func (d Dir) readNote() (n Note, own bool) {
 	born, _ := local.Born(d.Path(ControlFile))
-	var n Note
 	if text, err := d.Read(NoteFile); err == nil && json.Unmarshal(text, &n) == nil && n.Life != "" && n.Born == born {
-		return n
+		return n, true
 	}
 	h := fnv.New64a()
 	fmt.Fprint(h, born)
-	return Note{Life: strconv.FormatUint(h.Sum64(), 16), Born: born}
+	return Note{Life: strconv.FormatUint(h.Sum64(), 16), Born: born}, false
 }
 
 // WriteNote replaces the note.

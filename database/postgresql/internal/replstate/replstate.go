@@ -259,7 +259,7 @@ func (f Facts) StandbyProblems() (out []database.Problem) {
 		out = append(out, database.Problem{
 			Code:   problem.NotApplying,
 			Text:   name + " is set: the standby replays nothing beyond that",
-			Remedy: "remove " + name + " from its settings, and restart the server", Breaks: true,
+			Remedy: "for a point-in-time recovery, create recovery.signal; otherwise remove " + name + " from its settings; then restart the server", Breaks: true,
 		})
 	}
 	return out

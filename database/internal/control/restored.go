@@ -1,0 +1,60 @@
+package control
+
+import (
+	"slices"
+
+	"github.com/solevip/solevip/internal/db/dbstate"
+)
+
+// What happens when an operator restores a backup, as for a point-in-time recovery?
+//
+//  1. A stopped primary releases the group, so that no client reaches the unfinished data and the
+//     ledger accepts db accept-loss.
+//  2. The restored server is not connected to a primary, which would rewind it or roll it forward.
+//  3. If the last primary reports a recovery, its standby gives up the right to take over. Only
+//     PostgreSQL shows one. The other standbys lose that right when they are stopped.
+//  4. The server is promoted when db accept-loss has named it, and its recovery has ended.
+
+// restored reports whether an operator has replaced the data that the ledger lists for this node.
+func (m *Machine) restored() bool {
+	g, s := m.ledger, m.server
+	replaced := s.Copy != "" && g.Data.CopyOf(g.Self) != "" && !g.Data.Trusts(g.Self, s.Copy)
+	return s.Recovery != "" || replaced && !m.trust.newCopy.pending
+}
+
+// anyRestored reports whether that has happened on this node or another.
+func (m *Machine) anyRestored() bool {
+	return m.restored() || slices.ContainsFunc(m.ledger.Members, func(o Member) bool { return o.Alive && m.Side(o.Node).Restored })
+}
+
+// ReplicatesOnlyIfVouched reports whether a restored replica is kept disconnected.
+func (m *Machine) ReplicatesOnlyIfVouched() bool {
+	return m.restored() && !m.server.Connected && m.server.Recovery == "" && m.WhyNotReplica() == nil
+}
+
+// WhyRecoveryWaits says why an operator's recovery must not be ended by a promotion, or "".
+func (m *Machine) WhyRecoveryWaits() string {
+	g, stage := m.ledger, m.server.Recovery
+	switch named := g.isPrimary() && g.Data.Epoch == 0; {
+	case stage == "" || named && (stage == dbstate.Recovered || m.In(Promotion)): // the driver checks the target, too
+		return ""
+	case stage == dbstate.Recovering:
+		return g.Self + " is recovering from a backup, and has not reached its target"
+	}
+	return g.Self + " has recovered from a backup, and is missing later writes"
+}
+
+// wouldUndoRecovery reports whether this node is the standby of a primary that is being recovered.
+func (g Standing) wouldUndoRecovery() bool {
+	return g.isStandby() && g.KnowsCopies && g.side(g.Data.Writer).Recovering
+}
+
+// demotionSparesRestore reports whether a restored server is known to be read-only. A demotion
+// would only end the operator's replay.
+func (m *Machine) demotionSparesRestore() bool {
+	s := m.server
+	if s.Recovery != "" {
+		return m.ledger.Data.Epoch != 0 // after db accept-loss, a promotion may have begun
+	}
+	return m.restored() && s.Up && !s.Writable && (m.role.neverWritable || m.Rejection() != "")
+}

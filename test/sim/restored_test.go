@@ -1,0 +1,58 @@
+package sim
+
+import (
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
+)
+
+var restoreStories = []story{
+	{"a backup is restored on the standby", spoilable(), restoresStandby},
+	{"the primary is recovered while it has a standby", spoilable(), recoversPrimary},
+}
+
+// restoresStandby requires that the backup stays as it is until an operator decides.
+func restoresStandby(w *World) {
+	_, standby, ok := w.proved()
+	if !ok {
+		return
+	}
+	backup := standby.older(olderBackup)
+	standby.putInPlace(backup, false)
+	standby.source = nil
+	if w.runTo(w.now + 15*time.Second); len(standby.log) > len(backup.log) {
+		w.fail("restore", "the restored server was rolled forward")
+	}
+	w.repaired()
+}
+
+// recoversPrimary requires that nobody writes, although the standby has every commit.
+func recoversPrimary(w *World) {
+	primary, standby, ok := w.proved()
+	if !ok {
+		return
+	}
+	standby.stop.Store(&database.Stop{Ordered: true})
+	standby.stoppedAt = w.now
+	w.runTo(w.now + 1500*time.Millisecond)
+	primary.recovery = dbstate.Recovered
+	primary.putInPlace(primary.older(olderBackup), false)
+	w.runTo(w.now + 4*time.Second)
+	standby.stop.Store(nil)
+	if w.runTo(w.now + 20*time.Second); standby.writable || primary.writable {
+		w.fail("restore", "a server was promoted before db accept-loss")
+	}
+}
+
+var restoreMistakes = []mistake{
+	{name: "a restored server replicates", in: spoilable(), play: restoresStandby, edits: []edit{{
+		"database/internal/control/replica.go", "case m.ReplicatesOnlyIfVouched():", "case !planted && m.ReplicatesOnlyIfVouched():",
+	}}},
+	{name: "the standby takes over from a restored server", in: spoilable(), play: recoversPrimary, edits: []edit{{
+		"database/internal/control/trust.go", "case g.wouldUndoRecovery():", "case !planted && g.wouldUndoRecovery():",
+	}}},
+}
+
+func TestRestoreStories(t *testing.T) { playAll(t, restoreStories, *seeds/10) }
