@@ -62,7 +62,7 @@ func (g Group) Data() string {
 		return fmt.Sprintf("nobody writes; %s wrote last", d.Writer)
 	case g.Failsafe && d.node(d.Writer).Unknown:
 		return fmt.Sprintf("%s is the primary; without the ledger, only %[1]s can report on its server", d.Writer)
-	case d.NoWrites.Code == problem.LoginsRefused:
+	case d.NoWrites.Code == problem.LoginsRefused || d.NoWrites.Code == problem.ServerNotFound:
 		return d.Writer + " is the primary; solevip can't log in to check whether it accepts writes"
 	case d.NoWrites.Code == problem.DatabaseUnreported || d.node(d.Writer).Unknown:
 		return d.Writer + " wrote last, and there is no fresh report from it"

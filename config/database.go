@@ -37,7 +37,8 @@ type Database struct {
 	// ReplicationTLS may be nil. Members then use TLS if the other server offers it, and verify
 	// nothing.
 	ReplicationTLS *ReplicationTLS `mapstructure:"replication_tls" short:"mode" hint:"write replication_tls: {mode: verify-full, ca_file: /etc/ssl/db-ca.crt}"`
-	Port           uint16          `mapstructure:"port" computed:"3306; for postgresql 5432" range:"1-65535"`
+	Port           uint16          `mapstructure:"port" computed:"the server's; with control 3306, or 5432 for postgresql" range:"1-65535"`
+	PortOmitted    bool            `mapstructure:"-"` // Port is only the default of the kind
 	Socket         string          `mapstructure:"socket" file:"true" computed:"the server's"`
 	Data           string          `mapstructure:"data" file:"true" computed:"the server's"`
 	Unit           string          `mapstructure:"unit" computed:"mariadb.service; mysql.service or mysqld.service; for postgresql the server's, such as postgresql@15-main"`
@@ -53,7 +54,7 @@ type Database struct {
 // kind gets none, and the decoder has reported it already.
 func (b *Database) complete() {
 	if kind, err := dbkind.Lookup(b.Kind); err == nil {
-		b.Port, b.Username = cmp.Or(b.Port, kind.Port), cmp.Or(b.Username, kind.User)
+		b.PortOmitted, b.Port, b.Username = b.Port == 0, cmp.Or(b.Port, kind.Port), cmp.Or(b.Username, kind.User)
 	}
 }
 
@@ -87,7 +88,7 @@ func validateDatabase(rep *report.Report, c *Config, g *Group, path string) {
 		if other.Name == g.Name {
 			break
 		}
-		if other.Database != nil && b.Port != 0 && other.Database.Port == b.Port {
+		if o := other.Database; o != nil && b.Port != 0 && o.Port == b.Port && (!b.PortOmitted && !o.PortOmitted || b.Unit == "" || o.Unit == "" || fullUnitName(b.Unit) == fullUnitName(o.Unit)) {
 			rep.Error(path, "group "+other.Name+" has the server at port "+strconv.Itoa(int(b.Port))+", too, and one server can't be writable for one group and read-only for another",
 				"put the VIPs of both into one group, or write the port of another server")
 		}

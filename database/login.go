@@ -9,8 +9,9 @@ import (
 // LoginError says that the local server has rejected solevip's account or password. The server has
 // responded, so this is never a reason to restart it or to fail over.
 type LoginError struct {
-	Message string // the server's own, which must not change from one attempt to the next
-	Err     error
+	Message  string // the server's own, which must not change from one attempt to the next
+	Err      error
+	NotFound bool // no login was tried, because the server is missing or is not the expected one
 }
 
 func (e *LoginError) Error() string { return control.LoginRefusedText + ": " + e.Message }
@@ -18,6 +19,9 @@ func (e *LoginError) Unwrap() error { return e.Err }
 
 // Problem is the warning for the operator.
 func (e *LoginError) Problem() Problem {
+	if e.NotFound {
+		return Problem{Code: problem.ServerNotFound, Text: e.Message, Remedy: proof.FixPlace, Command: problem.Solevip("reload"), Warns: true}
+	}
 	return Problem{Code: problem.LoginsRefused, Text: e.Error(), Remedy: proof.FixLogin, Command: problem.Solevip("reload"), Warns: true}
 }
 

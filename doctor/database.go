@@ -20,7 +20,7 @@ func databases(node string, all []api.Group) (out []Finding) {
 		}
 		for _, p := range g.Database.Server.Problems {
 			level := Warning
-			if p.Breaks {
+			if p.Breaks || p.Code == problem.ServerNotFound {
 				level = Problem
 			}
 			found := api.Problem{Code: cmp.Or(p.Code, problem.Other), Node: node, What: p.Text, Remedy: p.Remedy, Command: p.Command}

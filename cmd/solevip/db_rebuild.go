@@ -92,11 +92,8 @@ func (f *lossCommand) planRebuild(ctx context.Context, r api.RebuildRequest) (db
 // unknown, because the daemon can rebuild without it.
 func (f *lossCommand) inspectServers(ctx context.Context, file string, c dbloss.Cluster, r api.RebuildRequest, s *dbloss.Servers) error {
 	conf, err := config.Load(file, config.Options{Node: c.Self, Files: config.NeedFiles})
-	if err != nil {
-		return nil
-	}
-	g, err := databaseOf(file, c.Self, c.Group)
-	if err != nil {
+	g, _ := conf.Group(c.Group)
+	if err != nil || g.Database == nil || !g.MayHold(c.Self) {
 		return nil
 	}
 	server, err := databases.LocalDriver(g, f.runDir, slog.New(slog.DiscardHandler))

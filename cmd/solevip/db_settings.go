@@ -17,23 +17,20 @@ const compareWithin = 20 * time.Second
 
 // alignment is the comparison of this node's server with the writer's.
 type alignment struct {
-	file, group, node, writer string
-	keep                      bool // this server's own values stay
+	conf                config.Config
+	group, node, writer string
+	keep                bool // this server's own values stay
 }
 
 // plan returns the steps that take the writer's settings over, and a note for each difference.
 func (a alignment) plan(ctx context.Context, server database.Configurable) (steps []database.Step, notes []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, compareWithin)
 	defer cancel()
-	conf, err := config.Load(a.file, config.Options{Node: a.node, Files: config.NeedFiles})
-	if err != nil {
-		return nil, nil, err
-	}
 	own, err := server.Settings(ctx)
 	if err != nil {
 		return nil, nil, fmt.Errorf("settings of this server: %w", err)
 	}
-	theirs, err := databases.SettingsOf(ctx, conf, a.node, a.writer, a.group)
+	theirs, err := databases.SettingsOf(ctx, a.conf, a.node, a.writer, a.group)
 	if err != nil { // a writer of an older version can't answer, and can still give a copy
 		return nil, []string{fmt.Sprintf("settings and access rules were not compared with those of %s; compare them yourself: %v", a.writer, err)}, nil
 	}

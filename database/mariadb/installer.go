@@ -289,11 +289,11 @@ func (in *installer) unitCautions(ctx context.Context) []database.Problem {
 	if setsOptions.MatchString(in.host.Unit().Property(ctx, "Environment")) {
 		return []database.Problem{{
 			Code:   problem.DatabaseUnit,
-			Text:   in.o.Unit + " sets MYSQLD_OPTS, and solevip replaces that: the server loses those options at its next start",
+			Text:   in.o.Unit + " sets MYSQLD_OPTS, and solevip replaces that: the server loses those options at its next start, except for its option files, data directory, socket and port",
 			Remedy: "move the options into the server's option file",
 		}}
 	}
 	return nil
 }
 
-var setsOptions = regexp.MustCompile(`(^|[ "])MYSQLD_OPTS=[^ "]`)
+var setsOptions = regexp.MustCompile(`"MYSQLD_OPTS=[^"]+|(^| )MYSQLD_OPTS=[^ "]+`)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/locate"
 )
 
 // process starts and kills the server. It also trims the log, because a start may have to.
@@ -39,8 +41,10 @@ func options(role database.Role) []string {
 	return []string{"--read-only=ON", "--event-scheduler=OFF", "--init-rpl-role=" + as}
 }
 
-func (*process) environment(role database.Role) string {
-	return `MYSQLD_OPTS="` + strings.Join(options(role), " ") + `"` + "\n"
+// environment replaces the unit's own MYSQLD_OPTS, except for the options that locate the server.
+func (ps *process) environment(role database.Role) string {
+	files, place := locate.Arguments(setsOptions.FindString(ps.host.Unit().Property(context.Background(), "Environment")))
+	return `MYSQLD_OPTS="` + strings.Join(slices.Concat(files, place, options(role)), " ") + `"` + "\n"
 }
 
 func (ps *process) start(ctx context.Context, role database.Role) error {

@@ -97,3 +97,25 @@ func TestAFullDiskIsNoReasonToKeepEverything(t *testing.T) {
 		t.Error("with room it was not tried")
 	}
 }
+
+func TestAnotherServerAtTheSocketIsLeftAlone(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	a := newNode(t, "a", 1)
+	must(t, a.Start(a.ctx(), database.Writer))
+	must(t, a.Open(a.ctx(), false))
+	o := *a.o
+	o.Data = a.dir
+	s, err := New(o)
+	must(t, err)
+	defer s.Stop()
+	if _, err := s.Setup(a.ctx(), database.Plan{Data: true}); err == nil || !strings.Contains(err.Error(), "database.data") {
+		t.Errorf("setup: %v", err)
+	}
+	if s.Close(a.ctx(), false) == nil || s.Kill(a.ctx()) == nil || s.Look(a.ctx()).Process == database.ProcessGone {
+		t.Error("the server counts as demoted or down")
+	}
+	if !a.look().Writable {
+		t.Error("the other server was demoted")
+	}
+}

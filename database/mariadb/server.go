@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/locate"
 )
 
 // Options say where the server is. What is empty is found; the unit is mariadb.service.
@@ -32,13 +33,12 @@ type Server struct {
 
 // New finds the server. It needn't run.
 func New(o Options) (*Server, error) {
-	o.Unit = cmp.Or(o.Unit, "mariadb.service")
-	o.RoleFile = cmp.Or(o.RoleFile, "/run/solevip/"+strings.TrimSuffix(o.Unit, ".service")+".env")
-	host, err := mysqlbase.New(mysqlbase.Kind{Name: "MariaDB", TimeLimit: "max_statement_time", Sections: []string{"--mysqld"},
+	host, err := mysqlbase.New(mysqlbase.Kind{Name: "MariaDB", Locator: locate.MariaDB, TimeLimit: "max_statement_time", Sections: []string{"--mysqld"},
 		Member: memberAccount, Privileges: privileges, TakesHashes: true}, &o)
 	if err != nil {
 		return nil, err
 	}
+	o.RoleFile = cmp.Or(o.RoleFile, "/run/solevip/"+strings.TrimSuffix(o.Unit, ".service")+".env")
 	db, data, file := &connections{o: &o, host: host}, &dataDir{o: &o, host: host}, &optionFile{o: &o}
 	replicas := &replicaSet{db: db, turn: make(chan struct{}, 1), logins: map[string]login{}}
 	thread, tasks := &sqlThread{o: &o}, &primaryTasks{}

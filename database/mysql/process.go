@@ -48,11 +48,3 @@ func (p *process) launch(ctx context.Context) error {
 func (p *process) testDisks(ctx context.Context) error {
 	return p.host.TestDisks(ctx, p.probe.lastFacts().set)
 }
-
-// defaultUnit is mysqld.service where packages call it so, as Red Hat's do.
-func defaultUnit() string {
-	if exists("/usr/lib/systemd/system/mysqld.service") && !exists("/usr/lib/systemd/system/mysql.service") {
-		return "mysqld.service"
-	}
-	return "mysql.service"
-}

@@ -1,7 +1,6 @@
 package mysql
 
 import (
-	"cmp"
 	"context"
 	"io"
 	"net/netip"
@@ -11,6 +10,7 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/locate"
 )
 
 // Options say where the server is. Empty fields are detected.
@@ -30,8 +30,7 @@ type Server struct {
 
 // New finds the server. It needn't run.
 func New(o Options) (*Server, error) {
-	o.Unit = cmp.Or(o.Unit, defaultUnit())
-	host, err := mysqlbase.New(mysqlbase.Kind{Name: "MySQL", TimeLimit: "max_execution_time", Sections: []string{"server", "mysqld"},
+	host, err := mysqlbase.New(mysqlbase.Kind{Name: "MySQL", Locator: locate.MySQL, TimeLimit: "max_execution_time", Sections: []string{"server", "mysqld"},
 		Member: mysqlbase.Account, Privileges: privileges}, &o)
 	if err != nil {
 		return nil, err

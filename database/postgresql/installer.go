@@ -19,6 +19,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	pgrole "github.com/solevip/solevip/database/postgresql/internal/role"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
+	"github.com/solevip/solevip/internal/db/locate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -204,7 +205,7 @@ func (in *installer) unitSteps(ctx context.Context, p database.Plan) ([]database
 	if in.pg.o.Control != "" {
 		return nil, nil
 	}
-	if err := unit.Named(in.pg.o.Unit).Literal(p, in.pg.o.Data, in.pg.ownerName); err != nil {
+	if err := unit.Named(in.pg.o.Unit).Literal(p, in.pg.o.Data, in.pg.ownerName, in.pg.programs.Dir()); err != nil {
 		return nil, err
 	}
 	return setup.DropIn(ctx, unit.Named(in.pg.o.Unit), in.dropIn(p)), nil
@@ -214,10 +215,14 @@ func (in *installer) unitSteps(ctx context.Context, p database.Plan) ([]database
 // file is created as the directory's owner, who could have put a link there. SIGINT requests the
 // fast shutdown, as the package's ExecStop would.
 func (in *installer) dropIn(p database.Plan) string {
+	signal := in.pg.data().Path(datadir.StandbyFile)
+	if dir := locate.DebianConfig(in.pg.o.Unit); dir != "" { // data_directory may be edited later
+		signal = fmt.Sprintf(`"$$(%s/postgres -C data_directory -D %s || echo %s)"/%s`, in.pg.programs.Dir(), dir, in.pg.o.Data, datadir.StandbyFile)
+	}
 	start := fmt.Sprintf(`ExecStartPre=+/bin/sh -c 'test ! -e %s && runuser -u %s -- touch %s'
 KillSignal=SIGINT
 KillMode=mixed
-`, in.pg.data().RewindDir(), in.pg.ownerName, in.pg.data().Path(datadir.StandbyFile))
+`, in.pg.data().RewindDir(), in.pg.ownerName, signal)
 	start += limitLines(p)
 	return unit.Named(in.pg.o.Unit).Text(p, unit.Parts{Start: start})
 }

@@ -72,3 +72,20 @@ func TestCopyKeepsLinkedLog(t *testing.T) {
 		t.Errorf("pg_wal leads to %q: %v", target, err)
 	}
 }
+
+func TestARollbackRemovesEverySetting(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	a := newNode(t, "a")
+	a.open()
+	a.do("ALTER SYSTEM SET wal_receiver_timeout = '77s'", "SELECT pg_reload_conf()") // needs no restart
+	a.await("the setting", func() bool { return a.get("current_setting('wal_receiver_timeout')") == "77s" })
+	steps, err := a.Setup(a.ctx(), database.Plan{Data: true})
+	must(t, err)
+	settings := steps[len(steps)-2]
+	must(t, settings.Do(a.ctx()))
+	must(t, settings.Undo(a.ctx()))
+	if text, err := a.pg.data().Read(datadir.SettingsFile); !strings.Contains(string(text), "77s") || !strings.Contains(settings.Text, "wal_receiver_timeout") {
+		t.Errorf("after the rollback of %q: %v\n%s", settings.Text, err, text)
+	}
+}

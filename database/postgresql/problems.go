@@ -82,7 +82,7 @@ func (p *probe) unitProblems() []database.Problem {
 		return nil
 	}
 	u := unit.Named(p.pg.o.Unit)
-	return append(u.Missing(u.DropIn()), u.Outdated(u.DropIn())...)
+	return append(u.Missing(u.DropIn()), u.Outdated(u.DropIn(), p.pg.o.Data)...)
 }
 
 // nameCheck is the primary's answer about the name of this standby.

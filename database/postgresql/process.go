@@ -124,7 +124,7 @@ func (p *process) launch(ctx context.Context) error {
 	}
 	seen, since := false, time.Now()
 	return poll.Until(ctx, func() (bool, error) {
-		if pgsql.Listens(p.pg.endpoint().Socket()) {
+		if at := p.pg.endpoint(); pgsql.Listens(at.Socket()) || at.Verify(p.pg.postmaster()) != nil { // the login reports that
 			return true, nil
 		}
 		runs := p.pg.postmaster().Runs()

@@ -80,3 +80,24 @@ func TestAFormerWriterFollowsWhileItsUnitStarts(t *testing.T) {
 		t.Errorf("the unit has removed the step's line %q", paused)
 	}
 }
+
+func TestAnotherServerAtTheSocketIsLeftAlone(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	a := newNode(t, "a")
+	a.open()
+	o := a.pg.o
+	o.Data = a.dir
+	s, err := New(o)
+	must(t, err)
+	defer s.Stop()
+	if _, err := s.Setup(a.ctx(), database.Plan{Data: true}); err == nil || !strings.Contains(err.Error(), "database.data") {
+		t.Errorf("setup: %v", err)
+	}
+	if s.Close(a.ctx(), false) == nil || s.Kill(a.ctx()) == nil || s.Look(a.ctx()).Process == database.ProcessGone {
+		t.Error("the server counts as demoted or down")
+	}
+	if !a.look().Writable {
+		t.Error("the other server was demoted")
+	}
+}

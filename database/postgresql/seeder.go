@@ -19,7 +19,6 @@ import (
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/basebackup"
-	"github.com/solevip/solevip/database/postgresql/internal/install"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/internal/text/mask"
 	"github.com/solevip/solevip/proc"
@@ -206,7 +205,7 @@ func (s *seeder) rollBack(ctx context.Context, swap local.Exchange, ruined bool)
 		return err
 	} else if ruined {
 		return swap.SaveOwn(s.pg.data().RewindDir())
-	} else if !install.HasData(s.pg.o.Data) {
+	} else if _, err := os.Lstat(s.pg.data().Path("PG_VERSION")); err != nil {
 		return nil
 	}
 	ctx, cancel = context.WithTimeout(ctx, within)

@@ -3,13 +3,11 @@ package postgresql
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net/netip"
 	"os/user"
-	"path/filepath"
 	"strconv"
 
 	"github.com/solevip/solevip/database"
@@ -18,6 +16,7 @@ import (
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/install"
 	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/locate"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -40,19 +39,6 @@ type Options struct {
 	Log     *slog.Logger
 }
 
-// find fills in where Debian's packages and those of the PostgreSQL project have things.
-func (o *Options) find() error {
-	if o.Data == "" {
-		if o.Data = install.DataOf(o.Unit); o.Data == "" {
-			return errors.New("there is no PostgreSQL server in the usual places, or more than one: write its data directory and its unit")
-		}
-	}
-	o.Unit = cmp.Or(o.Unit, install.UnitOf(o.Data))
-	o.Socket = cmp.Or(o.Socket, "/run/postgresql")
-	o.Port = cmp.Or(o.Port, 5432)
-	return nil
-}
-
 // Server is the PostgreSQL server on this machine.
 type Server struct {
 	probe       *probe
@@ -69,19 +55,9 @@ type Server struct {
 
 // New finds the server. It needn't run.
 func New(o Options) (*Server, error) {
-	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
-	}
-	if o.Control != "" {
-		if err := proc.Check(o.Control); err != nil {
-			return nil, fmt.Errorf("control of PostgreSQL: %w", err)
-		}
-	}
-	if err := o.find(); err != nil {
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	if err := locate.PostgreSQL.Complete(&o.Unit, &o.Data, &o.Socket, &o.Port, o.Control); err != nil {
 		return nil, err
-	}
-	if !filepath.IsAbs(o.Socket) || !filepath.IsAbs(o.Data) {
-		return nil, errors.New("socket and data directory of PostgreSQL: write absolute paths")
 	}
 	pg := &instance{o: o, editing: make(chan struct{}, 1)}
 	var err error

@@ -31,7 +31,7 @@ func (in *installer) settingSteps(ctx context.Context, p database.Plan, f replst
 	if len(restart) == 0 {
 		return steps
 	}
-	steps[0].Undo = in.pg.autoconf().Snapshot(restart)
+	steps[0].Undo = in.pg.autoconf().Snapshot(strings.Fields(steps[0].Text)) // the statements name all settings
 	return in.restart(ctx, p, f, restart).After(p, steps)
 }
 

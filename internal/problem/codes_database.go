@@ -37,6 +37,7 @@ const (
 const (
 	DiskLow                Code = "database-disk-low"
 	LoginsSlow             Code = "database-logins-slow"
+	ServerNotFound         Code = "database-not-found"
 	LoginsRefused          Code = "database-logins-refused"
 	ConnectionsFull        Code = "database-connections-full"
 	LogKeptBriefly         Code = "database-log-kept-briefly"

@@ -56,6 +56,7 @@ func TestAnOrdinaryWeek(t *testing.T) {
 				{"reboot of the switch", w.rebootSwitch},
 				{"reboot of each node", w.rebootEach},
 				{"load a dump", w.loadDump},
+				{"a second data directory", w.secondDataDirectory},
 				{"upgrade", w.upgrade},
 				{"tuning and hardening", w.tuneAndHarden},
 				{"off and on, the holder last", w.offAndOnInTurn},

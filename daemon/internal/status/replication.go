@@ -2,6 +2,7 @@ package status
 
 import (
 	"cmp"
+	"net/netip"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
@@ -23,6 +24,9 @@ func addReplication(cl *snapshot.Cluster, g *snapshot.Group, d *api.Database) {
 		if r == nil || !current(s) {
 			continue
 		}
+		if at, err := netip.ParseAddrPort(n.Address); err == nil && r.Port != 0 && s.Up {
+			n.Address = netip.AddrPortFrom(at.Addr(), r.Port).String()
+		}
 		n.Replication = api.Replication{Timeline: r.Timeline, LSN: r.LSN, GTID: r.GTID}
 		if current(primary) && primary.Open && s.Source == d.Writer && !s.Extra {
 			n.LagMS, n.LagBytes = r.LagMS, r.LagBytes
@@ -37,7 +41,7 @@ func serverState(n api.DatabaseNode, s proof.Side, current bool, primary string)
 		return api.DatabasePoweredOff
 	case !s.Reports && n.Up: // an older release reports no more
 		return api.DatabaseRunning
-	case !current || !s.Reports || r.Stale:
+	case !current || !s.Reports || r.Stale || s.NotFound != "":
 		return api.DatabaseUnknown
 	case r.Rebuilding && n.Node != primary:
 		return api.DatabaseRebuilding

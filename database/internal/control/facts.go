@@ -23,7 +23,8 @@ func (m *Machine) Served(now time.Duration, obstacle string, rebuilding bool) ar
 	if now-m.server.at > checkOverdue {
 		replication = proof.Replication{Stale: true}
 	}
-	replication.Starting, replication.Rebuilding = m.In(Startup), rebuilding
+	self, _ := m.ledger.member(m.ledger.Self)
+	replication.Starting, replication.Rebuilding, replication.Port = m.In(Startup), rebuilding, self.Address.Port()
 	f.Obstacle, f.Replication = arbiter.Brief(obstacle), &replication
 	out.Facts, out.Gist = f.String(), f.Gist()
 	return out
@@ -49,6 +50,7 @@ func (m *Machine) facts(now time.Duration) proof.Facts {
 		LockedOut: s.LockedOut || s.Writable && m.heartbeat.last.Cause == LoginRefused,
 	}
 	if !s.Up {
+		f.NotFound = arbiter.Brief(dbstate.FirstProblem(s.State, func(p dbstate.Problem) bool { return p.Code == problem.ServerNotFound }))
 		f.Runs = s.Process == dbstate.ProcessRuns
 		return f
 	}

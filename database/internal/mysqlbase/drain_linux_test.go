@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database/local"
+
+	"github.com/solevip/solevip/internal/db/locate"
 )
 
 func TestOnlyACloseThatFailsKills(t *testing.T) {
 	dir := t.TempDir()
-	h, err := New(Kind{Name: "MariaDB"}, &Options{Socket: dir + "/socket", Data: dir})
+	h, err := New(Kind{Name: "MariaDB", Locator: locate.MariaDB}, &Options{Socket: dir + "/socket", Data: dir})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,12 +6,7 @@ package mysqlbase
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
-	"os"
-	"path/filepath"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,7 +14,7 @@ import (
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/internal/db/locate"
 )
 
 // Options say where the server is. What is empty is found.
@@ -50,6 +45,7 @@ type Options struct {
 // Kind is what differs between the two servers here.
 type Kind struct {
 	Name      string
+	Locator   locate.Kind
 	TimeLimit string   // the session variable that limits the time of a statement
 	Sections  []string // the arguments with which my_print_defaults prints the server's options
 	// Member is the user that exists for the members' addresses alone, with its Privileges.
@@ -86,23 +82,9 @@ type Host struct {
 // New finds the server, and completes the options. The server needn't run.
 func New(kind Kind, o *Options) (*Host, error) {
 	o.User = cmp.Or(o.User, "root")
-	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
-	}
-	if o.Control != "" {
-		if err := proc.Check(o.Control); err != nil {
-			return nil, fmt.Errorf("control of %s: %w", kind.Name, err)
-		}
-	}
-	said := defaults(kind.Sections)
-	o.Socket = cmp.Or(o.Socket, said["socket"], "/run/mysqld/mysqld.sock")
-	o.Data = cmp.Or(o.Data, said["datadir"], "/var/lib/mysql")
-	if port, err := strconv.ParseUint(said["port"], 10, 16); err == nil && o.Port == 0 {
-		o.Port = uint16(port)
-	}
-	o.Port = cmp.Or(o.Port, 3306)
-	if !filepath.IsAbs(o.Socket) || !filepath.IsAbs(o.Data) {
-		return nil, fmt.Errorf("socket and data directory of %s: use absolute paths", kind.Name)
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	if err := kind.Locator.Complete(&o.Unit, &o.Data, &o.Socket, &o.Port, o.Control); err != nil {
+		return nil, err
 	}
 	h := &Host{kind: kind, o: o, accounts: account.Open(o.Account, o.Data), own: map[string]local.Process{}}
 	h.kept, h.lanes, h.remotes.parked = newKept(h.logIn), newLanes(), map[string]*link{}
@@ -116,24 +98,4 @@ func (h *Host) Disconnect() {
 	h.leavePlaces()
 	h.kept.close()
 	h.remotes.closeIdle(0)
-}
-
-// defaults are the options that the server's files give it.
-func defaults(sections []string) map[string]string {
-	out := map[string]string{}
-	for _, path := range []string{"/usr/bin/my_print_defaults", "/usr/local/bin/my_print_defaults"} {
-		if _, err := os.Stat(path); err != nil {
-			continue
-		}
-		r, err := proc.Run(context.Background(), proc.Command{Path: path, Args: sections, Env: proc.Env(), Timeout: 5 * time.Second})
-		if err != nil || r.Code != 0 {
-			continue
-		}
-		for line := range strings.Lines(string(r.Output)) {
-			name, value, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "--"), "=")
-			out[strings.ReplaceAll(name, "-", "_")] = value
-		}
-		break
-	}
-	return out
 }

@@ -1,6 +1,7 @@
 package mysqlbase
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"database/sql/driver"
@@ -52,8 +53,10 @@ func (h *Host) connectHere(ctx context.Context) (l *link, socket net.Conn, err e
 	c := mysql.NewConfig()
 	c.User, c.Passwd, c.Net, c.Addr = h.o.User, h.o.Password, "unix", h.o.Socket
 	c.DialFunc = func(ctx context.Context, network, address string) (_ net.Conn, err error) {
-		if socket, err = new(net.Dialer).DialContext(ctx, network, address); err == nil {
-			h.meet(socket)
+		if socket, err = new(net.Dialer).DialContext(ctx, network, address); err != nil {
+			err = cmp.Or(h.verify(h.inData()), err)
+		} else if err = h.meet(socket); err != nil {
+			socket.Close()
 		}
 		return socket, err
 	}

@@ -114,8 +114,8 @@ func (c *loginCheck) record(err error) error {
 		c.rejected = &database.LoginError{Message: e.Message, Err: err}
 		return c.rejected
 	}
-	if !IsFull(err) { // a full server may not have checked the account
-		c.rejected = nil
+	if moved, is := errors.AsType[*database.LoginError](err); is || !IsFull(err) { // a full server may not have checked the account
+		c.rejected = moved
 	}
 	return err
 }

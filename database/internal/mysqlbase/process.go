@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/locate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -43,15 +44,30 @@ func (h *Host) inData() local.Process {
 
 // meet notes the server at the other end of a connection. The kernel names who made the socket:
 // with socket activation that is systemd, which passes it on.
-func (h *Host) meet(conn net.Conn) {
+func (h *Host) meet(conn net.Conn) error {
 	p := local.Listener(conn)
 	activated := p.IsInit()
 	if activated {
 		p = h.inData()
 	}
+	if err := h.verify(p); err != nil { // another server must never be changed or killed
+		return err
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.process, h.activated, h.known = p, activated, cmp.Or(p, h.known)
+	return nil
+}
+
+// verify compares a server that was not met before with the options.
+func (h *Host) verify(p local.Process) error {
+	h.mu.Lock()
+	met := p == h.process
+	h.mu.Unlock()
+	if met || h.Unit().Stopped().Done && p.WorksIn(h.o.Data) { // a package's script may run a temporary server
+		return nil
+	}
+	return locate.Verify(p.ID, locate.Place{Data: h.o.Data, Socket: h.o.Socket, Port: h.o.Port})
 }
 
 // listens reports whether a server is behind the socket. It does not connect to a socket of
@@ -68,7 +84,7 @@ func (h *Host) listens() bool {
 		return errors.Is(err, syscall.EAGAIN) // the queue of a busy server is full
 	}
 	defer conn.Close()
-	h.meet(conn)
+	_ = h.meet(conn) // a login reports it
 	return true
 }
 
@@ -148,7 +164,7 @@ func (h *Host) Stop(ctx context.Context) error {
 func (h *Host) awaitListening(ctx context.Context) error {
 	seen, since := false, time.Now()
 	return Until(ctx, func() (bool, error) {
-		if h.listens() {
+		if h.listens() || h.verify(h.Find()) != nil { // the login reports a server that has moved
 			return true, nil
 		}
 		runs := h.Find() != local.Process{}

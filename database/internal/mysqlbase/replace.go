@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/locate"
 )
 
 // Replace does the work of [database.Server.Replace]. Receive prepares and fills the folder for the new
@@ -207,7 +208,7 @@ var enginePlaces = strings.Fields("innodb_data_home_dir innodb_log_group_home_di
 func (h *Host) FitsCopy(ctx context.Context) error {
 	set, err := h.places(ctx)
 	if err != nil && h.o.Control == "" {
-		set = defaults(h.kind.Sections)
+		set, _ = locate.Options(h.kind.Sections, nil)
 	}
 	for _, name := range enginePlaces {
 		if dir := set[name]; !h.isData(dir) {

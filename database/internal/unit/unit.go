@@ -6,7 +6,6 @@ package unit
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -67,15 +66,17 @@ func (u Unit) ForgetStop() error {
 // DropIn is the file by which solevip changes the unit.
 func (u Unit) DropIn() string { return "/etc/systemd/system/" + u.Name + ".d/solevip.conf" }
 
-// Outdated reports a drop-in at a path that does not note stops. A missing one is not reported.
-func (u Unit) Outdated(path string) []database.Problem {
-	text, err := os.ReadFile(path)
-	if err != nil || strings.Contains(string(text), u.stopping()) {
+// Outdated reports a drop-in at a path that does not note stops, or lacks the server's data
+// directory where it needs that. A missing one is not reported.
+func (u Unit) Outdated(path string, data ...string) []database.Problem {
+	why := "names another data directory, so the server may start writable"
+	if text, err := os.ReadFile(path); err == nil && !strings.Contains(string(text), u.stopping()) {
+		why = "is from an older release: a stop of the server counts as a crash"
+	} else if err != nil || strings.Contains(string(text), filepath.Join(data...)) {
 		return nil
 	}
 	return []database.Problem{{
-		Code:   problem.DatabaseUnit,
-		Text:   fmt.Sprintf("the drop-in of %s is from an older release: a stop of the server counts as a crash", u.Name),
+		Code: problem.DatabaseUnit, Text: "the drop-in of " + u.Name + " " + why,
 		Remedy: "to write the new one, without a restart", Verb: "init",
 	}}
 }

@@ -9,14 +9,22 @@ import (
 	"github.com/solevip/solevip/database/mysql"
 	"github.com/solevip/solevip/database/postgresql"
 	"github.com/solevip/solevip/internal/db/dbkind"
+	"github.com/solevip/solevip/internal/db/locate"
 )
 
 // constructors has one entry for each row of [dbkind.All].
 var constructors = map[string]func(Options) (Driver, error){
-	"mariadb":    func(o Options) (Driver, error) { return mariadb.New(o.forMySQL()) },
-	"mysql":      func(o Options) (Driver, error) { return mysql.New(o.forMySQL()) },
-	"postgresql": func(o Options) (Driver, error) { return postgresql.New(o.forPostgreSQL()) },
+	"mariadb": func(o Options) (Driver, error) { return mariadb.New(o.forMySQL()) },
+	"mysql":   func(o Options) (Driver, error) { return mysql.New(o.forMySQL()) },
+	"postgresql": func(o Options) (Driver, error) {
+		return postgresql.New(postgresql.Options{
+			Socket: o.Socket, Data: o.Data, Port: o.Port, Unit: o.Unit, Control: o.Control, User: o.User, Password: o.Password, Account: o.Account, Log: o.Log,
+		})
+	},
 }
+
+// Locators find the server of each kind.
+var Locators = map[string]locate.Kind{"mariadb": locate.MariaDB, "mysql": locate.MySQL, "postgresql": locate.PostgreSQL}
 
 // These are the optional abilities of each driver. Without this check a method with a wrong
 // signature would compile, and never be called.
@@ -42,10 +50,7 @@ var (
 
 // Options say where the server is. The driver finds on the node what is left empty.
 type Options struct {
-	Socket    string
-	Data      string // the data directory
-	Port      uint16
-	Unit      string // the systemd unit
+	locate.Place
 	Control   string // the program that starts the server where there is no systemd
 	User      string
 	Password  string
@@ -72,12 +77,5 @@ func (o Options) forMySQL() mysql.Options {
 	return mysql.Options{
 		Socket: o.Socket, Data: o.Data, Port: o.Port, Unit: o.Unit, Control: o.Control,
 		User: o.User, Password: o.Password, RoleFile: o.RoleFile, HasBackup: o.HasBackup, Account: o.Account, Log: o.Log,
-	}
-}
-
-func (o Options) forPostgreSQL() postgresql.Options {
-	return postgresql.Options{
-		Socket: o.Socket, Data: o.Data, Port: o.Port, Unit: o.Unit, Control: o.Control,
-		User: o.User, Password: o.Password, Account: o.Account, Log: o.Log,
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/internal/db/dbkind"
+	"github.com/solevip/solevip/internal/db/locate"
 )
 
 func TestEachKindHasItsOwnDriver(t *testing.T) {
@@ -22,7 +23,7 @@ func TestEachKindHasItsOwnDriver(t *testing.T) {
 	}
 	for _, name := range want {
 		// A constructor that fails on this system still returns its type.
-		d, err := New(name, Options{Socket: t.TempDir(), Data: t.TempDir()})
+		d, err := New(name, Options{Place: locate.Place{Socket: t.TempDir(), Data: t.TempDir()}})
 		if got := fmt.Sprintf("%T", d); got != "*"+name+".Server" {
 			t.Errorf("the driver of %s is %s (%v)", name, got, err)
 		}
@@ -85,6 +86,14 @@ func TestTheContractNamesEveryAbilityThatCallersAskFor(t *testing.T) {
 			if !slices.Contains(notOfAServer, m[1]) && !strings.Contains(contract, "database."+m[1]+"\n") {
 				t.Errorf("contract.go must list database.%s as required or as optional", m[1])
 			}
+		}
+	}
+}
+
+func TestEveryKindHasALocator(t *testing.T) {
+	for _, kind := range dbkind.Names() {
+		if _, has := Locators[kind]; !has {
+			t.Errorf("add %s to Locators", kind)
 		}
 	}
 }

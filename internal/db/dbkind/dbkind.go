@@ -30,7 +30,7 @@ type Kind struct {
 
 // All returns the table. After a row is added, the tests of dbdriver say what else the kind needs.
 func All() []Kind {
-	units, dirs := []string{"mariadb.service", "mysql.service", "mysqld.service"}, []string{"/var/lib/mysql"}
+	units, dirs := []string{"mariadb.service", "mysql.service", "mysqld.service"}, []string{"/var/lib/mysql", "/var/lib/mariadb"}
 	return []Kind{
 		{Name: "mariadb", Title: "MariaDB", Port: 3306, User: "root", Units: units, DataDirs: dirs},
 		{Name: "mysql", Title: "MySQL", Port: 3306, User: "root", VerifiesCAAlone: true, Units: units, DataDirs: dirs},

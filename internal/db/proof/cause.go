@@ -105,7 +105,7 @@ func (c Case) down() cause {
 	case !c.unusable(holder).IsZero():
 		return cause{Problem: c.unusable(holder)}
 	case holder.LockedOut:
-		return cause{Problem: LockedOut(holder.Node)}
+		return cause{Problem: holder.lockedOut()}
 	case !holder.Open:
 		return cause{c.lookAt(problem.ServerClosed, holder.Node, c.noted(holder, "%s's database server is read-only, although that node has the VIP")), restartTime}
 	case !managed || holder.NoProver || holder.Beating && in.Writes():

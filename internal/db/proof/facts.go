@@ -37,6 +37,7 @@ type Facts struct {
 	FullDisk   string       `json:"full_disk,omitempty"`  // a directory of the data or the log that has no room left
 	Runs       bool         `json:"runs,omitempty"`       // its process, although it doesn't answer
 	LockedOut  bool         `json:"locked_out,omitempty"` // a rejected login prevents its look or its heartbeat
+	NotFound   string       `json:"not_found,omitempty"`  // with LockedOut: why no login was tried
 	Stopped    bool         `json:"stopped,omitempty"`    // by an operator
 	Start      string       `json:"start,omitempty"`      // the command that ends that stop
 	Extra      bool         `json:"extra,omitempty"`      // it has transactions that the writer lacks

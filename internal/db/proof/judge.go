@@ -173,7 +173,7 @@ func (s Side) broken() Reason {
 // notUp is the reason for a server that its daemon can't query.
 func (s Side) notUp() Reason {
 	if s.LockedOut {
-		return Reason{problem.LoginsRefused, s.Node, LockedOut(s.Node).What}
+		return Reason{s.lockedOut().Code, s.Node, s.lockedOut().What}
 	}
 	return because(problem.ServerDown, s.Node, "the database server of %s is not responding", s.Node)
 }

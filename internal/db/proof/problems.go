@@ -25,7 +25,7 @@ func (s Side) rebuilding() bool { return s.Fresh && s.Replication != nil && s.Re
 
 func (c Case) serverDown(s Side) problem.Problem {
 	if s.LockedOut {
-		return LockedOut(s.Node)
+		return s.lockedOut()
 	}
 	p := c.lookAt(problem.ServerDown, s.Node, c.noted(s, "%s's database server is down"))
 	if s.rebuilding() {
@@ -154,6 +154,17 @@ func LockedOut(node string) problem.Problem {
 		Code: problem.LoginsRefused, Node: node, What: "the database server of " + node + " is running, but refuses solevip's login",
 		Remedy: FixLogin, Command: problem.Solevip("reload"), RunOn: node,
 	}
+}
+
+// FixPlace is the remedy for a server that is not found.
+const FixPlace = "correct the server or the keys under database, then"
+
+func (s Side) lockedOut() problem.Problem {
+	p := LockedOut(s.Node)
+	if s.NotFound != "" {
+		p.Code, p.What, p.Remedy = problem.ServerNotFound, "solevip can't use the database server of "+s.Node+": "+s.NotFound, FixPlace
+	}
+	return p
 }
 
 // MakeRoom is the remedy for a full disk.

@@ -10,7 +10,8 @@ type Replication struct {
 	LagMS    *int64  `json:"lag_ms,omitempty"`
 	LagBytes *uint64 `json:"lag_bytes,omitempty"`
 
-	Starting   bool `json:"starting,omitempty"`
-	Rebuilding bool `json:"rebuilding,omitempty"` // by a base backup, a restore or a rewind
-	Stale      bool `json:"stale,omitempty"`      // the daemon's check of the server is overdue
+	Port       uint16 `json:"port,omitempty"`
+	Starting   bool   `json:"starting,omitempty"`
+	Rebuilding bool   `json:"rebuilding,omitempty"` // by a base backup, a restore or a rewind
+	Stale      bool   `json:"stale,omitempty"`      // the daemon's check of the server is overdue
 }

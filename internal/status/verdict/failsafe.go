@@ -10,7 +10,7 @@ func ofFailsafe(g *Group) api.Verdict {
 	switch {
 	case !g.Held:
 		return because(api.StateDown, "", g.Services.Down)
-	case g.Broken.Code == problem.LoginsRefused:
+	case g.Broken.Code == problem.LoginsRefused || g.Broken.Code == problem.ServerNotFound:
 		return because(api.StateUnknown, "", g.Broken)
 	case !g.Broken.IsZero() && !g.Broken.Passing:
 		return because(api.StateDown, "", g.Broken)

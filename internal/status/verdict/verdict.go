@@ -38,7 +38,7 @@ func (c *Cluster) ofAddresses(g *Group) api.Verdict {
 		return because(api.StateUnknown, "", awaited(g.Holder))
 	case !g.Held || holder != IsAlive:
 		return because(api.StateDown, "", c.whyDown(g))
-	case g.Broken.Code == problem.DatabaseUnreported || g.Broken.Code == problem.LoginsRefused:
+	case g.Broken.Code == problem.DatabaseUnreported || g.Broken.Code == problem.LoginsRefused || g.Broken.Code == problem.ServerNotFound:
 		return because(api.StateUnknown, "", g.Broken)
 	case g.Broken.Passing && g.Next != "" && g.Next != g.Holder: // a switchover pauses writes on purpose
 		return because(api.StateDown, "", moving(g))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -32,6 +33,8 @@ type Init struct {
 	For      database.Plan // what the ledger says is filled in later
 	Daemon   Daemon
 	Server   Server
+	Port     uint16      // of Server
+	Recorded func() bool // the daemon manages this very server; it may be nil
 	Operator string
 	Runner   Runner
 	// Align compares this server's settings with the writer's. Its steps come before the copy, and
@@ -205,6 +208,11 @@ func (i Init) status(ctx context.Context) (api.Status, api.Group, error) {
 // unready says why the server can't be set up at this moment. Once another node has the data, the
 // daemon closes this server, which cuts sessions off and restarts PostgreSQL.
 func (i Init) unready(ctx context.Context, d *api.Database) error {
+	for _, n := range d.Nodes {
+		if at, err := netip.ParseAddrPort(n.Address); err == nil && n.Node == d.Writer && n.Node != i.For.Node && at.Port() != i.Port {
+			return final{fmt.Errorf("this server uses port %d, and the primary %d: database.port must be the same on every node", i.Port, at.Port())}
+		}
+	}
 	state := i.Server.Look(ctx)
 	switch other := d.Writer != "" && d.Writer != i.For.Node; {
 	case state.LockedOut && len(state.Problems) > 0:
@@ -218,6 +226,8 @@ func (i Init) unready(ctx context.Context, d *api.Database) error {
 		return errors.New(state.Problems[0].Text)
 	case !state.Up:
 		return errors.New("the database server is not responding")
+	case i.Recorded != nil && !i.Recorded():
+		return errors.New("the daemon has not recorded this server, and may manage another; run solevip reload")
 	case other && (state.Writable || d.Server.Writable || !d.Server.Up):
 		return fmt.Errorf("solevip is demoting this server, because %s is the primary", d.Writer)
 	}

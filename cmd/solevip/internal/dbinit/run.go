@@ -57,6 +57,7 @@ func (r Runner) takeBack(ctx context.Context, begun []database.Step, settled int
 	var failed error
 	for n, s := range slices.Backward(begun) {
 		if n < settled || s.Undo == nil {
+			fmt.Fprintf(r.Talk, "%3d. not rolled back: %s\n", n+1, brief(s.Text))
 			continue
 		}
 		fmt.Fprintf(r.Talk, "%3d. rolling back: %s\n", n+1, brief(s.Text))
@@ -68,6 +69,9 @@ func (r Runner) takeBack(ctx context.Context, begun []database.Step, settled int
 			continue
 		} else if err != nil {
 			failed = errors.Join(failed, fmt.Errorf("step %d could not be rolled back: %w", n+1, err))
+			continue
+		} else if s.Whole {
+			fmt.Fprintf(r.Talk, "%3d. the files are restored, but the server may use the new settings until its next restart\n", n+1)
 			continue
 		}
 		fmt.Fprintf(r.Talk, "%3d. rolled back\n", n+1)

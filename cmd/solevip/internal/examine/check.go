@@ -1,6 +1,7 @@
 package examine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -91,24 +92,32 @@ func Misdirected(ctx context.Context, file string, is reload.InForce) (all []con
 	return all
 }
 
-// MissingServers lists the database servers that the next daemon would not find. A reload must not
-// begin then, because a rollback might not find them either.
-func MissingServers(file, node string, is reload.InForce, conf config.Config) (all config.Errors) {
+// MissingServers lists the database servers that the next daemon could not use. They refuse a
+// reload, unless the running daemon is without them already.
+func MissingServers(ctx context.Context, file, node string, is reload.InForce, away reload.Excluded, conf *config.Config) (refusals config.Errors) {
 	for _, g := range conf.Groups {
-		if !is.Known || g.Database == nil || !g.MayHold(node) {
+		if g.Database == nil || !g.MayHold(node) {
 			continue
 		}
-		server, err := databases.LocalDriver(g, is.RunDir, slog.New(slog.DiscardHandler))
-		if err != nil {
-			all = append(all, config.Problem{
-				Code: problem.FileCannotReload, File: file, Key: "groups." + g.Name + ".database", Section: config.SectionDatabase,
-				What: err.Error(), Hint: "correct that, and reload again",
-			})
-			continue
+		_, err := databases.LocalDriver(g, is.RunDir, slog.New(slog.DiscardHandler)) // an unused driver needs no Stop
+		err = cmp.Or(away.OfDatabase(g.Name), err)
+		p := config.Problem{Code: problem.ServerNotFound, File: file, Key: "groups." + g.Name + ".database", Section: config.SectionDatabase, What: fmt.Sprint(err)}
+		if err != nil && is.Known && !runsWithout(ctx, is.RunDir, g.Name) {
+			p.Code, p.Hint = problem.FileCannotReload, "correct that, and reload again"
+			refusals = append(refusals, p)
+		} else if err != nil {
+			conf.Warnings = append(conf.Warnings, p)
 		}
-		server.Stop()
 	}
-	return all
+	return refusals
+}
+
+func runsWithout(ctx context.Context, runDir, group string) bool {
+	s, _ := api.NewClient(runDir).Status(ctx)
+	return slices.ContainsFunc(s.Groups, func(g api.Group) bool {
+		return g.Name == group && g.Database != nil && g.Database.Server != nil &&
+			slices.ContainsFunc(g.Database.Server.Problems, func(p api.DatabaseProblem) bool { return p.Code == problem.ServerNotFound })
+	})
 }
 
 // NewBoots says what a node's new boot proves, for the groups whose file decides that.

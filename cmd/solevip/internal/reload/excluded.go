@@ -20,7 +20,7 @@ import (
 type Excluded map[string]config.Errors
 
 // JoinErrors adds the problems that count as errors to err. All of them count if the file has other
-// errors. Otherwise a problem counts if its group is up on this node, or if it concerns a database.
+// errors. Otherwise a problem counts if its group is up on this node.
 func (a Excluded) JoinErrors(runDir string, err error) error {
 	if err == nil {
 		return perm.WithMistakes(a.problems(runDir, true), nil)
@@ -59,7 +59,7 @@ func (a Excluded) problems(runDir string, blocking bool) (all config.Errors) {
 	held := daemon.Held(runDir)
 	for name, problems := range a {
 		for _, p := range problems {
-			if blocking == (slices.Contains(held, name) || p.Section == config.SectionDatabase) {
+			if blocking == slices.Contains(held, name) {
 				all = append(all, p)
 			}
 		}
@@ -71,6 +71,14 @@ func (a Excluded) problems(runDir string, blocking bool) (all config.Errors) {
 // is no fault: it may appear later, and the group's virtual routers wait for it.
 func (a Excluded) Fault(group string) string {
 	return a.firstProblem(group, func(p config.Problem) bool { return p.Code != problem.InterfaceMissing })
+}
+
+// OfDatabase returns why a group's database can't be used, such as an unreadable password, or nil.
+func (a Excluded) OfDatabase(group string) error {
+	if i := slices.IndexFunc(a[group], func(p config.Problem) bool { return p.Section == config.SectionDatabase }); i >= 0 {
+		return errors.New(a[group][i].Key + ": " + a[group][i].What)
+	}
+	return nil
 }
 
 // firstProblem returns the text of a group's first matching problem, or "".

@@ -123,6 +123,13 @@ func (r *Reloader) Reload(ctx context.Context) (api.Configuration, error) {
 	return c, err
 }
 
+// ReloadUnchanged reloads unless the file was edited, because an edit may be unfinished.
+func (r *Reloader) ReloadUnchanged(ctx context.Context) {
+	if text, _ := config.Read(r.source.file); slices.Equal(text, r.source.text) {
+		_, _ = r.Reload(ctx) // Reload logs the result
+	}
+}
+
 // check runs "solevip check" with the binary that the next process will use, and collects all
 // reasons to refuse the file.
 func (r *Reloader) check(ctx context.Context) (checkOutput, error) {

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/checks"
@@ -21,6 +22,7 @@ type groupBuilder struct {
 	sockets   *network.Sockets
 	checks    *checks.Builder
 	databases *databases.Builder
+	kernel    network.Kernel
 }
 
 // build translates a group. On a member it also builds the group's checks, database and sockets.
@@ -51,8 +53,8 @@ func (b groupBuilder) build(g config.Group, arbiterNode bool) (daemon.Group, err
 		if out.Checks, err = b.checks.ForGroup(g); err != nil && out.Fault == "" {
 			return out, err
 		}
-		if out.Database, err = b.databases.ForGroup(g); err != nil {
-			return out, err
+		if out.Database, err = b.databases.ForGroup(g, b.kernel.Kernel); err != nil && !slices.Contains(daemon.Held(b.env.Paths.RunDir), g.Name) {
+			out.Fault = err.Error() // an inherited primary may be healthy, so it keeps the group
 		}
 	}
 	for _, in := range g.Instances {

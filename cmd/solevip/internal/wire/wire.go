@@ -35,14 +35,15 @@ import (
 // Wiring builds one daemon. Call Options, create the daemon, then call ServePromises, FollowLedger
 // and ServeMetrics.
 type Wiring struct {
-	env      *startup.Env
-	agents   *fencing.Agents
-	certs    *certs.Store
-	sockets  *network.Sockets
-	counters *metrics.Counters
-	listener net.Listener     // nil if no metrics are served
-	binding  *ledgers.Binding // nil without a ledger
-	failsafe *failsafe.Port   // nil if failsafe is off
+	Databases *databases.Builder // set by Options
+	env       *startup.Env
+	agents    *fencing.Agents
+	certs     *certs.Store
+	sockets   *network.Sockets
+	counters  *metrics.Counters
+	listener  net.Listener     // nil if no metrics are served
+	binding   *ledgers.Binding // nil without a ledger
+	failsafe  *failsafe.Port   // nil if failsafe is off
 }
 
 // New returns a wiring that has started nothing.
@@ -130,6 +131,7 @@ func (w *Wiring) nodeOptions(boot arbiter.Boot) daemon.Options {
 
 // addGroups opens the kernel on a member, and builds each group's sockets, checks and database.
 func (w *Wiring) addGroups(ctx context.Context, o *daemon.Options) (err error) {
+	w.Databases = databases.NewBuilder(w.env, w.certs) // first, because the guard needs the ports
 	var kernel network.Kernel
 	switch {
 	case o.Arbiter:
@@ -147,8 +149,7 @@ func (w *Wiring) addGroups(ctx context.Context, o *daemon.Options) (err error) {
 	}
 	b := groupBuilder{
 		env: w.env, counters: w.counters, sockets: w.sockets,
-		checks:    checks.NewBuilder(w.env, w.counters),
-		databases: databases.NewBuilder(w.env, w.certs, kernel.Kernel),
+		checks: checks.NewBuilder(w.env, w.counters), databases: w.Databases, kernel: kernel,
 	}
 	for _, g := range w.env.Conf.Groups {
 		built, err := b.build(g, o.Arbiter)

@@ -28,61 +28,6 @@ func TestProgramsInAnUnusualPlaceAreFoundAfterACopy(t *testing.T) {
 	}
 }
 
-func TestKeptDataAreNoSecondServer(t *testing.T) {
-	dir := t.TempDir()
-	for _, step := range []struct{ add, want string }{
-		{"main-extra-20261227-003719", ""},
-		{"main", filepath.Join(dir, "main")},
-		{"main-extra", ""},
-	} {
-		if err := os.Mkdir(filepath.Join(dir, step.add), 0o700); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(filepath.Join(dir, step.add, "PG_VERSION"), nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if got := onlyData(dir + "/*"); got != step.want {
-			t.Errorf("with %s, the data are %q", step.add, got)
-		}
-	}
-}
-
-func TestAnEmptyDataDirectoryIsFound(t *testing.T) {
-	dir := t.TempDir()
-	main := filepath.Join(dir, "15", "main")
-	for _, step := range []struct{ add, want string }{
-		{".cache/tool", ""},
-		{"15/main/lost+found", main},
-		{"15/main-extra-20261227-003719", main},
-		{"17/main", ""},
-		{"15/main/PG_VERSION", main},
-	} {
-		if err := os.MkdirAll(filepath.Join(dir, step.add), 0o700); err != nil {
-			t.Fatal(err)
-		}
-		if got := onlyData(dir + "/*/*"); got != step.want {
-			t.Errorf("with %s, the data are %q", step.add, got)
-		}
-	}
-}
-
-func TestPlaces(t *testing.T) {
-	for unit, data := range map[string]string{
-		"postgresql@15-main.service": "/var/lib/postgresql/15/main",
-		"postgresql-17.service":      "/var/lib/pgsql/17/data",
-	} {
-		if got := DataOf(unit); got != data {
-			t.Errorf("data of %s: %s", unit, got)
-		}
-		if got := UnitOf(data); got != unit {
-			t.Errorf("unit of %s: %s", data, got)
-		}
-	}
-	if UnitOf("/var/lib/pgsql/data") != "postgresql.service" {
-		t.Error("unit of Red Hat's own package")
-	}
-}
-
 func TestMissingProgramsAreNamed(t *testing.T) {
 	s := New(Options{Dir: t.TempDir()})
 	var got string

@@ -1,3 +1,5 @@
+// Package install finds the programs of a PostgreSQL server, and runs them as the owner of the
+// data. It does not connect to the server.
 package install
 
 import (
@@ -18,6 +20,7 @@ import (
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/db/locate"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -133,10 +136,7 @@ func (p *Programs) ServerArgs() []string {
 	if m := startedWithDir.FindSubmatch(started); m != nil && p.o.NoSystemd {
 		places = append(places, filepath.Join(string(m[1]), "postgresql.conf"))
 	}
-	if version, name, is := strings.Cut(strings.TrimSuffix(p.o.Unit, ".service"), "-"); is && strings.HasPrefix(version, "postgresql@") {
-		places = append(places, filepath.Join("/etc/postgresql", strings.TrimPrefix(version, "postgresql@"), name, "postgresql.conf"))
-	}
-	for _, path := range places {
+	for _, path := range append(places, filepath.Join(locate.DebianConfig(p.o.Unit), "postgresql.conf")) {
 		if _, err := os.Stat(path); err == nil && filepath.IsAbs(path) {
 			return []string{"-D", string(p.o.Data), "-c", "config_file=" + path}
 		}

@@ -1,6 +1,7 @@
 package pgsql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,8 +14,10 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/internal/db/locate"
 )
 
 // parameters are set in all of solevip's sessions, and override the server's configuration.
@@ -50,8 +53,26 @@ func (e Endpoint) ReplicationConfig() (*pgconn.Config, error) {
 		return nil, err
 	}
 	config.Host, config.Port, config.User, config.Password, config.Fallbacks = e.Dir, e.Port, e.User, e.Password, nil
-	config.DialFunc = func(ctx context.Context, _, path string) (net.Conn, error) { return dialAs(ctx, e.UID, path) }
+	config.DialFunc = e.dial
 	return config, nil
+}
+
+// dial refuses the socket of another server, and notices that this one listens elsewhere.
+func (e Endpoint) dial(ctx context.Context, _, path string) (net.Conn, error) {
+	conn, err := dialAs(ctx, e.UID, path)
+	if own := e.Processes.First(); err != nil {
+		err = cmp.Or(e.Verify(own), err)
+	} else if p := local.Listener(conn); p != own {
+		if err = e.Verify(p); err != nil {
+			conn.Close()
+		}
+	}
+	return conn, err
+}
+
+// Verify fails if a postmaster has another data directory, socket or port.
+func (e Endpoint) Verify(p local.Process) error {
+	return locate.Verify(p.ID, locate.Place{Data: string(e.Processes), Socket: e.Dir, Port: e.Port})
 }
 
 // Socket returns the path of the server's unix socket.
@@ -76,7 +97,7 @@ func (e Endpoint) Dial(ctx context.Context, name string, as func(context.Context
 	}
 	config.Host, config.Port, config.User, config.Password, config.Database = e.Dir, e.Port, e.User, e.Password, name
 	config.RuntimeParams, config.Fallbacks = parameters, nil
-	config.DialFunc = func(ctx context.Context, _, path string) (net.Conn, error) { return dialAs(ctx, e.UID, path) }
+	config.DialFunc = e.dial
 	conn, err := as(ctx, config)
 	if rejected := kept.Rejection(err); rejected != nil {
 		return nil, &database.LoginError{Message: rejected.Message, Err: err}

@@ -1,16 +1,17 @@
 package databases
 
 import (
+	"cmp"
 	"context"
-	"errors"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net"
 	"net/netip"
-	"sync"
-	"sync/atomic"
+	"os"
 	"time"
 
+	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
@@ -18,9 +19,11 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/transfer"
+	"github.com/solevip/solevip/durable"
 	"github.com/solevip/solevip/internal/db/dbdriver"
 	"github.com/solevip/solevip/internal/db/dbkind"
 	"github.com/solevip/solevip/internal/db/drift"
+	"github.com/solevip/solevip/internal/db/locate"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/vip"
 )
@@ -29,77 +32,80 @@ import (
 type Builder struct {
 	env     *startup.Env
 	certs   *certs.Store
-	kernel  *vip.Kernel
-	servers map[string]server                // by group
-	peers   atomic.Pointer[transfer.Service] // set by Serve, after the drivers that use it
+	servers map[string]server // by group
+	peers   *transfer.Service // set by Serve, before any driver is used
 }
 
 // server is a group's driver, with the options that the daemon got for it.
 type server struct {
-	driver  dbdriver.Driver
+	locate.Place
+	err     error           // of the search for it
+	driver  dbdriver.Driver // nil if it can't be used
 	options *daemon.Database
 }
 
-// NewBuilder returns a builder without databases. kernel is nil on an arbiter.
-func NewBuilder(env *startup.Env, store *certs.Store, kernel *vip.Kernel) *Builder {
-	return &Builder{env: env, certs: store, kernel: kernel, servers: map[string]server{}}
+// NewBuilder locates this node's servers, and puts their ports into the configuration.
+func NewBuilder(env *startup.Env, store *certs.Store) *Builder {
+	b := &Builder{env: env, certs: store, servers: map[string]server{}}
+	for _, g := range env.Conf.Groups {
+		if g.Database != nil && g.MayHold(env.Node) {
+			at, err := Locate(g, locate.Query{Within: env.Conf.Timing.Beat}) // a busy systemd must not use up an inherited lease
+			b.servers[g.Name], g.Database.Port = server{Place: at.Place, err: err}, cmp.Or(at.Port, g.Database.Port)
+		}
+	}
+	return b
 }
 
-// ForGroup builds a group's database. It returns nil for a group without one.
-func (b *Builder) ForGroup(g config.Group) (*daemon.Database, error) {
+// ForGroup builds a group's database, or nil. With an error it has a stand-in for its server.
+func (b *Builder) ForGroup(g config.Group, kernel *vip.Kernel) (*daemon.Database, error) {
 	c := g.Database
 	if c == nil {
 		return nil, nil
 	}
-	s, err := Driver(g, b.env.Paths.RunDir, b.env.Log, accountOf(b.env.Conf, b.env.Node, g, b.members))
+	s := b.servers[g.Name]
+	kind, _ := dbkind.Lookup(c.Kind) // config has refused an unknown kind
+	s.options = &daemon.Database{
+		Product: kind.Title, Peers: serversOf(g), AloneAfter: c.Alone, Never: c.Never, DownAfter: c.DownAfter, CloseWithin: c.CloseWithin,
+		Refuse: func() error { return kernel.Refuse(g.Name, c.Port) },
+	}
+	if r := c.RebuildCommand; r.Path != "" {
+		s.options.Rebuild = &database.RestoreCommand{Path: r.Path, Args: r.Args, User: r.User}
+	}
+	if c.HoldAnswers {
+		s.options.Guard = answerGuard{kernel, g.Name}
+	}
+	if s.err == nil {
+		s.driver, s.err = Driver(g, s.Place, b.env.Paths.RunDir, b.env.Log, accountOf(b.env.Conf, b.env.Node, g, func() (*transfer.Service, error) { return b.peers, nil }))
+	}
+	s.options.Server = s.driver
+	err := cmp.Or(s.err, b.env.Excluded().OfDatabase(g.Name))
 	if err != nil {
-		return nil, fmt.Errorf("database of %s: %w", g.Name, err)
+		s.driver, s.options.Server = nil, unreachable{&database.LoginError{Message: err.Error(), NotFound: true}}
+	} else {
+		b.env.OnStop("database of "+g.Name, func() error { s.driver.Stop(); return nil })
 	}
-	b.env.OnStop("database of "+g.Name, func() error { s.Stop(); return nil })
-	kind, _ := dbkind.Lookup(c.Kind) // Driver has refused an unknown kind
-	db := &daemon.Database{
-		Product: kind.Title,
-		Server:  s, Peers: serversOf(g), AloneAfter: c.Alone, Never: c.Never, DownAfter: c.DownAfter, CloseWithin: c.CloseWithin,
-		Guard: b.guardOf(g), Refuse: func() error { return b.kernel.Refuse(g.Name, c.Port) }, Rebuild: rebuildOf(c.RebuildCommand),
-	}
-	b.servers[g.Name] = server{s, db}
-	return db, nil
-}
-
-func rebuildOf(c config.RebuildCommand) *database.RestoreCommand {
-	if c.Path == "" {
-		return nil
-	}
-	return &database.RestoreCommand{Path: c.Path, Args: c.Args, User: c.User}
-}
-
-func (b *Builder) members() (*transfer.Service, error) {
-	if s := b.peers.Load(); s != nil {
-		return s, nil
-	}
-	return nil, errors.New("the daemon has not started yet")
+	b.servers[g.Name] = s
+	return s.options, err
 }
 
 // Serve answers the other members at the copy port. If the port is taken, the daemon runs on
 // without serving copies.
-func (b *Builder) Serve(ctx context.Context) (daemon.Copies, error) {
+func (b *Builder) Serve(ctx context.Context) (_ daemon.Copies, err error) {
 	if len(b.servers) == 0 {
 		return nil, nil
 	}
 	o := b.transferOptions()
 	self, _ := b.env.Conf.Node(b.env.Node)
-	if b.env.Conf.Cluster.TLS == (config.TLS{}) {
-		s := transfer.New(o)
-		b.watchSettings(s)
-		return s, nil // each request for a copy then fails, and names the missing keys
-	}
-	var err error
-	if o.TLS, err = certs.Load(certs.Cluster, b.certs.Files(certs.Cluster, b.env.Conf.Cluster.TLS)); err != nil {
-		return nil, err
+	if files := b.env.Conf.Cluster.TLS; files != (config.TLS{}) {
+		if o.TLS, err = certs.Load(certs.Cluster, b.certs.Files(certs.Cluster, files)); err != nil {
+			return nil, err
+		}
 	}
 	s := transfer.New(o)
-	b.peers.Store(s)
-	b.watchSettings(s)
+	b.peers = s
+	if b.watchSettings(s); o.TLS == nil {
+		return s, nil // each request for a copy then fails, and names the missing keys
+	}
 	at := netip.AddrPortFrom(self.Address, b.env.Conf.Cluster.CopyPort)
 	ln, err := (&net.ListenConfig{}).Listen(ctx, "tcp", at.String())
 	if err != nil {
@@ -108,58 +114,43 @@ func (b *Builder) Serve(ctx context.Context) (daemon.Copies, error) {
 	}
 	done := make(chan error, 1)
 	go func() { done <- s.Serve(ln) }()
-	b.env.OnStop("base backup server", func() error {
-		err := s.Close()
-		if served := <-done; err == nil {
-			err = served
-		}
-		return err
-	})
+	b.env.OnStop("base backup server", func() error { err := s.Close(); return cmp.Or(err, <-done) })
 	return s, nil
 }
 
+const noDatabase = "%s has no database for group %s"
+
 // transferOptions answers the other members' requests from this node's servers.
 func (b *Builder) transferOptions() transfer.Options {
-	missing := func(who, group string) error { return fmt.Errorf("%s has no database for group %s", who, group) }
 	return transfer.Options{
 		Self: b.env.Node, Peers: copyPorts(b.env.Conf, b.env.Node), Log: b.env.Log.With("component", "copies"),
 		Send: func(ctx context.Context, group string, to io.Writer) error {
-			if s, known := b.servers[group]; known {
+			if s := b.servers[group]; s.driver != nil {
 				return s.driver.Send(ctx, to)
 			}
-			return missing(b.env.Node, group)
+			return fmt.Errorf(noDatabase, b.env.Node, group)
 		},
-		Origin: func(ctx context.Context, group string) (any, error) {
-			if s, known := b.servers[group]; known {
-				return s.driver.Describe(ctx)
-			}
-			return nil, missing(b.env.Node, group)
-		},
-		Settings: func(ctx context.Context, group string) (any, error) {
-			if s, known := b.servers[group]; known {
-				return s.driver.Settings(ctx)
-			}
-			return nil, missing("it", group)
-		},
-		Contents: func(ctx context.Context, group string) (any, error) {
-			if s, known := b.servers[group]; known {
-				return s.driver.Contents(ctx)
-			}
-			return nil, missing("it", group)
-		},
+		Origin: answer(b, dbdriver.Driver.Describe), Settings: answer(b, dbdriver.Driver.Settings), Contents: answer(b, dbdriver.Driver.Contents),
 		Admit: func(ctx context.Context, group, node string, seen netip.Addr, m account.Message) (account.Message, error) {
-			if s, known := b.servers[group]; known {
+			if s := b.servers[group]; s.driver != nil {
 				return s.driver.Admit(ctx, node, seen, m)
 			}
-			return account.Message{}, missing("it", group)
+			return account.Message{}, fmt.Errorf(noDatabase, b.env.Node, group)
 		},
+	}
+}
+
+func answer[T any](b *Builder, ask func(dbdriver.Driver, context.Context) (T, error)) func(context.Context, string) (any, error) {
+	return func(ctx context.Context, group string) (any, error) {
+		if s := b.servers[group]; s.driver != nil {
+			return ask(s.driver, ctx)
+		}
+		return nil, fmt.Errorf(noDatabase, b.env.Node, group)
 	}
 }
 
 // watchSettings compares each server's settings with the other members', for the status.
 func (b *Builder) watchSettings(peers *transfer.Service) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var watchers sync.WaitGroup
 	for group, s := range b.servers {
 		watcher := &drift.Watcher{Group: group, Self: b.env.Node}
 		watcher.Ask = func(ctx context.Context, node string) (out []database.Setting, err error) {
@@ -174,21 +165,11 @@ func (b *Builder) watchSettings(peers *transfer.Service) {
 				watcher.Peers = append(watcher.Peers, p.Node)
 			}
 		}
-		if len(watcher.Peers) == len(s.options.Peers) { // this node is no member of the group
-			continue
+		if s.driver != nil {
+			s.options.Drift = watcher.Problems
+			b.env.Go("comparison of database settings", watcher.Run)
 		}
-		s.options.Drift = watcher.Problems
-		watchers.Go(func() { watcher.Run(ctx) })
 	}
-	b.env.OnStop("comparison of database settings", func() error { cancel(); watchers.Wait(); return nil })
-}
-
-// guardOf returns nil for a group whose answers are never held back.
-func (b *Builder) guardOf(g config.Group) database.Guard {
-	if !g.Database.HoldAnswers {
-		return nil
-	}
-	return answerGuard{b.kernel, g.Name}
 }
 
 // answerGuard is the kernel's guard for one group.
@@ -204,4 +185,37 @@ func (a answerGuard) Holds() bool    { return a.kernel.Holds(a.group) }
 
 func (a answerGuard) HoldOnly(ports []uint16, until time.Duration) error {
 	return a.kernel.HoldOnly(a.group, ports, until)
+}
+
+// Follow watches where each server is, until the cleanup.
+func (b *Builder) Follow(reload func(context.Context)) {
+	for name, s := range b.servers {
+		g, _ := b.env.Conf.Group(name)
+		b.env.Go("search for the database of "+name, func(ctx context.Context) { b.follow(ctx, g, s, reload) })
+	}
+}
+
+// follow keeps the record current, and reloads when the server has moved or is found at last. Only
+// a reload changes the driver, the guard's port and the members' addresses together.
+func (b *Builder) follow(ctx context.Context, g config.Group, was server, reload func(context.Context)) {
+	for pid, pause := 0, 2*time.Second; ctx.Err() == nil && (was.err != nil || g.Database.Control == ""); {
+		if _, gone := os.Stat(fmt.Sprint("/proc/", pid)); gone != nil || was.err != nil || locate.ReadRecord(recordOf(g)).Place != was.Place { // a running server doesn't move
+			now, err := Locate(g, locate.Query{Within: pause})
+			if err == nil && was.err != nil {
+				_, err = Driver(g, now.Place, "", b.env.Log, nil) // an unused driver needs no Stop
+			}
+			if err == nil && (was.err != nil || now.Place != was.Place) {
+				b.env.Log.Info("found the database server in a new place, which needs a reload", "group", g.Name, "place", now.Place)
+				reload(ctx)
+				pause = min(2*pause, 30*time.Second)
+			} else if pid = now.PID; err == nil && !Recorded(g, now) {
+				text, _ := json.Marshal(now)
+				_, _ = os.Mkdir(app.DefaultStateDir, 0o700), durable.WriteFile(recordOf(g), text) // the next round tries again
+			}
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(pause):
+		}
+	}
 }

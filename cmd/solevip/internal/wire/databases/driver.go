@@ -5,30 +5,39 @@ package databases
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"io"
 	"log/slog"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"slices"
 
+	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/transfer"
 	"github.com/solevip/solevip/internal/db/dbdriver"
+	"github.com/solevip/solevip/internal/db/locate"
 )
 
 // LocalDriver returns the driver of a group's server, for a command that asks no other daemon.
 func LocalDriver(g config.Group, runDir string, log *slog.Logger) (dbdriver.Driver, error) {
-	return Driver(g, runDir, log, AccountOf(config.Config{}, "", g))
+	at, err := Locate(g, locate.Query{})
+	if err != nil {
+		return nil, err
+	}
+	g.Database.Port = at.Port
+	return Driver(g, at.Place, runDir, log, AccountOf(config.Config{}, "", g))
 }
 
 // Driver returns the driver of a group's server, with a way to reach the other members.
-func Driver(g config.Group, runDir string, log *slog.Logger, members *account.Options) (dbdriver.Driver, error) {
+func Driver(g config.Group, at locate.Place, runDir string, log *slog.Logger, members *account.Options) (dbdriver.Driver, error) {
 	b := g.Database
 	return dbdriver.New(b.Kind, dbdriver.Options{
-		Socket: b.Socket, Data: b.Data, Port: b.Port, Unit: b.Unit, Control: b.Control,
-		User: b.Username, Password: b.Password.Reveal(), Account: members, HasBackup: b.RebuildCommand.Path != "",
+		Place: at, Control: b.Control, User: b.Username, Password: b.Password.Reveal(), Account: members, HasBackup: b.RebuildCommand.Path != "",
 		RoleFile: filepath.Join(runDir, g.Name+".server"),
 		Log:      log.With("component", b.Kind, "group", g.Name),
 	})
@@ -106,3 +115,41 @@ func copyPorts(conf config.Config, self string) map[string]netip.AddrPort {
 	}
 	return out
 }
+
+// recordOf ignores --state-dir, because the commands in the server's unit don't know it.
+func recordOf(g config.Group) string { return app.DefaultStateDir + "/server-" + g.Name + ".json" }
+
+// Locate finds a group's server on this node. It completes the query from the configuration.
+func Locate(g config.Group, q locate.Query) (locate.Found, error) {
+	b := g.Database
+	q.Keys, q.Group, q.Record = locate.Place{Unit: b.Unit, Data: b.Data, Socket: b.Socket, Port: b.Port}, g.Name, recordOf(g)
+	if q.NoSystemd = b.Control != ""; b.PortOmitted && !q.NoSystemd {
+		q.Keys.Port = 0
+	}
+	if _, err := os.ReadFile(b.PasswordFile); err != nil && b.PasswordFile != "" && b.Password.Reveal() == "" {
+		return locate.Found{}, fmt.Errorf("database.password_file: %w", err)
+	}
+	return dbdriver.Locators[b.Kind].Find(q)
+}
+
+// Recorded reports whether the daemon has recorded a running server, and so manages that one.
+func Recorded(g config.Group, f locate.Found) bool {
+	return f.PID == 0 || locate.ReadRecord(recordOf(g)).Place == f.Place
+}
+
+// unreachable stands in for a server without a driver. That server may run and accept writes, so
+// its state is unknown, and a demotion fails like every other step.
+type unreachable struct{ why *database.LoginError }
+
+func (u unreachable) Look(context.Context) database.State               { return u.why.State() }
+func (u unreachable) Complete(context.Context) (database.State, error)  { return u.why.State(), u.why }
+func (u unreachable) Start(context.Context, database.Role) error        { return u.why }
+func (u unreachable) Pair(context.Context, database.Peer) error         { return u.why }
+func (u unreachable) Unpair(context.Context) error                      { return u.why }
+func (u unreachable) Open(context.Context, bool) error                  { return u.why }
+func (u unreachable) Close(context.Context, bool) error                 { return u.why }
+func (u unreachable) Reopen(context.Context) error                      { return u.why }
+func (u unreachable) Kill(context.Context) error                        { return u.why }
+func (u unreachable) Follow(context.Context, database.Peer, bool) error { return u.why }
+func (u unreachable) Send(context.Context, io.Writer) error             { return u.why }
+func (u unreachable) Replace(context.Context, io.Reader) error          { return u.why }
