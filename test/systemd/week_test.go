@@ -58,7 +58,7 @@ func TestAnOrdinaryWeek(t *testing.T) {
 				{"load a dump", w.loadDump},
 				{"a second data directory", w.secondDataDirectory},
 				{"upgrade", w.upgrade},
-				{"tuning and hardening", w.tuneAndHarden},
+				{"tuning and hardening", w.withDatabase(w.tuneAndHarden)},
 				{"off and on, the holder last", w.offAndOnInTurn},
 				{"off and on, the backup last", w.offAndOnBackupLast},
 				{"off and on, all at once", w.offAndOnAtOnce},

@@ -58,9 +58,6 @@ func tuningOf(e engine) tuning {
 // tuneAndHarden changes settings on the primary, and copies them as the manual says. They must then
 // survive a switchover, a crash and a rebuild of the hardened pair.
 func (w *week) tuneAndHarden() {
-	if w.engine.kind == nspawn.None {
-		return
-	}
 	dba, before, members := tuningOf(w.engine), w.settled(), []string{"db1", "db2"}
 	w.awaitDrift("")
 	w.nothingMoves(func() {
@@ -79,6 +76,10 @@ func (w *week) tuneAndHarden() {
 	w.must(w.onAll(members, dba.strict+"\nsolevip reload"))
 	w.settled()
 	w.switchOver()
+	if pages := w.takePages(); pages != "" {
+		w.t.Errorf("an operator was paged before the crash:\n%s", pages)
+	}
+	w.mayPage = true
 	w.killWriter()
 	w.run(before.backup, "solevip db rebuild orders")
 	w.settled()
