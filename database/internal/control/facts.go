@@ -84,9 +84,9 @@ func (m *Machine) primaryFacts(now time.Duration, f proof.Facts) proof.Facts {
 	f.Committing = !f.Beating && m.server.Writable && !stuck && m.stall.commitsEnd(now) && m.stall.lastCommit > h.at
 	f.Answered, f.Stranger = m.whoAcknowledges()
 	if f.Stranger == "" && m.standbyReceives(now) {
-		f.Answered, f.Unanswered, f.Sending = true, false, !f.Beating
+		f.Answered, f.Unanswered, f.Sending = true, false, true
 	}
-	if f.Sending && code == "" {
+	if f.Sending && !f.Beating && code == "" {
 		f.HindranceCode, f.Hindrance = problem.WritesHeldUp, hold.Narrowed.String()
 	}
 	return f

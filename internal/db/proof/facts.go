@@ -57,7 +57,7 @@ type Facts struct {
 	Beating    bool   `json:"beating,omitempty"`    // a heartbeat was committed within [Fresh]
 	Unanswered bool   `json:"unanswered,omitempty"` // a commit waited in vain, and no heartbeat ended since
 	Committing bool   `json:"committing,omitempty"` // clients' commits end, although the heartbeat is late
-	Sending    bool   `json:"sending,omitempty"`    // the heartbeat is late while the partner receives a backlog
+	Sending    bool   `json:"sending,omitempty"`    // the partner is receiving a backlog
 
 	Tables dbstate.Tables `json:"tables,omitzero"` // each replica compares its own with them
 

@@ -60,9 +60,9 @@ func (p Pair) withReplayResumed() (Pair, Reason) {
 // standby is receiving. That write is not acknowledged yet, so a failover doesn't need it.
 func (p Pair) withHeartbeatExcused() Pair {
 	w, r := &p.Writer, &p.Partner
-	behindClient := r.Applied >= w.Applied && r.SmallBacklog && (!w.Committing || r.Fed)
+	behindClient := !w.Beating && r.Applied >= w.Applied && r.SmallBacklog && (!w.Committing || r.Fed)
 	behindWrite := w.Sending && (r.Advancing || r.Applied+1 >= w.Applied)
-	if !w.Beating && w.commits() && w.Applied > 0 && (behindClient || behindWrite) {
+	if w.commits() && w.Applied > 0 && (behindClient || behindWrite) {
 		w.Beating, r.Advancing = true, true
 	}
 	return p

@@ -36,6 +36,7 @@ func TestWhatPreventsAFailover(t *testing.T) {
 		"other commits don't arrive":    {blockHeartbeat, func(p *Pair) { p.Writer.Committing = true }, problem.WritesHeldUp, ""},
 		"the last heartbeat is missing": {blockHeartbeat, func(p *Pair) { p.Partner.Applied-- }, problem.WritesHeldUp, ""},
 		"a large write is on its way":   {blockHeartbeat, func(p *Pair) { p.Partner.SmallBacklog, p.Writer.Sending = false, true }, "", ""},
+		"its heartbeat has just ended":  {blockHeartbeat, func(p *Pair) { p.Writer.Sending, p.Writer.Beating, p.Partner.Advancing = true, true, false }, "", ""},
 		"replay stood still before it": {blockHeartbeat, func(p *Pair) {
 			p.Writer.Sending, p.Partner.Advancing, p.Partner.Applied = true, false, p.Writer.Applied-2
 		}, problem.WritesHeldUp, ""},
