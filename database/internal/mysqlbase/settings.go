@@ -115,9 +115,9 @@ func (c *Session) missingPlugins(ctx context.Context) (missing []string, err err
 
 var (
 	ofTheData = regexp.MustCompile(`^(lower_case_table_names|innodb_(page_size|undo_tablespaces)|aria_block_size)$`)
-	// risky matches the variables that need files, keys or hardware, or that disable a protection.
+	// risky matches the variables that need files, keys or hardware, disable a protection, or fill a disk.
 	risky = regexp.MustCompile(`(^|_)encrypt(_|ion$|$)|key_management|keyring|[._]file(name)?$|^(secure_file_priv|large_pages|relay_log_\w+|skip_(networking|grant_tables)|` +
-		`innodb_(read_only|force_recovery|doublewrite|dedicated_server|\w+_aio))$`)
+		`general_log|(foreign_key|unique)_checks|innodb_(read_only|force_recovery|doublewrite|dedicated_server|\w+_aio))$`)
 	buffer  = regexp.MustCompile(`(buffer|buffer_pool|query_cache)_size$`)
 	integer = regexp.MustCompile(`^\d+$`)
 	numeric = regexp.MustCompile(`^-?\d+(\.\d+)?$`)
