@@ -1,9 +1,11 @@
 package sim
 
 import (
+	"context"
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/dbstate"
 )
@@ -25,7 +27,14 @@ func restoresStandby(w *World) {
 	if w.runTo(w.now + 15*time.Second); len(standby.log) > len(backup.log) {
 		w.fail("restore", "the restored server was rolled forward")
 	}
-	w.repaired()
+	w.awaits("the standby is trusted on the operator's word", func() bool {
+		if standby.operable() {
+			standby.command("db init --keep-data", func(ctx context.Context, p *Process, group string) error {
+				return p.Vouch(ctx, api.VouchRequest{Group: group, Operator: "ann"})
+			})
+		}
+		return w.data[0].record.Data.Trusts(standby.n.name, backup.copy)
+	})
 }
 
 // recoversPrimary requires that nobody writes, although the standby has every commit.
