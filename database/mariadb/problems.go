@@ -2,6 +2,7 @@ package mariadb
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -127,8 +128,9 @@ func (pr *probe) schemaProblems(ctx context.Context) ([]database.Problem, error)
 	if err != nil {
 		return nil, err
 	}
-	asleep, err := c.Asleep(ctx)
-	return slices.Concat(tables, users, asleep), err
+	asleep, err1 := c.Asleep(ctx)
+	memory, err2 := c.MemoryTables(ctx)
+	return slices.Concat(tables, users, asleep, memory), cmp.Or(err1, err2)
 }
 
 // privilegedAccounts finds network accounts that can write despite read_only.

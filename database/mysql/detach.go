@@ -3,6 +3,7 @@ package mysql
 import (
 	"context"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 
@@ -23,9 +24,16 @@ func (i *installer) detach(ctx context.Context, server database.Server, primary 
 	}
 	err = i.db.with(ctx, func(c session, _ facts) error {
 		persisted, err := c.persisted(ctx)
-		steps = append(steps, i.persistSteps(ordinaryStart(persisted, primary))...)
+		start := i.persistSteps(ordinaryStart(persisted, primary))
+		if len(start) > 0 && !primary {
+			start[0].Text += "; the replica keeps super_read_only: without solevip, an upgrade of Debian's or Ubuntu's package waits until you kill its temporary mysqld"
+		}
+		steps = append(steps, start...)
 		return err
 	})
+	if path := schedulerFile(i.o); primary && exists(path) { // a replica still needs it
+		steps = append(steps, database.Step{Text: "remove " + path, Do: func(context.Context) error { return os.Remove(path) }})
+	}
 	if i.o.Control == "" {
 		steps = append(steps, i.host.Unit().Detach(ctx)...)
 	}

@@ -133,11 +133,14 @@ func (c session) persisted(ctx context.Context) (map[string]string, error) {
 }
 
 func (i *installer) readOnlyStartSteps(ctx context.Context, c session, in installation) ([]database.Step, error) {
-	steps := i.statements(in.unpersisted)
-	if len(steps) == 0 {
+	if len(in.unpersisted) == 0 {
 		return nil, nil
 	}
 	before, err := c.persisted(ctx)
+	if before["event_scheduler"] == "ON" { // it must stay behind super_read_only
+		in.unpersisted = append(in.unpersisted, persistScheduler)
+	}
+	steps := i.statements(in.unpersisted)
 	var back []string
 	for _, name := range startReadOnly {
 		if value, was := before[name]; was {

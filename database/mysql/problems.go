@@ -225,8 +225,9 @@ func (p *probe) checkTables(ctx context.Context) (out []database.Problem, err er
 	err = p.db.with(ctx, func(c session, _ facts) error {
 		tables, err1 := c.OtherEngines(ctx)
 		asleep, err2 := c.Asleep(ctx)
-		out = slices.Concat(tables, asleep)
-		return cmp.Or(err1, err2)
+		memory, err3 := c.MemoryTables(ctx)
+		out = slices.Concat(tables, asleep, memory)
+		return cmp.Or(err1, err2, err3)
 	})
 	return append(out, p.db.cloneRoom(ctx)...), err
 }

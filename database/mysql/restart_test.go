@@ -72,6 +72,22 @@ func TestNoEventWritesDuringAStart(t *testing.T) {
 	n.await("events run on the primary", func() bool { return n.get("SELECT COUNT(*) FROM shop.ticks") != ticks })
 }
 
+func TestTheSchedulerStaysBehindSuperReadOnly(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	n := newServer(t, "")
+	must(t, n.Open(n.ctx, false))
+	n.setUp()
+	n.do("RESET PERSIST super_read_only")
+	steps, err := n.Setup(n.ctx, database.Plan{Group: "orders", Data: true})
+	if err != nil || len(steps) != 1 || !strings.HasSuffix(steps[0].Text, "super_read_only = ON; "+persistScheduler) {
+		t.Errorf("the plan is %v, %v", steps, err)
+	}
+	if n.detach(true); exists(schedulerFile(n.o)) {
+		t.Error("a detached primary keeps the option file")
+	}
+}
+
 func TestMemoryTablesAfterAStandbysRestart(t *testing.T) {
 	tier.Long(t)
 	a, b, l := newPair(t, "")
@@ -80,6 +96,7 @@ func TestMemoryTablesAfterAStandbysRestart(t *testing.T) {
 		b.await("both have the same GTIDs", func() bool { a.look(); b.look(); return a.get("@@gtid_executed") == b.get("@@gtid_executed") })
 	}
 	a.do("CREATE TABLE shop.cache (id INT PRIMARY KEY) ENGINE = MEMORY", "CREATE TABLE shop.`a ``b` LIKE shop.cache", "INSERT INTO shop.cache VALUES (1)")
+	a.await("the status names the table", func() bool { a.probe.tables.Expire(); return a.reports(problem.UnsafeTables) })
 	inSync()
 	must(t, b.host.Stop(b.ctx))
 	b.start()

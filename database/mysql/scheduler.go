@@ -20,14 +20,22 @@ const lateScheduler = `# Written by solevip db init. No event may run before the
 event_scheduler = OFF
 `
 
-// missingSchedulerFile returns the path of that option file if it is needed and can be added.
-func missingSchedulerFile(o *Options, f facts) string {
-	beside := optionFile(o)
-	path := filepath.Join(filepath.Dir(beside), "zz-solevip-events.cnf")
-	if beside == "" || f.set["event_scheduler"] != "ON" || exists(path) {
-		return ""
+const persistScheduler = "SET PERSIST_ONLY event_scheduler = ON"
+
+// schedulerFile is the path of that option file, or "" if there is no place for it.
+func schedulerFile(o *Options) string {
+	if beside := optionFile(o); beside != "" {
+		return filepath.Join(filepath.Dir(beside), "zz-solevip-events.cnf")
 	}
-	return path
+	return ""
+}
+
+// missingSchedulerFile returns that path if the file is needed and can be added.
+func missingSchedulerFile(o *Options, f facts) string {
+	if path := schedulerFile(o); f.set["event_scheduler"] == "ON" && !exists(path) {
+		return path
+	}
+	return ""
 }
 
 // schedulerSteps must follow the step that persists super_read_only.
@@ -36,7 +44,7 @@ func (i *installer) schedulerSteps(f facts) []database.Step {
 	if path == "" {
 		return nil
 	}
-	return append(i.persistSteps([]string{"SET PERSIST_ONLY event_scheduler = ON"}), setup.Write(path, lateScheduler)...)
+	return append(i.persistSteps([]string{persistScheduler}), setup.Write(path, lateScheduler)...)
 }
 
 // checkEarlyEvents reports the events of a server that an older release has set up.

@@ -103,7 +103,17 @@ func (h *Host) MemoryTables(ctx context.Context, p database.Plan) ([]database.Pr
 	if !p.Data {
 		return nil, nil
 	}
-	rows, err := h.rows(ctx, `SELECT CONCAT(table_schema, '.', table_name) AS name FROM information_schema.tables
+	c, err := h.Session(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	return c.MemoryTables(ctx)
+}
+
+// MemoryTables names the tables whose rows no restart keeps. That is a note, and changes no verdict.
+func (c *Session) MemoryTables(ctx context.Context) ([]database.Problem, error) {
+	rows, err := c.Rows(ctx, `SELECT CONCAT(table_schema, '.', table_name) AS name FROM information_schema.tables
 		WHERE engine = 'MEMORY' AND table_schema NOT IN `+ownSchemas+` ORDER BY 1 LIMIT 6`)
 	if len(rows) == 0 {
 		return nil, err
@@ -115,7 +125,7 @@ func (h *Host) MemoryTables(ctx context.Context, p database.Plan) ([]database.Pr
 	return []database.Problem{{
 		Code:   problem.UnsafeTables,
 		Text:   "MEMORY tables lose their rows at each restart, and are empty after a rebuild: " + Few(names) + "; row-based replication stops when the primary changes a row that the standby has lost",
-		Remedy: "to keep the rows: ALTER TABLE " + names[0] + " ENGINE = InnoDB",
+		Remedy: "to keep the rows: ALTER TABLE " + names[0] + " ENGINE = InnoDB; then rebuild a standby that lacks some of them",
 	}}, nil
 }
 
