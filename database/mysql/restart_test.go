@@ -15,7 +15,7 @@ import (
 	"github.com/solevip/solevip/test/tier"
 )
 
-func (n *node) reports(code problem.Code) bool {
+func (n *node) hasProblem(code problem.Code) bool {
 	return slices.ContainsFunc(n.Look(n.ctx).Problems, func(p database.Problem) bool { return p.Code == code })
 }
 
@@ -30,11 +30,11 @@ func TestAPackagesTemporaryServerEnds(t *testing.T) {
 	n.write("init.sql", script+"SHUTDOWN;\n")
 	server := exec.CommandContext(n.ctx, "mysqld", "--defaults-file="+n.dir+"/my.cnf", "--init-file="+n.dir+"/init.sql", "--socket="+n.dir+"/temporary")
 	must(t, server.Start())
-	n.await("the upgrade waits", func() bool { return n.reports(problem.PackageWaits) })
+	n.await("the upgrade waits", func() bool { return n.hasProblem(problem.PackageWaits) })
 	if exec.Command("grep", "-q", "wait_timeout", n.o.Data+"/"+persistedFile).Run() != nil {
 		t.Error("the server counts as waiting while it still runs its init file")
 	}
-	if n.write("init.sql", script); n.reports(problem.PackageWaits) {
+	if n.write("init.sql", script); n.hasProblem(problem.PackageWaits) {
 		t.Error("a server that is meant to keep running would be shut down")
 	}
 	n.write("init.sql", script+"SHUTDOWN;\n")
@@ -53,8 +53,8 @@ func TestNoEventWritesDuringAStart(t *testing.T) {
 	n := newServer(t, "")
 	must(t, n.Open(n.ctx, false))
 	n.do("RESET PERSIST event_scheduler", "CREATE TABLE shop.ticks (n INT)", "CREATE EVENT shop.tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO shop.ticks VALUES (0)")
-	n.await("the status asks for db init", func() bool { n.probe.earlyEvents.Expire(); return n.reports(problem.WritableReplica) })
-	if n.setUp(); n.reports(problem.WritableReplica) {
+	n.await("the status asks for db init", func() bool { n.probe.earlyEvents.Expire(); return n.hasProblem(problem.WritableReplica) })
+	if n.setUp(); n.hasProblem(problem.WritableReplica) {
 		t.Error("the status still asks for db init")
 	}
 	for start := range 10 {
@@ -96,7 +96,7 @@ func TestMemoryTablesAfterAStandbysRestart(t *testing.T) {
 		b.await("both have the same GTIDs", func() bool { a.look(); b.look(); return a.get("@@gtid_executed") == b.get("@@gtid_executed") })
 	}
 	a.do("CREATE TABLE shop.cache (id INT PRIMARY KEY) ENGINE = MEMORY", "CREATE TABLE shop.`a ``b` LIKE shop.cache", "INSERT INTO shop.cache VALUES (1)")
-	a.await("the status names the table", func() bool { a.probe.tables.Expire(); return a.reports(problem.UnsafeTables) })
+	a.await("the status names the table", func() bool { a.probe.tables.Expire(); return a.hasProblem(problem.UnsafeTables) })
 	inSync()
 	must(t, b.host.Stop(b.ctx))
 	b.start()
@@ -104,7 +104,7 @@ func TestMemoryTablesAfterAStandbysRestart(t *testing.T) {
 	must(t, b.Follow(b.ctx, l.peer, true))
 	a.do("INSERT INTO shop.cache VALUES (2)")
 	inSync()
-	if rows := a.get("SELECT COUNT(*) FROM shop.cache"); rows != "2" || b.reports(problem.ExtraTransactions) {
+	if rows := a.get("SELECT COUNT(*) FROM shop.cache"); rows != "2" || b.hasProblem(problem.ExtraTransactions) {
 		t.Fatalf("the primary has %s rows; the standby reports %+v", rows, b.look().Problems)
 	}
 	a.do("DELETE FROM shop.cache WHERE id = 1")
