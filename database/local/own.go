@@ -7,10 +7,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+	"time"
 )
-
-// isOwnFile reports whether a name matches [Exchange.Own].
-func (e Exchange) isOwnFile(name string) bool { return matchesAny(e.Own, name) }
 
 func matchesAny(patterns []string, name string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool {
@@ -24,7 +23,7 @@ func (e Exchange) leadsToData(link string) string {
 	data, err1 := filepath.EvalSymlinks(e.Data)
 	place, err2 := filepath.EvalSymlinks(filepath.Join(e.Data, link))
 	name, err3 := filepath.Rel(data, place)
-	if errors.Join(err1, err2, err3) != nil || !filepath.IsLocal(name) || e.isOwnFile(name) {
+	if errors.Join(err1, err2, err3) != nil || !filepath.IsLocal(name) || matchesAny(e.Own, name) {
 		return link
 	}
 	return name
@@ -40,7 +39,7 @@ func (e Exchange) copyOwn(from, to *os.Root, source func(string) string) error {
 	const next = ".solevip-own"
 	for _, entry := range entries {
 		name := entry.Name()
-		if !e.isOwnFile(name) {
+		if !matchesAny(e.Own, name) {
 			continue
 		}
 		if err := errors.Join(to.RemoveAll(next), copyEntry(from, source(name), to, next)); err != nil {
@@ -82,9 +81,41 @@ func (e Exchange) RestoreOwn(folder string) error {
 func (e Exchange) OwnLinks() (paths []string) {
 	entries, _ := e.list(e.Data)
 	for _, entry := range entries {
-		if entry.Type() == fs.ModeSymlink && e.isOwnFile(entry.Name()) {
+		if entry.Type() == fs.ModeSymlink && matchesAny(e.Own, entry.Name()) {
 			paths = append(paths, filepath.Join(e.Data, entry.Name()))
 		}
 	}
 	return paths
+}
+
+// savedLog begins the name of a log in the folder of [Exchange.SaveOwn].
+const savedLog = ".solevip-log-"
+
+// Relative returns a path from the server's settings as seen from the data directory.
+func (e Exchange) Relative(path string) string { return filepath.Clean(e.rel(path)) }
+
+// SaveLogs moves [Exchange.Logs] into the folder of [Exchange.SaveOwn], until [Exchange.RestoreOwn].
+func (e Exchange) SaveLogs(folder string) error {
+	return parentOf(folder).within(folder, func(to *os.Root) error {
+		entries, err := e.list(e.Data)
+		for _, entry := range entries {
+			if name := entry.Name(); matchesAny(e.Logs, name) {
+				err = errors.Join(err, e.moveAcrossDisks(filepath.Join(e.Data, name), to, savedLog+name))
+			}
+		}
+		return err
+	})
+}
+
+// returnLogs replaces the logs that came from the primary. One that can't go back, as to a mount
+// point, is kept beside the data.
+func (e Exchange) returnLogs(folder string, data *os.Root) (err error) {
+	beside := parentOf(folder)
+	for _, path := range withPrefix(folder, savedLog) {
+		name := strings.TrimPrefix(filepath.Base(path), savedLog)
+		if data.RemoveAll(name) != nil || beside.moveTo(path, data, name) != nil && beside.copyWhole(path, data, name) != nil {
+			err = errors.Join(err, beside.rename(path, KeptPath(e.Data, time.Now().UTC().Format("20060102-150405-")+name)))
+		}
+	}
+	return err
 }

@@ -44,11 +44,6 @@ func (m *Machine) WhyRecoveryWaits() string {
 	return g.Self + " has recovered from a backup, and is missing later writes"
 }
 
-// wouldUndoRecovery reports whether this node is the standby of a primary that is being recovered.
-func (g Standing) wouldUndoRecovery() bool {
-	return g.isStandby() && g.KnowsCopies && g.side(g.Data.Writer).Recovering
-}
-
 // demotionSparesRestore reports whether a restored server is known to be read-only. A demotion
 // would only end the operator's replay.
 func (m *Machine) demotionSparesRestore() bool {

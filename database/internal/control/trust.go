@@ -64,7 +64,7 @@ func (m *Machine) noteGap(now time.Duration, s dbstate.State) {
 		m.trust.missed = ""
 	case why != "" && s.Writable == g.isPrimary(): // a read-only primary has committed nothing
 		m.noteMissed(why)
-	case g.wouldUndoRecovery():
+	case g.isStandby() && g.KnowsCopies && g.side(g.Data.Writer).Recovering:
 		m.noteMissed(g.Data.Writer + " is being recovered from a backup, which a failover would undo")
 	}
 }
