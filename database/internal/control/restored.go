@@ -44,8 +44,7 @@ func (m *Machine) WhyRecoveryWaits() string {
 	return g.Self + " has recovered from a backup, and is missing later writes"
 }
 
-// demotionSparesRestore reports whether a restored server is known to be read-only. A demotion
-// would only end the operator's replay.
+// demotionSparesRestore reports whether a restored server is read-only, so its replay may go on.
 func (m *Machine) demotionSparesRestore() bool {
 	s := m.server
 	if s.Recovery != "" {
