@@ -160,3 +160,36 @@ func TestMariaDBWithItsPlaceOnTheCommandLine(t *testing.T) {
 		s.awaitProtected()
 	})
 }
+
+// TestAPairMovesToAnotherUnit follows the manual's major upgrade, with a copy in place of pg_upgrade.
+func TestAPairMovesToAnotherUnit(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	placesSite(t, nspawn.PostgreSQL, "true", func(s *site) {
+		setUp := func() {
+			s.run("db1", "solevip db init orders --yes")
+			s.run("db2", "solevip db init orders --yes")
+			s.awaitProtected()
+		}
+		setUp()
+		s.must(s.onAll(members, "pg_createcluster 15 next -- --no-sync; rm "+serverRecord+"; solevip reload"))
+
+		// A daemon that restarts without its server leaves a healthy primary alone.
+		const life = "systemctl show -p MainPID postgresql@15-main; cd /; runuser -u postgres -- psql -p 5432 -c 'create table t (); drop table t'"
+		before := s.run("db1", life)
+		s.run("db1", setDatabase("{kind: postgresql, port: 5433}")+"systemctl kill --kill-who=main -s KILL solevip")
+		s.says("db2", "solevip db status", "can't tell whether orders is up: solevip can't use the database server of db1")
+		s.run("db1", "sleep 6; if solevip switchover orders; then exit 1; fi\n"+setDatabase("postgresql")+"solevip reload")
+		s.awaitProtected()
+		if after := s.run("db1", life); after != before {
+			t.Fatalf("the primary went from %s to %s", before, after)
+		}
+
+		s.run("db1", "solevip db detach orders --yes")
+		s.run("db2", "solevip db detach orders --yes; systemctl stop postgresql@15-main")
+		s.run("db1", "systemctl stop postgresql@15-main; cd /var/lib/postgresql/15; rm -r next; cp -a main next")
+		s.must(s.onAll(members, "pg_conftool 15 next set port 5432; systemctl start postgresql@15-next"))
+		s.must(s.onAll(nodes, setDatabase("{kind: postgresql, unit: postgresql@15-next}")+"solevip reload"))
+		setUp()
+	})
+}
