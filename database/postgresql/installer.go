@@ -217,7 +217,7 @@ func (in *installer) unitSteps(ctx context.Context, p database.Plan) ([]database
 func (in *installer) dropIn(p database.Plan) string {
 	signal := in.pg.data().Path(datadir.StandbyFile)
 	if dir := locate.DebianConfig(in.pg.o.Unit); dir != "" { // data_directory may be edited later
-		signal = fmt.Sprintf(`"$$(%s/postgres -C data_directory -D %s || echo %s)"/%s`, in.pg.programs.Dir(), dir, in.pg.o.Data, datadir.StandbyFile)
+		signal = fmt.Sprintf(`"$$(runuser -u %s -- %s/postgres -C data_directory -D %s || echo %s)"/%s`, in.pg.ownerName, in.pg.programs.Dir(), dir, in.pg.o.Data, datadir.StandbyFile)
 	}
 	start := fmt.Sprintf(`ExecStartPre=+/bin/sh -c 'test ! -e %s && runuser -u %s -- touch %s'
 KillSignal=SIGINT

@@ -63,6 +63,8 @@ func New(o Options) (*Server, error) {
 	var err error
 	if pg.uid, _, err = local.Owner(o.Data); err != nil {
 		return nil, fmt.Errorf("data directory of PostgreSQL: %w", err)
+	} else if pg.uid == 0 { // files in it name the programs that run as its owner
+		return nil, fmt.Errorf("the data directory %s belongs to root: give it to PostgreSQL's user", o.Data)
 	}
 	owner, err := user.LookupId(strconv.Itoa(pg.uid))
 	if err != nil {

@@ -2,7 +2,6 @@ package wire
 
 import (
 	"net/netip"
-	"slices"
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/checks"
@@ -53,8 +52,8 @@ func (b groupBuilder) build(g config.Group, arbiterNode bool) (daemon.Group, err
 		if out.Checks, err = b.checks.ForGroup(g); err != nil && out.Fault == "" {
 			return out, err
 		}
-		if out.Database, err = b.databases.ForGroup(g, b.kernel.Kernel); err != nil && !slices.Contains(daemon.Held(b.env.Paths.RunDir), g.Name) {
-			out.Fault = err.Error() // an inherited primary may be healthy, so it keeps the group
+		if out.Database, err = b.databases.ForGroup(g, b.kernel.Kernel); err != nil {
+			out.Fault = err.Error()
 		}
 	}
 	for _, in := range g.Instances {

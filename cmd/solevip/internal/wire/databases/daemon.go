@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
@@ -39,9 +40,10 @@ type Builder struct {
 // server is a group's driver, with the options that the daemon got for it.
 type server struct {
 	locate.Place
-	err     error           // of the search for it
-	driver  dbdriver.Driver // nil if it can't be used
-	options *daemon.Database
+	err       error           // of the search for it
+	driver    dbdriver.Driver // nil if it can't be used
+	options   *daemon.Database
+	inherited bool // despite err, it is managed where the previous daemon had it
 }
 
 // NewBuilder locates this node's servers, and puts their ports into the configuration.
@@ -50,7 +52,12 @@ func NewBuilder(env *startup.Env, store *certs.Store) *Builder {
 	for _, g := range env.Conf.Groups {
 		if g.Database != nil && g.MayHold(env.Node) {
 			at, err := Locate(g, locate.Query{Within: env.Conf.Timing.Beat}) // a busy systemd must not use up an inherited lease
-			b.servers[g.Name], g.Database.Port = server{Place: at.Place, err: err}, cmp.Or(at.Port, g.Database.Port)
+			s := server{Place: at.Place, err: err}
+			if err != nil && slices.Contains(daemon.Held(env.Paths.RunDir), g.Name) {
+				s.Place = cmp.Or(locate.ReadRecord(recordOf(g)).Place, at.Place) // an inherited primary may be healthy
+				s.inherited = s.Data != ""
+			}
+			b.servers[g.Name], g.Database.Port = s, cmp.Or(s.Port, g.Database.Port)
 		}
 	}
 	return b
@@ -74,12 +81,15 @@ func (b *Builder) ForGroup(g config.Group, kernel *vip.Kernel) (*daemon.Database
 	if c.HoldAnswers {
 		s.options.Guard = answerGuard{kernel, g.Name}
 	}
-	if s.err == nil {
-		s.driver, s.err = Driver(g, s.Place, b.env.Paths.RunDir, b.env.Log, accountOf(b.env.Conf, b.env.Node, g, func() (*transfer.Service, error) { return b.peers, nil }))
+	err := s.err
+	if err == nil || s.inherited {
+		s.driver, err = Driver(g, s.Place, b.env.Paths.RunDir, b.env.Log, accountOf(b.env.Conf, b.env.Node, g, func() (*transfer.Service, error) { return b.peers, nil }))
 	}
-	s.options.Server = s.driver
-	err := cmp.Or(s.err, b.env.Excluded().OfDatabase(g.Name))
-	if err != nil {
+	if err == nil && s.inherited {
+		b.env.Degrade(problem.ServerNotFound, "the daemon goes on with the recorded database server of "+g.Name, s.err)
+	}
+	s.options.Server, s.err = s.driver, cmp.Or(s.err, err)
+	if err = cmp.Or(err, b.env.Excluded().OfDatabase(g.Name)); err != nil {
 		s.driver, s.options.Server = nil, unreachable{&database.LoginError{Message: err.Error(), NotFound: true}}
 	} else {
 		b.env.OnStop("database of "+g.Name, func() error { s.driver.Stop(); return nil })
