@@ -28,7 +28,7 @@ func (pg *instance) recoveryStage(ctx context.Context, f replstate.Facts) dbstat
 	switch {
 	case !f.Standby() || !pg.data().Recovering():
 		return ""
-	case f.Target() == "" && f.Settled(), f.Target() != "" && f.Server["paused"] == "t" && pg.limits().Suffice(ctx, f.Settings):
+	case f.Target() == "" && f.Settings["restore_command"] != "" && f.Settled(), f.Target() != "" && f.Server["paused"] == "t" && pg.limits().Suffice(ctx, f.Settings):
 		return dbstate.Recovered
 	}
 	return dbstate.Recovering

@@ -17,10 +17,7 @@ func (w *week) bulkLoad() {
 	load := "set binlog_format = row; create table bulk (n int primary key, filler longtext); " +
 		"insert into bulk values (1, space(15000000)), (2, space(15000000)); drop table bulk"
 	port := 3306
-	switch w.engine.kind {
-	case nspawn.None:
-		return
-	case nspawn.PostgreSQL:
+	if w.engine.kind == nspawn.PostgreSQL {
 		load, port = "create table bulk as select repeat($$x$$, 1000) from generate_series(1, 29000); drop table bulk", 5432
 	}
 	w.nothingMoves(func() {

@@ -20,9 +20,7 @@ const serverRecord = "/var/lib/solevip/server-orders.json"
 // as on a pair that an earlier release set up.
 func (w *week) secondDataDirectory() {
 	data, standby := "/var/lib/mysql", w.settled().backup
-	if w.engine.kind == nspawn.None {
-		return
-	} else if w.engine.kind == nspawn.PostgreSQL {
+	if w.engine.kind == nspawn.PostgreSQL {
 		data = "/var/lib/postgresql/15/main"
 	}
 	w.nothingMoves(func() {

@@ -129,11 +129,11 @@ func (c Case) NeedsCopy(node, what string) problem.Problem {
 	if c.Side(node).rebuilding() {
 		return problem.Problem{Code: problem.NeedsCopy, Node: node, What: node + " is being rebuilt from the primary", Remedy: "wait until that has finished"}
 	}
-	verb := "init"
+	command := problem.Solevip("db", "init", c.Name)
 	if d, s := c.group().Data, c.Side(node); d.GivenUp > 0 && d.Distrusts > 1 && s.Applied > 0 && !s.NotSetUp && !d.IsOrdinary(node) {
-		verb = "rebuild" // it was a replica until db accept-loss; db init counts one distrust
+		command = problem.Solevip("db", "rebuild", c.Name) // it was a replica until db accept-loss; db init counts one distrust
 	}
-	return problem.Problem{Code: problem.NeedsCopy, Node: node, What: what, Remedy: "to clone " + node + " from the primary as a replica, run", Command: problem.Solevip("db", verb, c.Name), RunOn: node}
+	return problem.Problem{Code: problem.NeedsCopy, Node: node, What: what, Remedy: "to clone " + node + " from the primary as a replica, run", Command: command, RunOn: node}
 }
 
 // HasExtra is the problem of a replica that can't follow the writer.
