@@ -59,6 +59,9 @@ func (s *seeder) send(ctx context.Context, to io.Writer) error {
 			return err
 		}
 		defer os.RemoveAll(filepath.Dir(dir))
+		if err := s.refuseLoad(ctx, c); err != nil { // one may have begun during the clone
+			return err
+		}
 		if err := pack(dir, to); err != nil {
 			return fmt.Errorf("send the base backup: %w", err)
 		}

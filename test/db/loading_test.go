@@ -26,7 +26,10 @@ func ddlRaisesNoAlarm(b *bed, primary, standby string) {
 	for range 20 {
 		b.insist(primary, []string{"CREATE TABLE shop.brief (n INT PRIMARY KEY)", "DO SLEEP(0.1)", "DROP TABLE shop.brief", "DO SLEEP(0.1)"})
 	}
-	b.insist(primary, []string{"SET binlog_format = ROW", "/* a report */ CREATE TABLE shop.slow AS SELECT SLEEP(7) AS n", "FLUSH BINARY LOGS", "DO SLEEP(2)", "PURGE BINARY LOGS BEFORE NOW()"})
+	b.insist(primary, []string{"SET binlog_format = ROW",
+		"CREATE FUNCTION shop.wait() RETURNS INT READS SQL DATA BEGIN DECLARE n INT; SELECT SLEEP(8) INTO n; RETURN n; END",
+		"CREATE TABLE shop.slower AS SELECT shop.wait() AS n",
+		"/* a report */ CREATE TABLE shop.slow AS SELECT SLEEP(7) AS n", "FLUSH BINARY LOGS", "DO SLEEP(2)", "PURGE BINARY LOGS BEFORE NOW()"})
 	b.keepsPartner(primary, standby, 6, "after logged DDL and a purge")
 }
 

@@ -63,6 +63,10 @@ func (m *Machine) compareTables(s dbstate.State) []dbstate.Problem {
 		*d = tableDifference{primary.Node, s.Copy, primary.Tables.Count - s.Tables.Count}
 	}
 	switch {
+	// A previous primary that can't follow shares no heartbeat with the new one, so this is only a doubt.
+	case m.Errant() != nil && m.ledger.Data.Fork(m.ledger.Self) != "" && primary.Tables.To > 0 && s.Tables.Count > primary.Tables.Count:
+		return []dbstate.Problem{{Code: problem.OnlyCopy, Warns: true, Remedy: dbstate.SaveOnlyCopy,
+			Text: "the previous primary has more tables than the current one, and they may be in no binary log"}}
 	case d.missing == 0 || d.primary != primary.Node || d.copyID != s.Copy:
 		*d = tableDifference{}
 		return nil

@@ -31,6 +31,7 @@ type tableCount struct {
 	process local.Process
 	ddl     map[string]string // the server's counters of such statements
 	admins  []string          // the sessions that could switch sql_log_bin off at the first count
+	busy    []string          // the sessions that may still be in the last DDL statement
 }
 
 // Tables returns [database.State.Tables], and counts again when that is due. Many tables are counted
@@ -65,17 +66,21 @@ func (h *Host) countTables(ctx context.Context) (tableCount, error) {
 	count, err2 := c.number(ctx, countTables)
 	ddl, err3 := c.Pairs(ctx, countDDL)
 	t.To = max(t.To, before)
-	if err := cmp.Or(err1, err2, err3); err != nil || t.From != 0 && int(count) == t.Count && maps.Equal(ddl, t.ddl) {
+	same, wasBusy := int(count) == t.Count && maps.Equal(ddl, t.ddl), t.busy
+	if err := cmp.Or(err1, err2, err3); err != nil || t.From != 0 && same {
 		return t, err
 	}
 	threads, err1 := c.Rows(ctx, "SHOW FULL PROCESSLIST")
 	admins, err2 := c.Rows(ctx, "SELECT user FROM mysql.user WHERE super_priv = 'Y'")
 	after, err3 := c.number(ctx, heartbeatOnly)
-	t.Count, t.From, t.ddl, t.admins = int(count), after+1, ddl, nil
+	t.Count, t.From, t.ddl, t.admins, t.busy = int(count), after+1, ddl, nil, nil
 	for _, thread := range threads {
-		// A table can be listed before its statement is logged. A dump can bring an old heartbeat back.
-		if mayBeDDL.MatchString(thread["info"]) || after < t.To {
-			t.From = 0
+		// MariaDB lists a table before CREATE TABLE ... SELECT is logged, and may show a stored function's
+		// statement meanwhile. A function can't commit. A dump can bring an old heartbeat back.
+		works := thread["info"] != "" && thread["user"] != "system user" && !h.Owns(thread["id"], t.process) && !AwaitsAck(thread) && thread["state"] != "Commit"
+		hidden := works && h.kind.Name == "MariaDB" && (!same || slices.Contains(wasBusy, thread["id"]))
+		if hidden || mayBeDDL.MatchString(thread["info"]) || after < max(t.To, 1) {
+			t.From, t.busy = 0, append(t.busy, thread["id"])
 		}
 		if slices.ContainsFunc(admins, func(a map[string]string) bool { return a["user"] == thread["user"] }) {
 			t.admins = append(t.admins, thread["id"])
@@ -85,9 +90,11 @@ func (h *Host) countTables(ctx context.Context) (tableCount, error) {
 }
 
 func (c *Session) number(ctx context.Context, query string) (uint64, error) {
-	row, err1 := c.Row(ctx, query)
-	n, err2 := strconv.ParseUint(row["n"], 10, 64)
-	return n, cmp.Or(err1, err2)
+	row, err := c.Row(ctx, query)
+	if err != nil && !Missing(err) { // there is no heartbeat before db init
+		return 0, err
+	}
+	return strconv.ParseUint(cmp.Or(row["n"], "0"), 10, 64)
 }
 
 // SurveyEvery is how often tables and accounts are checked, given the last findings. A problem that
