@@ -182,7 +182,7 @@ func (h *replyHold) adopt() (term uint64) {
 	defer h.lock()()
 	if h.watching && h.guard != nil && h.guard.Holds() {
 		h.machine, h.since, h.verdict, h.logged = hold.Inherited(), now, hold.Held, hold.Held
-		h.state.Held = true
+		h.state.Held, h.state.HeldAt = true, now
 		h.log.Warn("solevip has restarted, and keeps blocking replies to clients on the VIP until the standby confirms their commits")
 	}
 	return h.term
@@ -276,6 +276,8 @@ func (h *replyHold) report(now time.Duration, v hold.Verdict) {
 	}
 	if h.state.Held && v != hold.Held {
 		h.state.ReleasedAt = now
+	} else if !h.state.Held && v == hold.Held {
+		h.state.HeldAt = now
 	}
 	if h.state.Held = v == hold.Held; v != h.verdict {
 		h.verdict, h.changed = v, now

@@ -295,7 +295,8 @@ func (p *probe) awaitExit(ctx context.Context) error {
 type meter struct {
 	mu                 sync.Mutex
 	written, confirmed wal.LSN
-	waiters            map[string]dbstate.Waiter // by the id in [waitersQuery]
+	committers         committers
+	listed             bool // the backlog was asked for since the last progress
 }
 
 // The views over these functions would copy the state of every session for each poll.
@@ -312,6 +313,10 @@ func (p *probe) progress(ctx context.Context) (database.Progress, error) {
 	m := &p.meter
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if !m.listed { // nothing is held
+		m.committers = committers{}
+	}
+	m.listed = false
 	c, err := p.conns.takeIdle(ctx, p.conns.polls)
 	if err != nil {
 		return database.Progress{}, err
@@ -333,17 +338,21 @@ func (p *probe) progress(ctx context.Context) (database.Progress, error) {
 	out.Waiting = out.Waits && confirmed < written
 	behind := confirmed < m.written || confirmed == m.confirmed
 	m.written, m.confirmed = written, confirmed
+	m.committers.confirm(confirmed)
 	if out.Waiting && behind {
 		client, err := c.Row(ctx, clientsQuery)
-		out.Client = client != nil || err != nil
+		out.Client = client != nil || err != nil || len(m.committers.unseen) > 0
 	}
 	return out, nil
 }
 
-// waitersQuery also lists transactions that don't wait, because a signal clears the wait event for a
-// moment. The flush position is read last, so it covers each listed commit.
-const waitersQuery = `SELECT concat_ws(' ', pid, backend_xid, query_start) AS id, pid, client_port AS port, wait_event = 'SyncRep' AS waits
-	FROM pg_stat_get_activity(NULL) WHERE (wait_event = 'SyncRep' OR backend_xid IS NOT NULL) AND (application_name NOT LIKE 'solevip%' OR client_addr IS NOT NULL);
+// backlogQuery reads the commits and the flush position last, so that they cover the list of sessions.
+// A statement that isn't slow yet can't reach a time-out of one second before the list expires.
+const backlogQuery = `SELECT pg_snapshot_xmax(pg_current_snapshot()) AS xmax;
+SELECT pid, backend_xid AS xid, query_start AS began, client_port AS port, wait_event AS event, state IN ('active', 'fastpath function call') AS runs,
+	query_start < clock_timestamp() - interval '100 ms' AND backend_type = 'client backend' AS slow, application_name LIKE 'solevip%%' AND client_addr IS NULL AS own
+	FROM pg_stat_get_activity(NULL) WHERE state <> 'idle' OR wait_event = 'SyncRep' OR backend_xid IS NOT NULL;
+SELECT x %% 4294967296 AS xid FROM generate_series(%s, pg_snapshot_xmax(pg_current_snapshot())::text::bigint - 1) x WHERE pg_xact_status(x::text::xid8) = 'committed';
 SELECT current_setting('port') AS port, pg_current_snapshot() AS ended, pg_current_wal_flush_lsn() AS written,
 	string_agg(client_port::text, ' ') AS standbys FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum')`
 
@@ -351,34 +360,76 @@ func (p *probe) backlog(ctx context.Context) (b dbstate.Backlog, err error) {
 	m := &p.meter
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.listed = true
 	c, err := p.conns.takeIdle(ctx, p.conns.polls)
 	if err != nil {
 		return b, err
 	}
 	defer c.Close()
-	all, err := c.All(ctx, waitersQuery)
+	all, err := c.All(ctx, fmt.Sprintf(backlogQuery, cmp.Or(m.committers.xmax, "NULL")))
 	if err != nil {
 		return b, err
 	}
-	server, waiters := all[1][0], map[string]dbstate.Waiter{}
+	server := all[3][0]
 	written, err := wal.ParseLSN(server["written"])
 	if err != nil {
 		return b, err
 	}
-	for _, r := range all[0] {
-		w, known := m.waiters[r["id"]]
-		if !known && r["waits"] != "t" {
-			continue
-		} else if !known {
-			port, _ := strconv.ParseUint(r["port"], 10, 16) // 0 for the -1 of a Unix socket
-			title := postmaster.Title(p.pg.kernel().Child(r["pid"]))
-			w = dbstate.Waiter{Port: uint16(port), Position: uint64(awaitedIn(title, m.confirmed, written))}
-		}
-		waiters[r["id"]], b.Waiters = w, append(b.Waiters, w)
-	}
-	m.waiters, b.Ended = waiters, server["ended"]
+	b.Waiters = m.committers.note(all[1], all[2], written, func(pid string) wal.LSN {
+		return awaitedIn(postmaster.Title(p.pg.kernel().Child(pid)), m.confirmed, written)
+	})
+	m.committers.xmax, b.Ended = all[0][0]["xmax"], server["ended"]
 	b.Streams, err = local.Streams(server["port"], strings.Fields(server["standbys"]))
 	return b, err
+}
+
+// committers follows the sessions whose replies must be held. A time-out counts from the start of the
+// statement, so a slow one can commit, wait and be cancelled between two polls.
+type committers struct {
+	last   map[string]backend // by pid
+	xids   map[string]bool    // that ran at the last poll
+	xmax   string             // no transaction that got its id since then has a lower one
+	unseen []dbstate.Waiter   // may have committed between two polls
+}
+
+type backend struct {
+	dbstate.Waiter
+	xid, began     string
+	works, streams bool // it is held before its commit; its statement has waited for the client
+}
+
+// note takes the sessions and the commits of [backlogQuery], and returns the sessions to hold.
+func (c *committers) note(sessions, commits []pgsql.Row, written wal.LSN, awaited func(pid string) wal.LSN) (held []dbstate.Waiter) {
+	now, xids := map[string]backend{}, map[string]bool{}
+	for _, r := range sessions {
+		port, _ := strconv.ParseUint(r["port"], 10, 16) // 0 for the -1 of a Unix socket
+		was, is := c.last[r["pid"]], backend{Waiter: dbstate.Waiter{Port: uint16(port)}, xid: r["xid"], began: r["began"]}
+		talks := strings.HasPrefix(r["event"], "Client")
+		switch is.streams = talks || was.streams && was.began == is.began; {
+		case r["own"] == "t":
+		case was.Position != 0 && was.xid == is.xid && was.began == is.began: // a signal clears the event for a moment
+			is.Position = was.Position
+		case r["event"] == "SyncRep":
+			is.Position = uint64(awaited(r["pid"]))
+		case r["runs"] == "t" && !talks: // an exchange with the client would never end if it were held
+			is.works = is.xid != "" || !is.streams && (r["slow"] == "t" || was.works)
+		}
+		if now[r["pid"]], xids[is.xid] = is, true; is.works || is.Position != 0 {
+			held = append(held, is.Waiter)
+		}
+	}
+	anonymous := slices.ContainsFunc(commits, func(r pgsql.Row) bool { return !c.xids[r["xid"]] })
+	for _, was := range c.last {
+		if was.works && (was.xid == "" && anonymous || was.xid != "" && !xids[was.xid]) {
+			c.unseen = append(c.unseen, dbstate.Waiter{Port: was.Port, Position: uint64(written)})
+		}
+	}
+	c.last, c.xids = now, xids
+	return append(held, c.unseen...)
+}
+
+func (c *committers) confirm(upTo wal.LSN) {
+	c.unseen = slices.DeleteFunc(c.unseen, func(w dbstate.Waiter) bool { return w.Position <= uint64(upTo) })
 }
 
 // awaitedIn returns the position that a commit waits for, which only its process title shows. If that

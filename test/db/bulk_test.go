@@ -25,28 +25,17 @@ func TestBulkWork(t *testing.T) {
 	for _, o := range []options{{}, {postgresql: true}, {mysql: true}} {
 		t.Run(o.kind(), func(t *testing.T) {
 			t.Parallel()
-			o.alone, o.names = "4s", true
-			w := bulkWork{bed: newBed(t, builtIn{}, o), options: o}
-			w.patientClients()
-			w.primary = w.writer()
-			w.standby = lab.Other(w.primary)
-			w.app = w.engine.open("app", func(ctx context.Context) (net.Conn, error) {
-				return w.Dial(ctx, "client", net.JoinHostPort(lab.VIP.String(), w.engine.port()))
-			})
-			defer w.app.Close()
-			w.app.SetMaxIdleConns(0) // each statement logs in
-			create := []string{"CREATE TABLE shop.bulk (filler LONGTEXT)"}
-			if o.postgresql {
-				create = []string{"CREATE TABLE shop.bulk (filler text)", "ALTER TABLE shop.bulk ALTER filler SET STORAGE EXTERNAL", "GRANT ALL ON shop.bulk TO app"}
-			}
-			w.insist(w.primary, create)
-			for _, step := range []func(){w.readersGoOn, w.standbyFreezes, w.linkTrickles} {
+			w := newBulkWork(t, o, "4s")
+			for _, step := range []func(){w.readersGoOn, w.standbyFreezes, w.linkTrickles, w.cancelDropsStandby} {
 				step()
 				w.shape("10gbit")
 				w.must(w.by.paired(w.bed))
 				w.flows("after the bulk work")
 			}
-			w.cancelAndFailOver()
+		})
+		t.Run(o.kind()+" never alone", func(t *testing.T) {
+			t.Parallel()
+			newBulkWork(t, o, "never").cancelAndFailOver()
 		})
 	}
 }
@@ -56,6 +45,26 @@ type bulkWork struct {
 	options          options
 	primary, standby string
 	app              *sql.DB
+}
+
+func newBulkWork(t *testing.T, o options, aloneAfter string) bulkWork {
+	o.alone, o.names = aloneAfter, true
+	w := bulkWork{bed: newBed(t, builtIn{}, o), options: o}
+	w.patientClients()
+	w.primary = w.writer()
+	w.standby = lab.Other(w.primary)
+	w.app = w.engine.open("app", func(ctx context.Context) (net.Conn, error) {
+		return w.Dial(ctx, "client", net.JoinHostPort(lab.VIP.String(), w.engine.port()))
+	})
+	t.Cleanup(func() { w.app.Close() })
+	w.app.SetMaxIdleConns(0) // each statement logs in
+	create := []string{"CREATE TABLE shop.bulk (filler LONGTEXT)"}
+	if o.postgresql {
+		create = []string{"CREATE TABLE shop.bulk (filler text)", "ALTER TABLE shop.bulk ALTER filler SET STORAGE EXTERNAL",
+			"CREATE TABLE shop.counter AS SELECT 0 AS n", "GRANT ALL ON shop.bulk, shop.counter TO app"}
+	}
+	w.insist(w.primary, create)
+	return w
 }
 
 // patientClients replaces the usual load, whose time-outs cancel commits.
@@ -102,7 +111,11 @@ func (w bulkWork) random() string {
 func (w bulkWork) read(within time.Duration) error {
 	ctx, cancel := context.WithTimeout(w.t.Context(), within)
 	defer cancel()
-	return w.app.QueryRowContext(ctx, "SELECT 1").Scan(new(int))
+	slow := "SELECT sleep(0.4)"
+	if w.options.postgresql {
+		slow = "SELECT 1 FROM pg_sleep(0.4)"
+	}
+	return w.app.QueryRowContext(ctx, slow).Scan(new(int))
 }
 
 func (w bulkWork) readersGoOn() {
@@ -153,9 +166,7 @@ func (w bulkWork) linkTrickles() {
 	w.unpaired(w.primary, "with a trickle")
 }
 
-func (w bulkWork) cancelAndFailOver() {
-	done := w.commit("2mbit")
-	w.must(w.read(10 * time.Second))
+func (w bulkWork) cancel() {
 	if w.options.postgresql {
 		w.insist(w.primary, []string{"SELECT count(pg_cancel_backend(pid)) FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND usename = 'app'"})
 	} else {
@@ -163,8 +174,65 @@ func (w bulkWork) cancelAndFailOver() {
 		w.must(err)
 		w.insist(w.primary, []string{"KILL QUERY " + id})
 	}
+}
+
+func (w bulkWork) cancelDropsStandby() {
+	if w.options.mysql { // there a cancel holds nobody else
+		return
+	}
+	done := w.commit("2mbit")
+	w.cancel()
+	select {
+	case <-done:
+	case <-time.After(25 * time.Second): // before the limit for a trickle
+		w.t.Fatal("all clients are still held")
+	}
+	w.unpaired(w.primary, "after a cancel")
+}
+
+// cancelBetweenPolls cancels PostgreSQL's commits as soon as they wait: one that wrote nothing until its
+// end, and then two on the same row. It returns the channel that gets their results.
+func (w bulkWork) cancelBetweenPolls() <-chan error {
+	results := make(chan error, 3)
+	start := func(statement, event string) {
+		go func() {
+			_, err := w.app.ExecContext(w.t.Context(), statement)
+			results <- err
+		}()
+		w.await(statement+" waits", func() bool {
+			n, _ := w.do(w.primary, "SELECT count(*) FROM pg_stat_activity WHERE query = '"+statement+"' AND wait_event = '"+event+"'")
+			return n == "1"
+		})
+	}
+	const cancelAll = `DO $$ BEGIN LOOP
+		PERFORM pg_stat_clear_snapshot();
+		PERFORM CASE wait_event WHEN 'SyncRep' THEN pg_cancel_backend(pid) END FROM pg_stat_activity WHERE usename = 'app' AND state = 'active' AND query LIKE '%counter%';
+		EXIT WHEN NOT FOUND;
+		PERFORM pg_sleep(0.001);
+	END LOOP; END $$`
+	start("INSERT INTO shop.counter SELECT 1 FROM pg_sleep(4)", "PgSleep")
+	w.insist(w.primary, []string{cancelAll})
+	if w.read(5*time.Second) != nil { // a poll saw that wait by chance, so all clients are held
+		return results
+	}
+	start("UPDATE shop.counter SET n = 2", "SyncRep")
+	start("UPDATE shop.counter SET n = 3", "transactionid")
+	time.Sleep(time.Second) // the shortest time-out that is protected
+	w.insist(w.primary, []string{cancelAll})
+	return results
+}
+
+func (w bulkWork) cancelAndFailOver() {
+	done := w.commit("2mbit")
+	w.must(w.read(10 * time.Second))
+	var others <-chan error
+	if w.options.postgresql {
+		others = w.cancelBetweenPolls()
+	}
+	w.cancel()
 	if !w.options.mysql { // there the commit keeps waiting
 		w.tells(w.primary, "stalls all clients on the VIP")
+		w.tells("arb", "commits on "+w.primary+" wait for")
 		if w.read(3*time.Second) == nil {
 			w.t.Error("a client could read the cancelled commit")
 		}
@@ -173,6 +241,11 @@ func (w bulkWork) cancelAndFailOver() {
 	w.await("the standby takes over", func() bool { return w.standing("arb").Writer == w.standby })
 	if len(done) > 0 && <-done == nil {
 		w.t.Error("the cancelled commit was acknowledged")
+	}
+	for len(others) > 0 {
+		if <-others == nil {
+			w.t.Error("a commit that was cancelled between two polls was acknowledged")
+		}
 	}
 	acks := w.acked()
 	if lost := w.rows(w.standby).lost(acks); len(lost) > 0 {

@@ -290,7 +290,7 @@ var databaseMistakes = []mistake{
 		"database/hold.go", "\t\tif err := h.guard.Discard();", "if planted {\n _ = h.guard.Release()\n}\n\t\tif err := h.guard.Discard();",
 	}}},
 	{name: "a new process forgets why answers are held", in: under(fenced, withDatabases, timeOuts), play: crashesWhileHeld, edits: []edit{{
-		"database/hold.go", "\t\th.state.Held = true\n", "\t\th.state.Held = true\nif planted {\n h.machine = hold.Machine{}\n}\n",
+		"database/hold.go", "\t\th.state.Held, h.state.HeldAt = true, now\n", "\t\th.state.Held, h.state.HeldAt = true, now\nif planted {\n h.machine = hold.Machine{}\n}\n",
 	}}},
 	{name: "a database opens before everything is applied", in: spoilable(), play: appliesLate, edits: []edit{{
 		"database/promote.go", "\tif k.view().Adopts() {\n", "\tif planted {\n return k.check(ctx), nil\n}\n\tif k.view().Adopts() {\n",

@@ -39,8 +39,8 @@ type (
 	}
 	// Replies is the state of the hold on replies to clients. It doesn't use the time.
 	Replies struct {
-		Held       bool
-		ReleasedAt time.Duration
+		Held               bool
+		HeldAt, ReleasedAt time.Duration
 		// Owed is the age of the oldest missing acknowledgement, ClientWaited that of a client's.
 		Owed, ClientWaited time.Duration
 		Transfer           hold.Transfer

@@ -72,7 +72,7 @@ func (m *Machine) facts(now time.Duration) proof.Facts {
 func (m *Machine) primaryFacts(now time.Duration, f proof.Facts) proof.Facts {
 	h := &m.heartbeat
 	f.Data, f.Applied, f.Position = h.committed.Data, h.committed.Number, h.position
-	f.Waits, f.Beating, f.Unanswered = m.server.Waits, h.fresh(now) && h.committed.Epoch == m.ledger.Data.Epoch, h.unacknowledged
+	f.Waits, f.Beating, f.Unanswered = m.server.Waits, h.fresh(now) && h.committed.Epoch == m.ledger.Data.Epoch, h.unacknowledged || m.holdsTooLong(now)
 	if timedOut := h.fails() && m.stall.cause == behindLock; h.last.Err != nil && !f.Beating && !timedOut {
 		f.Unsure = cmp.Or(f.Unsure, arbiter.Brief("the heartbeat write failed: "+h.last.Err.Error()))
 	}

@@ -27,6 +27,7 @@ import (
 //	db2 FIELDS            change the facts that db2 reports
 //	heartbeats hang|work  say how heartbeats end from now on
 //	transfer fast|slow|stops  say how db2 receives a backlog from now on
+//	held all|committers   say whose replies are held during the transfer
 //	wait DURATION         check the server and decide, once a second
 //	done NAME [ERROR]     end a running step or task
 //	replay                begin a promotion, which stays in the replay of the received log
@@ -86,6 +87,8 @@ func (p *player) play(line string) {
 		p.set(&p.db2, rest)
 	case "heartbeats":
 		p.hangs = rest == "hang"
+	case "held":
+		p.replies.Held, p.replies.HeldAt = rest == "all", p.now
 	case "transfer":
 		p.transfer = rest
 	case "wait":

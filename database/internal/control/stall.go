@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/hold"
 	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -213,7 +214,13 @@ const trickleFactor, transferFactor = 10, 100
 func (m *Machine) standbyReceives(now time.Duration) bool {
 	t, waited := m.replies.Transfer, m.replies.Owed
 	inTime := min(waited, now-t.FastAt) < trickleFactor*m.AloneAfter && waited < transferFactor*m.AloneAfter
-	return m.ledger.hasStandby() && t.Runs(now) && (inTime || m.Never)
+	return m.ledger.hasStandby() && t.Runs(now) && (inTime || m.Never) && !m.holdsTooLong(now)
+}
+
+// holdsTooLong reports whether all clients have been held for alone_after during a transfer, as after a
+// cancel. The standby then counts as silent, even if it acknowledges earlier commits.
+func (m *Machine) holdsTooLong(now time.Duration) bool {
+	return m.replies.Held && m.replies.Transfer.Runs(now) && now-m.replies.HeldAt >= max(m.AloneAfter, hold.Pause)
 }
 
 // StreamToStandby returns the standby's connection among those of all members, or zero. The only

@@ -94,6 +94,9 @@ func (m *Machine) noteSilence(now time.Duration, silent bool) time.Duration {
 	if silent && m.standby.silentSince == 0 {
 		m.standby.silentSince = now - max(min(m.replies.Owed, checkOverdue, m.AloneAfter-2*CheckEvery), 0)
 	}
+	if silent && m.holdsTooLong(now) {
+		m.standby.silentSince = min(m.standby.silentSince, m.replies.HeldAt)
+	}
 	return since(&m.standby.silentSince, now, silent)
 }
 

@@ -19,6 +19,7 @@ type meter struct {
 	yes, no   uint64 // waits that ended with the partner's answer, and without
 	confirmed uint64 // polls that found yes grown; the server's counters begin anew at a restart
 	queued    []string
+	streaming map[string]bool // by query id: it has exchanged rows with its client
 }
 
 // Progress is that of a [database.Meter]. The names of the server's counters begin with prefix.
@@ -97,22 +98,37 @@ func (h *Host) Backlog(ctx context.Context) (b dbstate.Backlog, err error) {
 	if err != nil {
 		return b, err
 	}
-	sessions, err := conn.Rows(ctx, "SHOW PROCESSLIST")
+	list := "SHOW PROCESSLIST"
+	_, cancels := server["proxies"] // only on MariaDB can a cancel end a commit's wait
+	if cancels {
+		list = "SELECT user, host, command, state, LEFT(info, 6) AS info, query_id, time_ms > 100 AS slow FROM information_schema.processlist"
+	}
+	sessions, err := conn.Rows(ctx, list)
 	if err != nil {
 		return b, err
 	}
-	b.Incomplete = server["proxies"] != "" // the list shows the ports of the proxy's clients
-	var replicas []string
+	b, replicas := h.meter.classify(sessions, cancels)
+	b.Incomplete = b.Incomplete || server["proxies"] != "" // the list shows the ports of the proxy's clients
+	b.Streams, err = local.Streams(server["port"], replicas)
+	return b, err
+}
+
+// classify also lists a slow SELECT: it may call a function that writes, and time out as it commits.
+func (m *meter) classify(sessions []map[string]string, cancels bool) (b dbstate.Backlog, replicas []string) {
+	before := m.streaming
+	m.streaming = map[string]bool{}
 	for _, s := range sessions {
+		m.streaming[s["query_id"]] = talksToClient(s) || before[s["query_id"]]
 		switch port, known := clientPort(s["host"]); {
 		case strings.HasPrefix(s["user"], "solevip_") && strings.HasPrefix(s["command"], "Binlog Dump"):
 			replicas = append(replicas, strconv.Itoa(int(port)))
-		case mayCommit(s):
+		case cancels && s["command"] == "Killed" && mayCommit(s) && !strings.HasPrefix(s["state"], "Rollback"):
+			b.Incomplete = true // if it leads a group commit, those who join it skip the wait, too
+		case mayCommit(s) || runsStatement(s) && s["slow"] == "1" && !m.streaming[s["query_id"]]:
 			b.Waiters, b.Incomplete = append(b.Waiters, dbstate.Waiter{Port: port}), b.Incomplete || !known
 		}
 	}
-	b.Streams, err = local.Streams(server["port"], replicas)
-	return b, err
+	return b, replicas
 }
 
 // clientPort reads a host of the process list. The part before the port is of no use: it may be a
@@ -129,9 +145,12 @@ func clientPort(host string) (port uint16, known bool) {
 // mayCommit errs towards yes. DDL queues for the binary log in any state, and skips the wait if it was
 // killed meanwhile. A session that exchanges rows with its client would never end if it were held.
 func mayCommit(s map[string]string) bool {
-	reads := strings.HasPrefix(strings.ToLower(s["info"]), "select") ||
-		slices.Contains([]string{"Writing to net", "Sending to client", "Reading from net", "Receiving from client", "Reading file", "User sleep"}, s["state"])
+	reads := strings.HasPrefix(strings.ToLower(s["info"]), "select") || talksToClient(s) || s["state"] == "User sleep"
 	return AwaitsAck(s) || runsStatement(s) && (inCommit(s) || !reads)
+}
+
+func talksToClient(s map[string]string) bool {
+	return slices.Contains([]string{"Writing to net", "Sending to client", "Reading from net", "Receiving from client", "Reading file"}, s["state"])
 }
 
 func runsStatement(s map[string]string) bool {

@@ -31,3 +31,29 @@ func TestMayCommit(t *testing.T) {
 		}
 	}
 }
+
+func TestWhichSessionsAreHeld(t *testing.T) {
+	var m meter
+	for _, poll := range []struct{ query, command, state, info, slow, held string }{
+		{"1", "Query", "Sending data", "SELECT", "0", "nobody"},
+		{"1", "Query", "Sending data", "SELECT", "1", "the session"},
+		{"1", "Query", "Writing to net", "SELECT", "1", "nobody"},
+		{"1", "Query", "Sending data", "SELECT", "1", "nobody"},
+		{"2", "Query", "User sleep", "INSERT", "1", "the session"},
+		{"2", "Killed", "Commit", "INSERT", "1", "all"},
+		{"3", "Killed", "Rollback", "UPDATE", "1", "the session"},
+		{"4", "Killed", "Sending data", "SELECT", "1", "the session"},
+		{"4", "Sleep", "", "", "1", "nobody"},
+	} {
+		sessions := []map[string]string{{"query_id": poll.query, "command": poll.command, "state": poll.state, "info": poll.info, "slow": poll.slow}}
+		held := "nobody"
+		if b, _ := m.classify(sessions, true); b.Incomplete {
+			held = "all"
+		} else if len(b.Waiters) > 0 {
+			held = "the session"
+		}
+		if onMySQL, _ := new(meter).classify(sessions, false); held != poll.held || onMySQL.Incomplete {
+			t.Errorf("%v: holds %s; on MySQL %+v", poll, held, onMySQL)
+		}
+	}
+}

@@ -79,7 +79,7 @@ type Backlog struct {
 type Waiter struct {
 	Port uint16 // of the client; 0 without TCP
 	// Position is what the standby must confirm. A wait that ends earlier was cancelled. It is 0 on
-	// a server that counts cancelled waits.
+	// a server that counts cancelled waits, and for a statement that has yet to commit.
 	Position uint64
 }
 

@@ -136,24 +136,34 @@ func (m *Machine) note(now time.Duration, s Sample) {
 	m.waiters.note(now, s, m.watches())
 	m.inherited = m.inherited && m.waiters.doubt != 0
 	m.behind = slices.ContainsFunc(m.marks, func(k mark) bool { return k.upTo > s.Confirmed })
-	m.transfer.note(now, s.Stream, m.behind, s.Confirmed > m.confirmed, m.waiters.doubt != 0 || !m.waiters.complete)
+	m.transfer.note(now, s.Stream, m.behind, s.Confirmed > m.confirmed)
 	if s.Confirmed > m.confirmed {
 		m.progress = now
 	}
 	m.confirmed = s.Confirmed
-	switch next := (mark{now, s.Written, s.Client || m.unmarked, now}); {
-	case !s.Waiting && !m.unmarked:
-	case len(m.marks) < mostMarks:
-		m.marks = append(m.marks, next)
-	default:
-		last := &m.marks[mostMarks-1]
-		if !last.client {
-			last.clientAt = now
-		}
-		last.upTo, last.client = max(last.upTo, next.upTo), last.client || next.client
+	if s.Waiting || m.unmarked {
+		m.marks = append(m.marks, mark{now, s.Written, s.Client || m.unmarked, now})
+	}
+	if len(m.marks) > mostMarks {
+		m.mergeClosest()
 	}
 	m.unmarked = false
 	m.marks = slices.DeleteFunc(m.marks, func(k mark) bool { return k.upTo <= s.Confirmed })
+}
+
+// mergeClosest joins the two marks that span the least time. A wait is overstated by that span at most.
+func (m *Machine) mergeClosest() {
+	best := 0
+	for i := range len(m.marks) - 2 {
+		if m.marks[i+2].at-m.marks[i].at < m.marks[best+2].at-m.marks[best].at {
+			best = i
+		}
+	}
+	k, next := &m.marks[best], m.marks[best+1]
+	if k.upTo = max(k.upTo, next.upTo); !k.client {
+		k.client, k.clientAt = next.client, next.clientAt
+	}
+	m.marks = slices.Delete(m.marks, best+1, best+2)
 }
 
 // watches reports whether answers are held, or may soon be.

@@ -100,3 +100,16 @@ func TestAnEndlessWaitNeedsBoundedMemory(t *testing.T) {
 		t.Errorf("the last commit is unconfirmed, and the verdict is: %v", v)
 	}
 }
+
+func TestASteadyLagIsMeasuredClosely(t *testing.T) {
+	var m Machine
+	const polls = 240 // that the standby is behind
+	for i := range uint64(10 * polls) {
+		now := time.Duration(i) * Every
+		m.Step(now, Paired, &Sample{Waits: true, Waiting: true, Client: true, Written: i + polls + 1, Confirmed: i})
+		want := min(now, polls*Every)
+		if owed, client := m.Waited(now); owed != client || owed < want || owed > want+want/10 {
+			t.Fatalf("at %v: waited %v and %v, want %v", now, owed, client, want)
+		}
+	}
+}

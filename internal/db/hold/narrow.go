@@ -8,10 +8,8 @@ import (
 )
 
 const (
-	// shortestTimeOut is the least that a client's time-out must be for the hold to protect it.
-	shortestTimeOut = time.Second
-	// listLasts is how long the guard trusts a list of waiters. It ends before the time-out of a
-	// commit that began just too late to be listed.
+	// listLasts is how long the guard trusts a list of waiters. It ends before a time-out of one
+	// second for a statement that was just too young to be listed.
 	listLasts = 850 * time.Millisecond
 	// Pause is how long a transfer may stand still and count as running, as during an fsync.
 	Pause = 3 * time.Second
@@ -42,7 +40,7 @@ func (w *waiters) note(now time.Duration, s Sample, watched bool) {
 		leftEarly := func(was dbstate.Waiter) bool {
 			return was.Position > s.Confirmed && !slices.Contains(s.Backlog.Waiters, was)
 		}
-		unseen := watched && now-w.at >= shortestTimeOut && s.Backlog.Ended != w.ended
+		unseen := watched && now-w.at >= listLasts && s.Backlog.Ended != w.ended
 		s.Interrupted = s.Interrupted || unseen || !s.Waits || slices.ContainsFunc(w.list, leftEarly)
 		w.list, w.at, w.ended = s.Backlog.Waiters, s.Began, s.Backlog.Ended
 	}
@@ -71,7 +69,7 @@ func (m *Machine) Waiting() (ports []uint16, until time.Duration) {
 // Transfer says how the standby receives a backlog. The zero value says that it doesn't.
 type Transfer struct {
 	AdvancedAt time.Duration // when it last received a part, with more left to confirm
-	FastAt     time.Duration // when it last received more than a trickle, with no commit in doubt
+	FastAt     time.Duration // when it last received more than a trickle
 }
 
 // Runs reports whether the standby has received a part within [Pause].
@@ -87,7 +85,7 @@ type transfer struct {
 }
 
 // note takes a sample. Behind says that the standby has yet to confirm an earlier one.
-func (t *transfer) note(now time.Duration, is dbstate.Stream, behind, confirms, doubt bool) {
+func (t *transfer) note(now time.Duration, is dbstate.Stream, behind, confirms bool) {
 	was := t.stream
 	if t.stream = is; !behind || !is.To.IsValid() || is.To != was.To || is.Delivered < was.Delivered {
 		return
@@ -97,7 +95,7 @@ func (t *transfer) note(now time.Duration, is dbstate.Stream, behind, confirms, 
 		t.AdvancedAt = now
 	}
 	if t.bytes += grown; now-t.since >= time.Second {
-		if float64(t.bytes) >= trickle*(now-t.since).Seconds() && !doubt {
+		if float64(t.bytes) >= trickle*(now-t.since).Seconds() {
 			t.FastAt = now
 		}
 		t.bytes, t.since = 0, now
