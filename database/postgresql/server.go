@@ -56,11 +56,12 @@ type Server struct {
 // New finds the server. It needn't run.
 func New(o Options) (*Server, error) {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
-	if err := locate.PostgreSQL.Complete(&o.Unit, &o.Data, &o.Socket, &o.Port, o.Control); err != nil {
+	at, err := locate.PostgreSQL.Complete(locate.Place{Unit: o.Unit, Data: o.Data, Socket: o.Socket, Port: o.Port}, o.Control)
+	if err != nil {
 		return nil, err
 	}
+	o.Unit, o.Data, o.Socket, o.Port = at.Unit, at.Data, at.Socket, at.Port
 	pg := &instance{o: o, editing: make(chan struct{}, 1)}
-	var err error
 	if pg.uid, _, err = local.Owner(o.Data); err != nil {
 		return nil, fmt.Errorf("data directory of PostgreSQL: %w", err)
 	} else if pg.uid == 0 { // files in it name the programs that run as its owner

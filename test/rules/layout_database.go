@@ -51,7 +51,7 @@ var databaseArea = area{
 		"internal/db/dbdriver":                    {may: []string{"internal/db/locate", "database", "database/account", "database/mariadb", "database/mysql", "database/postgresql", "internal/db/dbkind", "internal/db/dbstate"}, why: "it alone knows every driver, and it knows neither the file nor the daemon"},
 		"internal/db/dbstate":                     {may: []string{"internal/db/lag", "internal/private"}, why: "it has only values"},
 		"internal/db/syncset":                     {may: []string{"internal/db/dbstate"}, why: "it is pure: whether the right standby acknowledged"},
-		"internal/db/locate":                      {may: []string{"database", "internal/host/systemctl", "proc"}, why: "it finds a server without a login, for the drivers and the wiring"},
+		"internal/db/locate":                      {may: []string{"database", "database/local", "internal/host/systemctl", "proc"}, why: "it finds a server without a login, for the drivers and the wiring"},
 		"internal/db/dbkind":                      {why: "config reads it, and must link no driver"},
 	},
 	modules: []foreign{

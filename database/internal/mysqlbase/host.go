@@ -36,7 +36,8 @@ type Options struct {
 	// Control there may be none.
 	Settings string
 	// HasBackup says that rebuilds use a rebuild_command, so they need no base backup of this server.
-	HasBackup bool
+	HasBackup  bool
+	VerifyPort bool // refuse a server that doesn't listen on Port; otherwise Port may be a proxy's
 	// Account says who the members are, and how they share the replication password. It may be nil.
 	Account *account.Options
 	Log     *slog.Logger
@@ -83,9 +84,11 @@ type Host struct {
 func New(kind Kind, o *Options) (*Host, error) {
 	o.User = cmp.Or(o.User, "root")
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
-	if err := kind.Locator.Complete(&o.Unit, &o.Data, &o.Socket, &o.Port, o.Control); err != nil {
+	at, err := kind.Locator.Complete(locate.Place{Unit: o.Unit, Data: o.Data, Socket: o.Socket, Port: o.Port}, o.Control)
+	if err != nil {
 		return nil, err
 	}
+	o.Unit, o.Data, o.Socket, o.Port = at.Unit, at.Data, at.Socket, at.Port
 	h := &Host{kind: kind, o: o, accounts: account.Open(o.Account, o.Data), own: map[string]local.Process{}}
 	h.kept, h.lanes, h.remotes.parked = newKept(h.logIn), newLanes(), map[string]*link{}
 	return h, nil

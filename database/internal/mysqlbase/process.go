@@ -67,7 +67,11 @@ func (h *Host) verify(p local.Process) error {
 	if met || h.Unit().Stopped().Done && p.WorksIn(h.o.Data) { // a package's script may run a temporary server
 		return nil
 	}
-	return locate.Verify(p.ID, locate.Place{Data: h.o.Data, Socket: h.o.Socket, Port: h.o.Port})
+	want := locate.Place{Data: h.o.Data, Socket: h.o.Socket}
+	if h.o.VerifyPort {
+		want.Port = h.o.Port
+	}
+	return locate.Verify(p.ID, want)
 }
 
 // listens reports whether a server is behind the socket. It does not connect to a socket of

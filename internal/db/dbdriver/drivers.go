@@ -51,13 +51,14 @@ var (
 // Options say where the server is. The driver finds on the node what is left empty.
 type Options struct {
 	locate.Place
-	Control   string // the program that starts the server where there is no systemd
-	User      string
-	Password  string
-	RoleFile  string // where the unit reads [Driver.Environment]
-	Account   *account.Options
-	Log       *slog.Logger
-	HasBackup bool // a rebuild_command is configured
+	Control    string // the program that starts the server where there is no systemd
+	User       string
+	Password   string
+	RoleFile   string // where the unit reads [Driver.Environment]
+	Account    *account.Options
+	Log        *slog.Logger
+	HasBackup  bool // a rebuild_command is configured
+	VerifyPort bool // Port came from the server, so it is not a proxy's
 }
 
 // New returns the driver of a kind. The server needn't run.
@@ -75,7 +76,7 @@ func New(kind string, o Options) (Driver, error) {
 // forMySQL also serves MariaDB, whose driver has the same options.
 func (o Options) forMySQL() mysql.Options {
 	return mysql.Options{
-		Socket: o.Socket, Data: o.Data, Port: o.Port, Unit: o.Unit, Control: o.Control,
+		Socket: o.Socket, Data: o.Data, Port: o.Port, Unit: o.Unit, Control: o.Control, VerifyPort: o.VerifyPort,
 		User: o.User, Password: o.Password, RoleFile: o.RoleFile, HasBackup: o.HasBackup, Account: o.Account, Log: o.Log,
 	}
 }

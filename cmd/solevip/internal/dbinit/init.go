@@ -30,13 +30,14 @@ type Server interface {
 
 // Init is the setup of one group's server on this node.
 type Init struct {
-	For      database.Plan // what the ledger says is filled in later
-	Daemon   Daemon
-	Server   Server
-	Port     uint16      // of Server
-	Recorded func() bool // the daemon manages this very server; it may be nil
-	Operator string
-	Runner   Runner
+	For         database.Plan // what the ledger says is filled in later
+	Daemon      Daemon
+	Server      Server
+	Port        uint16      // of Server
+	BackendPort uint16      // the port of Server itself, if it doesn't listen on Port
+	Recorded    func() bool // the daemon manages this very server; it may be nil
+	Operator    string
+	Runner      Runner
 	// Align compares this server's settings with the writer's. Its steps come before the copy, and
 	// its notes are shown with the plan. It may be nil.
 	Align func(ctx context.Context, writer string) (steps []database.Step, notes []string, err error)
@@ -208,6 +209,9 @@ func (i Init) status(ctx context.Context) (api.Status, api.Group, error) {
 // unready says why the server can't be set up at this moment. Once another node has the data, the
 // daemon closes this server, which cuts sessions off and restarts PostgreSQL.
 func (i Init) unready(ctx context.Context, d *api.Database) error {
+	if i.BackendPort != 0 && d.Writer == "" { // an existing pair may be behind a proxy
+		return final{fmt.Errorf("database.port is %d, but the server uses %d", i.Port, i.BackendPort)}
+	}
 	for _, n := range d.Nodes {
 		if at, err := netip.ParseAddrPort(n.Address); err == nil && n.Node == d.Writer && n.Node != i.For.Node && at.Port() != i.Port {
 			return final{fmt.Errorf("this server uses port %d, and the primary %d: database.port must be the same on every node", i.Port, at.Port())}

@@ -79,7 +79,7 @@ func (b *Builder) ForGroup(g config.Group, kernel *vip.Kernel) (*daemon.Database
 		s.options.Rebuild = &database.RestoreCommand{Path: r.Path, Args: r.Args, User: r.User}
 	}
 	if c.HoldAnswers {
-		s.options.Guard = answerGuard{kernel, g.Name}
+		s.options.Guard = answerGuard{kernel: kernel, group: g.Name}
 	}
 	err := s.err
 	if err == nil || s.inherited {
@@ -90,12 +90,27 @@ func (b *Builder) ForGroup(g config.Group, kernel *vip.Kernel) (*daemon.Database
 	}
 	s.options.Server, s.err = s.driver, cmp.Or(s.err, err)
 	if err = cmp.Or(err, b.env.Excluded().OfDatabase(g.Name)); err != nil {
-		s.driver, s.options.Server = nil, unreachable{&database.LoginError{Message: err.Error(), NotFound: true}}
+		s.driver, s.options.Server = nil, unreachable{why: &database.LoginError{Message: err.Error(), NotFound: true}}
 	} else {
 		b.env.OnStop("database of "+g.Name, func() error { s.driver.Stop(); return nil })
 	}
 	b.servers[g.Name] = s
 	return s.options, err
+}
+
+// answerGuard is the kernel's guard for one group.
+type answerGuard struct {
+	kernel *vip.Kernel
+	group  string
+}
+
+func (a answerGuard) Hold() error    { return a.kernel.Hold(a.group) }
+func (a answerGuard) Release() error { return a.kernel.Release(a.group) }
+func (a answerGuard) Discard() error { return a.kernel.Discard(a.group) }
+func (a answerGuard) Holds() bool    { return a.kernel.Holds(a.group) }
+
+func (a answerGuard) HoldOnly(ports []uint16, until time.Duration) error {
+	return a.kernel.HoldOnly(a.group, ports, until)
 }
 
 // Serve answers the other members at the copy port. If the port is taken, the daemon runs on
@@ -111,21 +126,21 @@ func (b *Builder) Serve(ctx context.Context) (_ daemon.Copies, err error) {
 			return nil, err
 		}
 	}
-	s := transfer.New(o)
-	b.peers = s
-	if b.watchSettings(s); o.TLS == nil {
-		return s, nil // each request for a copy then fails, and names the missing keys
+	b.peers = transfer.New(o)
+	b.watchSettings(b.peers)
+	if o.TLS == nil {
+		return b.peers, nil // each request for a copy then fails, and names the missing keys
 	}
 	at := netip.AddrPortFrom(self.Address, b.env.Conf.Cluster.CopyPort)
 	ln, err := (&net.ListenConfig{}).Listen(ctx, "tcp", at.String())
 	if err != nil {
 		b.env.Degrade(problem.CopiesNotServed, "other nodes can't take a base backup from "+b.env.Node, err)
-		return s, nil
+		return b.peers, nil
 	}
 	done := make(chan error, 1)
-	go func() { done <- s.Serve(ln) }()
-	b.env.OnStop("base backup server", func() error { err := s.Close(); return cmp.Or(err, <-done) })
-	return s, nil
+	go func() { done <- b.peers.Serve(ln) }()
+	b.env.OnStop("base backup server", func() error { err := b.peers.Close(); return cmp.Or(err, <-done) })
+	return b.peers, nil
 }
 
 const noDatabase = "%s has no database for group %s"
@@ -182,45 +197,101 @@ func (b *Builder) watchSettings(peers *transfer.Service) {
 	}
 }
 
-// answerGuard is the kernel's guard for one group.
-type answerGuard struct {
-	kernel *vip.Kernel
-	group  string
+// ContentsOf asks the daemon of another node which databases a group's server has.
+func ContentsOf(ctx context.Context, conf config.Config, self, node, group string) (out []database.Content, err error) {
+	peers, err := peerClient(conf, self)
+	if err == nil {
+		err = peers.GetContents(ctx, node, group, &out)
+	}
+	return out, err
 }
 
-func (a answerGuard) Hold() error    { return a.kernel.Hold(a.group) }
-func (a answerGuard) Release() error { return a.kernel.Release(a.group) }
-func (a answerGuard) Discard() error { return a.kernel.Discard(a.group) }
-func (a answerGuard) Holds() bool    { return a.kernel.Holds(a.group) }
+// SettingsOf asks the daemon of another node for the settings of a group's server.
+func SettingsOf(ctx context.Context, conf config.Config, self, node, group string) (out []database.Setting, err error) {
+	peers, err := peerClient(conf, self)
+	if err == nil {
+		err = peers.GetSettings(ctx, node, group, &out)
+	}
+	return out, err
+}
 
-func (a answerGuard) HoldOnly(ports []uint16, until time.Duration) error {
-	return a.kernel.HoldOnly(a.group, ports, until)
+// peerClient returns a client for the other members' copy ports.
+func peerClient(conf config.Config, self string) (_ *transfer.Service, err error) {
+	o := transfer.Options{Self: self, Peers: copyPorts(conf, self)}
+	if conf.Cluster.TLS != (config.TLS{}) {
+		if o.TLS, err = certs.Load(certs.Cluster, conf.Cluster.TLS.For(self)); err != nil {
+			return nil, err
+		}
+	}
+	return transfer.New(o), nil
+}
+
+// copyPorts maps the other members to the addresses at which they serve copies.
+func copyPorts(conf config.Config, self string) map[string]netip.AddrPort {
+	out := map[string]netip.AddrPort{}
+	for _, n := range conf.Cluster.Nodes {
+		if n.Name != self && n.Role != config.Arbiter && n.Address.IsValid() {
+			out[n.Name] = netip.AddrPortFrom(n.Address, conf.Cluster.CopyPort)
+		}
+	}
+	return out
+}
+
+const firstPause, longestPause = 2 * time.Second, 30 * time.Second // between two searches
+
+// recordOf ignores --state-dir, because the commands in the server's unit don't know it.
+func recordOf(g config.Group) string { return app.DefaultStateDir + "/server-" + g.Name + ".json" }
+
+// Locate finds a group's server on this node. It completes the query from the configuration.
+func Locate(g config.Group, q locate.Query) (locate.Found, error) {
+	b := g.Database
+	q.Keys, q.Group, q.Record = locate.Place{Unit: b.Unit, Data: b.Data, Socket: b.Socket, Port: b.Port}, g.Name, recordOf(g)
+	q.NoSystemd = b.Control != ""
+	if b.PortOmitted && !q.NoSystemd {
+		q.Keys.Port = 0
+	}
+	if _, err := os.ReadFile(b.PasswordFile); err != nil && b.PasswordFile != "" && b.Password.Reveal() == "" {
+		return locate.Found{}, fmt.Errorf("database.password_file: %w", err)
+	}
+	return dbdriver.Locators[b.Kind].Find(q)
+}
+
+// Recorded reports whether the daemon has recorded a running server, and so manages that one.
+func Recorded(g config.Group, f locate.Found) bool {
+	return f.PID == 0 || locate.ReadRecord(recordOf(g)).Place == f.Place
+}
+
+// record stores the place of a running server. After a failure, the next search tries again.
+func record(g config.Group, f locate.Found) {
+	text, _ := json.Marshal(f)
+	_ = os.Mkdir(app.DefaultStateDir, 0o700)
+	_ = durable.WriteFile(recordOf(g), text)
 }
 
 // Follow watches where each server is, until the cleanup.
 func (b *Builder) Follow(reload func(context.Context)) {
 	for name, s := range b.servers {
 		g, _ := b.env.Conf.Group(name)
-		b.env.Go("search for the database of "+name, func(ctx context.Context) { b.follow(ctx, g, s, reload) })
+		if s.err != nil || g.Database.Control == "" {
+			b.env.Go("search for the database of "+name, func(ctx context.Context) { b.follow(ctx, g, s, reload) })
+		}
 	}
 }
 
 // follow keeps the record current, and reloads when the server has moved or is found at last. Only
 // a reload changes the driver, the guard's port and the members' addresses together.
 func (b *Builder) follow(ctx context.Context, g config.Group, was server, reload func(context.Context)) {
-	for pid, pause := 0, 2*time.Second; ctx.Err() == nil && (was.err != nil || g.Database.Control == ""); {
-		if _, gone := os.Stat(fmt.Sprint("/proc/", pid)); gone != nil || was.err != nil || locate.ReadRecord(recordOf(g)).Place != was.Place { // a running server doesn't move
-			now, err := Locate(g, locate.Query{Within: pause})
-			if err == nil && was.err != nil {
-				_, err = Driver(g, now.Place, "", b.env.Log, nil) // an unused driver needs no Stop
-			}
-			if err == nil && (was.err != nil || now.Place != was.Place) {
+	for pid, pause := 0, firstPause; ctx.Err() == nil; {
+		if was.mayHaveMoved(g, pid) {
+			if now, err := b.search(g, was, pause); err == nil && (was.err != nil || now.Place != was.Place) {
 				b.env.Log.Info("found the database server in a new place, which needs a reload", "group", g.Name, "place", now.Place)
 				reload(ctx)
-				pause = min(2*pause, 30*time.Second)
-			} else if pid = now.PID; err == nil && !Recorded(g, now) {
-				text, _ := json.Marshal(now)
-				_, _ = os.Mkdir(app.DefaultStateDir, 0o700), durable.WriteFile(recordOf(g), text) // the next round tries again
+				pause = min(2*pause, longestPause)
+			} else {
+				pid = now.PID
+				if err == nil && !Recorded(g, now) {
+					record(g, now)
+				}
 			}
 		}
 		select {
@@ -228,4 +299,19 @@ func (b *Builder) follow(ctx context.Context, g config.Group, was server, reload
 		case <-time.After(pause):
 		}
 	}
+}
+
+// mayHaveMoved is false while the process of a recorded server runs.
+func (s server) mayHaveMoved(g config.Group, pid int) bool {
+	_, gone := os.Stat(fmt.Sprint("/proc/", pid))
+	return gone != nil || s.err != nil || locate.ReadRecord(recordOf(g)).Place != s.Place
+}
+
+// search locates a server again. A lost one counts as found only if its driver can be built.
+func (b *Builder) search(g config.Group, was server, within time.Duration) (locate.Found, error) {
+	now, err := Locate(g, locate.Query{Within: within})
+	if err == nil && was.err != nil {
+		_, err = Driver(g, now.Place, "", b.env.Log, nil) // an unused driver needs no Stop
+	}
+	return now, err
 }

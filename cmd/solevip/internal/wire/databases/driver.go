@@ -5,16 +5,12 @@ package databases
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"io"
 	"log/slog"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 
-	"github.com/solevip/solevip/cmd/solevip/internal/app"
-	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
@@ -38,8 +34,9 @@ func Driver(g config.Group, at locate.Place, runDir string, log *slog.Logger, me
 	b := g.Database
 	return dbdriver.New(b.Kind, dbdriver.Options{
 		Place: at, Control: b.Control, User: b.Username, Password: b.Password.Reveal(), Account: members, HasBackup: b.RebuildCommand.Path != "",
-		RoleFile: filepath.Join(runDir, g.Name+".server"),
-		Log:      log.With("component", b.Kind, "group", g.Name),
+		VerifyPort: b.PortOmitted && b.Control == "",
+		RoleFile:   filepath.Join(runDir, g.Name+".server"),
+		Log:        log.With("component", b.Kind, "group", g.Name),
 	})
 }
 
@@ -74,67 +71,6 @@ func accountOf(conf config.Config, self string, g config.Group, peers func() (*t
 		return s.Exchange(ctx, node, g.Name, m)
 	}
 	return o
-}
-
-// ContentsOf asks the daemon of another node which databases a group's server has.
-func ContentsOf(ctx context.Context, conf config.Config, self, node, group string) (out []database.Content, err error) {
-	peers, err := peerClient(conf, self)
-	if err == nil {
-		err = peers.GetContents(ctx, node, group, &out)
-	}
-	return out, err
-}
-
-// SettingsOf asks the daemon of another node for the settings of a group's server.
-func SettingsOf(ctx context.Context, conf config.Config, self, node, group string) (out []database.Setting, err error) {
-	peers, err := peerClient(conf, self)
-	if err == nil {
-		err = peers.GetSettings(ctx, node, group, &out)
-	}
-	return out, err
-}
-
-// peerClient returns a client for the other members' copy ports.
-func peerClient(conf config.Config, self string) (_ *transfer.Service, err error) {
-	o := transfer.Options{Self: self, Peers: copyPorts(conf, self)}
-	if conf.Cluster.TLS != (config.TLS{}) {
-		if o.TLS, err = certs.Load(certs.Cluster, conf.Cluster.TLS.For(self)); err != nil {
-			return nil, err
-		}
-	}
-	return transfer.New(o), nil
-}
-
-// copyPorts maps the other members to the addresses at which they serve copies.
-func copyPorts(conf config.Config, self string) map[string]netip.AddrPort {
-	out := map[string]netip.AddrPort{}
-	for _, n := range conf.Cluster.Nodes {
-		if n.Name != self && n.Role != config.Arbiter && n.Address.IsValid() {
-			out[n.Name] = netip.AddrPortFrom(n.Address, conf.Cluster.CopyPort)
-		}
-	}
-	return out
-}
-
-// recordOf ignores --state-dir, because the commands in the server's unit don't know it.
-func recordOf(g config.Group) string { return app.DefaultStateDir + "/server-" + g.Name + ".json" }
-
-// Locate finds a group's server on this node. It completes the query from the configuration.
-func Locate(g config.Group, q locate.Query) (locate.Found, error) {
-	b := g.Database
-	q.Keys, q.Group, q.Record = locate.Place{Unit: b.Unit, Data: b.Data, Socket: b.Socket, Port: b.Port}, g.Name, recordOf(g)
-	if q.NoSystemd = b.Control != ""; b.PortOmitted && !q.NoSystemd {
-		q.Keys.Port = 0
-	}
-	if _, err := os.ReadFile(b.PasswordFile); err != nil && b.PasswordFile != "" && b.Password.Reveal() == "" {
-		return locate.Found{}, fmt.Errorf("database.password_file: %w", err)
-	}
-	return dbdriver.Locators[b.Kind].Find(q)
-}
-
-// Recorded reports whether the daemon has recorded a running server, and so manages that one.
-func Recorded(g config.Group, f locate.Found) bool {
-	return f.PID == 0 || locate.ReadRecord(recordOf(g)).Place == f.Place
 }
 
 // unreachable stands in for a server without a driver. That server may run and accept writes, so

@@ -1,0 +1,52 @@
+package locate
+
+import (
+	"cmp"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+// MariaDB and MySQL differ in their units, and in the sections of the option files that they read.
+var (
+	MariaDB    = Kind{units: mariadbUnits, configured: optionFiles("--mysqld"), usual: usualMySQL, allowsProxy: true}
+	MySQL      = Kind{units: mysqlUnits, configured: optionFiles("server", "mysqld"), usual: usualMySQL, allowsProxy: true}
+	usualMySQL = Place{Data: "/var/lib/mysql", Socket: "/run/mysqld/mysqld.sock", Port: 3306}
+)
+
+func mariadbUnits(Query) []string { return []string{"mariadb.service"} }
+
+func mysqlUnits(Query) []string {
+	found, _ := filepath.Glob(root + "usr/lib/systemd/system/mysql*.service")
+	return []string{cmp.Or(match(`/(mysqld?\.service)`, strings.Join(found, " ")), "mysql.service")}
+}
+
+// Arguments returns the arguments of MariaDB or MySQL in a text that choose its option files, and
+// those that choose its place.
+func Arguments(text string) (files, place []string) {
+	const value = `=[^\s"'$;]+`
+	return regexp.MustCompile(`--defaults-[a-z-]+`+value).FindAllString(text, -1), regexp.MustCompile(`--(datadir|socket|port)`+value).FindAllString(text, -1)
+}
+
+// Options returns the options that my_print_defaults prints for the arguments, if it is installed.
+// Those of commandLine override them.
+func Options(args, commandLine []string) (_ map[string]string, err error) {
+	text, out := "", map[string]string{}
+	if path, missing := exec.LookPath("my_print_defaults"); missing == nil {
+		text, err = ask(path, args...)
+	}
+	for _, line := range append(strings.Split(text, "\n"), commandLine...) {
+		name, value, _ := strings.Cut(strings.TrimPrefix(line, "--"), "=")
+		out[strings.ReplaceAll(name, "-", "_")] = value
+	}
+	return out, err
+}
+
+func optionFiles(sections ...string) func(_, _ string) (Place, error) {
+	return func(_, properties string) (Place, error) {
+		files, place := Arguments(properties)
+		set, err := Options(append(files, sections...), place)
+		return Place{Data: set["datadir"], Socket: match(`^(/.*)`, set["socket"]), Port: number(set["port"], 10)}, err
+	}
+}
