@@ -6,14 +6,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/solevip/solevip/internal/host/systemctl"
-	"github.com/solevip/solevip/proc"
 )
 
 var root = "/" // of the packages' files; tests change it
@@ -49,25 +46,4 @@ func prefer(names []string, fits func(string) bool) []string {
 		return names
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return !fits(name) })
-}
-
-const askWithin = 5 * time.Second
-
-func ask(path string, args ...string) (string, error) {
-	var out strings.Builder
-	r, err := proc.Run(context.Background(), proc.Command{Path: path, Args: args, Env: proc.Env(), Stdout: &out, Timeout: askWithin})
-	if err == nil && r.Code != 0 {
-		err = fmt.Errorf("%s can't read the server's configuration: %s", filepath.Base(path), match(`^(?:.*(?:LOG|FATAL): +)?(.*)`, string(r.Output)))
-	}
-	return strings.TrimSpace(out.String()), err
-}
-
-// match returns the first group of a pattern in a text, or "".
-func match(pattern, text string) string {
-	return append(regexp.MustCompile(pattern).FindStringSubmatch(text), "", "")[1]
-}
-
-func number(text string, base int) uint16 {
-	n, _ := strconv.ParseUint(text, base, 16)
-	return uint16(n)
 }

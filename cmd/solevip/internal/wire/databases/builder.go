@@ -1,0 +1,114 @@
+package databases
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
+	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/transfer"
+	"github.com/solevip/solevip/internal/db/dbdriver"
+	"github.com/solevip/solevip/internal/db/dbkind"
+	"github.com/solevip/solevip/internal/db/locate"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/vip"
+)
+
+// Builder builds a daemon's databases. Call ForGroup for each group, and then Serve.
+type Builder struct {
+	env     *startup.Env
+	certs   *certs.Store
+	servers map[string]server // by group
+	peers   *transfer.Service // set by Serve, before any driver is used
+}
+
+// server is a group's driver, with the options that the daemon got for it.
+type server struct {
+	locate.Place
+	err       error           // of the search for it
+	driver    dbdriver.Driver // nil if it can't be used
+	options   *daemon.Database
+	inherited bool // despite err, it is managed where the previous daemon had it
+}
+
+// NewBuilder locates this node's servers, and puts their ports into the configuration.
+func NewBuilder(env *startup.Env, store *certs.Store) *Builder {
+	b := &Builder{env: env, certs: store, servers: map[string]server{}}
+	for _, g := range env.Conf.Groups {
+		if g.Database != nil && g.MayHold(env.Node) {
+			at, err := Locate(g, locate.Query{Within: env.Conf.Timing.Beat}) // a busy systemd must not use up an inherited lease
+			s := server{Place: at.Place, err: err}
+			if err != nil && slices.Contains(daemon.Held(env.Paths.RunDir), g.Name) {
+				s.Place = cmp.Or(locate.ReadRecord(recordOf(g)).Place, at.Place) // an inherited primary may be healthy
+				s.inherited = s.Data != ""
+			}
+			b.servers[g.Name], g.Database.Port = s, cmp.Or(s.Port, g.Database.Port)
+		}
+	}
+	return b
+}
+
+// ForGroup builds a group's database, or nil. With an error it has a stand-in for its server.
+func (b *Builder) ForGroup(g config.Group, kernel *vip.Kernel) (*daemon.Database, error) {
+	c := g.Database
+	if c == nil {
+		return nil, nil
+	}
+	s := b.servers[g.Name]
+	kind, _ := dbkind.Lookup(c.Kind) // config has refused an unknown kind
+	s.options = &daemon.Database{
+		Product: kind.Title, Peers: serversOf(g), AloneAfter: c.Alone, Never: c.Never, DownAfter: c.DownAfter, CloseWithin: c.CloseWithin,
+		Refuse: func() error { return kernel.Refuse(g.Name, c.Port) },
+	}
+	if r := c.RebuildCommand; r.Path != "" {
+		s.options.Rebuild = &database.RestoreCommand{Path: r.Path, Args: r.Args, User: r.User}
+	}
+	if c.HoldAnswers {
+		s.options.Guard = answerGuard{kernel: kernel, group: g.Name}
+	}
+	err := s.err
+	if err == nil || s.inherited {
+		s.driver, err = Driver(g, s.Place, b.env.Paths.RunDir, b.env.Log, accountOf(b.env.Conf, b.env.Node, g, func() (*transfer.Service, error) { return b.peers, nil }))
+	}
+	if err == nil && s.inherited {
+		b.env.Degrade(problem.ServerNotFound, "the daemon goes on with the recorded database server of "+g.Name, s.err)
+	}
+	s.options.Server, s.err = s.driver, cmp.Or(s.err, err)
+	if err = cmp.Or(err, b.env.Excluded().OfDatabase(g.Name)); err != nil {
+		s.driver, s.options.Server = nil, unreachable{why: &database.LoginError{Message: err.Error(), NotFound: true}}
+	} else {
+		b.env.OnStop("database of "+g.Name, func() error { s.driver.Stop(); return nil })
+	}
+	b.servers[g.Name] = s
+	return s.options, err
+}
+
+// Follow watches where each server is, until the cleanup.
+func (b *Builder) Follow(reload func(context.Context)) {
+	for name, s := range b.servers {
+		g, _ := b.env.Conf.Group(name)
+		if s.err != nil || g.Database.Control == "" {
+			b.env.Go("search for the database of "+name, func(ctx context.Context) { s.follow(ctx, g, b.env.Log, reload) })
+		}
+	}
+}
+
+// answerGuard is the kernel's guard for one group.
+type answerGuard struct {
+	kernel *vip.Kernel
+	group  string
+}
+
+func (a answerGuard) Hold() error    { return a.kernel.Hold(a.group) }
+func (a answerGuard) Release() error { return a.kernel.Release(a.group) }
+func (a answerGuard) Discard() error { return a.kernel.Discard(a.group) }
+func (a answerGuard) Holds() bool    { return a.kernel.Holds(a.group) }
+
+func (a answerGuard) HoldOnly(ports []uint16, until time.Duration) error {
+	return a.kernel.HoldOnly(a.group, ports, until)
+}

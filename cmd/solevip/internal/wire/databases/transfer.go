@@ -1,0 +1,144 @@
+package databases
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
+	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/database/transfer"
+	"github.com/solevip/solevip/internal/db/dbdriver"
+	"github.com/solevip/solevip/internal/db/drift"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// Serve answers the other members at the copy port. If the port is taken, the daemon runs on
+// without serving copies.
+func (b *Builder) Serve(ctx context.Context) (_ daemon.Copies, err error) {
+	if len(b.servers) == 0 {
+		return nil, nil
+	}
+	o := b.transferOptions()
+	self, _ := b.env.Conf.Node(b.env.Node)
+	if files := b.env.Conf.Cluster.TLS; files != (config.TLS{}) {
+		if o.TLS, err = certs.Load(certs.Cluster, b.certs.Files(certs.Cluster, files)); err != nil {
+			return nil, err
+		}
+	}
+	b.peers = transfer.New(o)
+	b.watchSettings(b.peers)
+	if o.TLS == nil {
+		return b.peers, nil // each request for a copy then fails, and names the missing keys
+	}
+	at := netip.AddrPortFrom(self.Address, b.env.Conf.Cluster.CopyPort)
+	ln, err := (&net.ListenConfig{}).Listen(ctx, "tcp", at.String())
+	if err != nil {
+		b.env.Degrade(problem.CopiesNotServed, "other nodes can't take a base backup from "+b.env.Node, err)
+		return b.peers, nil
+	}
+	done := make(chan error, 1)
+	go func() { done <- b.peers.Serve(ln) }()
+	b.env.OnStop("base backup server", func() error { err := b.peers.Close(); return cmp.Or(err, <-done) })
+	return b.peers, nil
+}
+
+const noDatabase = "%s has no database for group %s"
+
+// transferOptions answers the other members' requests from this node's servers.
+func (b *Builder) transferOptions() transfer.Options {
+	return transfer.Options{
+		Self: b.env.Node, Peers: copyPorts(b.env.Conf, b.env.Node), Log: b.env.Log.With("component", "copies"),
+		Send: func(ctx context.Context, group string, to io.Writer) error {
+			if s := b.servers[group]; s.driver != nil {
+				return s.driver.Send(ctx, to)
+			}
+			return fmt.Errorf(noDatabase, b.env.Node, group)
+		},
+		Origin: answer(b, dbdriver.Driver.Describe), Settings: answer(b, dbdriver.Driver.Settings), Contents: answer(b, dbdriver.Driver.Contents),
+		Admit: func(ctx context.Context, group, node string, seen netip.Addr, m account.Message) (account.Message, error) {
+			if s := b.servers[group]; s.driver != nil {
+				return s.driver.Admit(ctx, node, seen, m)
+			}
+			return account.Message{}, fmt.Errorf(noDatabase, b.env.Node, group)
+		},
+	}
+}
+
+func answer[T any](b *Builder, ask func(dbdriver.Driver, context.Context) (T, error)) func(context.Context, string) (any, error) {
+	return func(ctx context.Context, group string) (any, error) {
+		if s := b.servers[group]; s.driver != nil {
+			return ask(s.driver, ctx)
+		}
+		return nil, fmt.Errorf(noDatabase, b.env.Node, group)
+	}
+}
+
+// watchSettings compares each server's settings with the other members', for the status.
+func (b *Builder) watchSettings(peers *transfer.Service) {
+	for group, s := range b.servers {
+		watcher := &drift.Watcher{Group: group, Self: b.env.Node}
+		watcher.Ask = func(ctx context.Context, node string) (out []database.Setting, err error) {
+			if node == watcher.Self {
+				return s.driver.Settings(ctx)
+			}
+			err = peers.GetSettings(ctx, node, group, &out)
+			return out, err
+		}
+		for _, p := range s.options.Peers {
+			if p.Node != b.env.Node {
+				watcher.Peers = append(watcher.Peers, p.Node)
+			}
+		}
+		if s.driver != nil {
+			s.options.Drift = watcher.Problems
+			b.env.Go("comparison of database settings", watcher.Run)
+		}
+	}
+}
+
+// ContentsOf asks the daemon of another node which databases a group's server has.
+func ContentsOf(ctx context.Context, conf config.Config, self, node, group string) (out []database.Content, err error) {
+	peers, err := peerClient(conf, self)
+	if err == nil {
+		err = peers.GetContents(ctx, node, group, &out)
+	}
+	return out, err
+}
+
+// SettingsOf asks the daemon of another node for the settings of a group's server.
+func SettingsOf(ctx context.Context, conf config.Config, self, node, group string) (out []database.Setting, err error) {
+	peers, err := peerClient(conf, self)
+	if err == nil {
+		err = peers.GetSettings(ctx, node, group, &out)
+	}
+	return out, err
+}
+
+// peerClient returns a client for the other members' copy ports.
+func peerClient(conf config.Config, self string) (_ *transfer.Service, err error) {
+	o := transfer.Options{Self: self, Peers: copyPorts(conf, self)}
+	if conf.Cluster.TLS != (config.TLS{}) {
+		if o.TLS, err = certs.Load(certs.Cluster, conf.Cluster.TLS.For(self)); err != nil {
+			return nil, err
+		}
+	}
+	return transfer.New(o), nil
+}
+
+// copyPorts maps the other members to the addresses at which they serve copies.
+func copyPorts(conf config.Config, self string) map[string]netip.AddrPort {
+	out := map[string]netip.AddrPort{}
+	for _, n := range conf.Cluster.Nodes {
+		if n.Name != self && n.Role != config.Arbiter && n.Address.IsValid() {
+			out[n.Name] = netip.AddrPortFrom(n.Address, conf.Cluster.CopyPort)
+		}
+	}
+	return out
+}

@@ -1,0 +1,34 @@
+package locate
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/proc"
+)
+
+const askWithin = 5 * time.Second
+
+func ask(path string, args ...string) (string, error) {
+	var out strings.Builder
+	r, err := proc.Run(context.Background(), proc.Command{Path: path, Args: args, Env: proc.Env(), Stdout: &out, Timeout: askWithin})
+	if err == nil && r.Code != 0 {
+		err = fmt.Errorf("%s can't read the server's configuration: %s", filepath.Base(path), match(`^(?:.*(?:LOG|FATAL): +)?(.*)`, string(r.Output)))
+	}
+	return strings.TrimSpace(out.String()), err
+}
+
+// match returns the first group of a pattern in a text, or "".
+func match(pattern, text string) string {
+	return append(regexp.MustCompile(pattern).FindStringSubmatch(text), "", "")[1]
+}
+
+func number(text string, base int) uint16 {
+	n, _ := strconv.ParseUint(text, base, 16)
+	return uint16(n)
+}
