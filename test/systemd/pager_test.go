@@ -28,6 +28,9 @@ func (w *week) installPager() {
 func (w *week) takePages() string {
 	path := filepath.Join(w.lab.Shared(), "pages")
 	text, err := os.ReadFile(path)
+	if os.IsNotExist(err) && w.load.reader == nil { // a week without a database has no pager
+		return ""
+	}
 	w.must(err)
 	w.must(os.Truncate(path, 0))
 	return regexp.MustCompile(`(?m)^recovered .*\n`).ReplaceAllString(string(text), "")

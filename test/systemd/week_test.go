@@ -67,6 +67,9 @@ func TestAnOrdinaryWeek(t *testing.T) {
 				if step.do != nil && !t.Run(step.name, func(t *testing.T) { w.play(t, func(*site) { w.do(step.do) }) }) {
 					return
 				}
+				if pages := w.takePages(); pages != "" && !w.mayPage { // the week can go on
+					t.Errorf("%s paged an operator:\n%s", step.name, pages)
+				}
 			}
 		})
 	}
@@ -77,12 +80,8 @@ func (w *week) do(step func()) {
 	w.mayPage = false
 	step()
 	w.settled()
-	if w.engine.kind == nspawn.None {
-		return
-	}
-	w.checkWorkload()
-	if pages := w.takePages(); pages != "" && !w.mayPage {
-		w.t.Errorf("an operator was paged:\n%s", pages)
+	if w.engine.kind != nspawn.None {
+		w.checkWorkload()
 	}
 }
 
@@ -166,6 +165,7 @@ func (w *week) snapshotEach() {
 
 // snapshot freezes the whole root file systems of machines, as a hypervisor's guest agent does.
 func (w *week) snapshot(long time.Duration, machines ...string) {
+	w.mayPage = len(machines) == len(nodes) // the ledger is away for longer than a lease
 	fsfreeze := func(flag string) (err error) {
 		for _, m := range machines {
 			err = errors.Join(err, onHost(`fsfreeze "$0" "$1"`, flag, filepath.Join(w.disks, m)))
