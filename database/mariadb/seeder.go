@@ -73,6 +73,7 @@ func (se *seeder) send(ctx context.Context, to io.Writer) error {
 	}
 	defer end()
 	args = append(args, "--backup", "--stream=mbstream", "--datadir="+row["datadir"], "--databases-exclude=lost+found")
+	args = append(args, "--log-copy-interval=20") // in ms; commits are blocked until its next round
 	err = meanwhile(time.Second, func() error { se.unblockBackup(ctx); return nil }, func() error {
 		return runBackup(ctx, proc.Command{Path: program, Args: args, User: owner, Stdout: out}, se.o.Password)
 	})

@@ -114,3 +114,21 @@ func TestMemoryTablesAfterAStandbysRestart(t *testing.T) {
 		})
 	})
 }
+
+// The server may happen to wake by itself, so there are several rounds.
+func TestDisablingSyncWakesTheServer(t *testing.T) {
+	tier.Long(t)
+	a, b, _ := newPair(t, "")
+	const dump = "SELECT COALESCE(MAX(id), 0) FROM performance_schema.processlist WHERE command LIKE 'Binlog Dump%'"
+	woken := false
+	for range 5 {
+		before, began := a.get(dump), time.Now()
+		must(t, a.Unpair(a.ctx))
+		t.Log("logins waited for at most", time.Since(began))
+		must(t, a.Pair(a.ctx, b.peer))
+		woken = woken || a.get(dump) != before
+	}
+	if !woken {
+		t.Error("the standby's connection was never closed")
+	}
+}

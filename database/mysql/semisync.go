@@ -145,4 +145,34 @@ func (db connections) setSemiSync(ctx context.Context, on bool) error {
 	return err
 }
 
-func (r *replication) disableSync(ctx context.Context) error { return r.db.setSemiSync(ctx, false) }
+const (
+	// listTime limits the search for acknowledging replicas. A waiting GRANT blocks it.
+	listTime = 200 * time.Millisecond
+	// wakeAfter is how long switching semi-sync off may take until those are disconnected.
+	wakeAfter = 30 * time.Millisecond
+)
+
+// disableSync doesn't let logins pause. The server locks its global variables until the thread that
+// reads acknowledgements has ended, and that sleeps for up to a second unless a replica's connection
+// closes. The replica reconnects by itself.
+func (r *replication) disableSync(ctx context.Context) error {
+	brief, cancel := mysqlbase.Soon(ctx, listTime)
+	defer cancel()
+	c, err := r.host.Session(brief)
+	if err != nil {
+		return r.db.setSemiSync(ctx, false)
+	}
+	defer c.Close()
+	connected, _ := session{c}.acknowledgers(brief) // a failure here or below only costs that second
+	done := make(chan error, 1)
+	go func() { done <- r.db.setSemiSync(ctx, false) }()
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(wakeAfter):
+	}
+	for _, replica := range connected {
+		_ = c.Exec(ctx, "KILL "+replica.session)
+	}
+	return <-done
+}

@@ -104,6 +104,9 @@ func findDangers(cl *snapshot.Cluster, groups iter.Seq[*snapshot.Group]) dangers
 // boot, in a move, or after an operator's stop.
 const restartTime = 10 * time.Second
 
+// busyTime is how long a running primary may miss checks without a warning.
+const busyTime = 2 * time.Second
+
 // ServerDownAt returns from when on a server counts as down, given the previous result and a new
 // report. A server that fails while it serves clients counts at once.
 func ServerDownAt(previous, now time.Duration, r database.Report) time.Duration {
@@ -112,6 +115,8 @@ func ServerDownAt(previous, now time.Duration, r database.Report) time.Duration 
 		return sysclock.Never
 	case !r.Serves && (r.Stop.Ordered || r.Copying.Phase != ""): // the verdict reports planned work that lasts
 		return sysclock.Never
+	case r.Serves && !r.Stop.Ordered && r.Process == database.ProcessRuns && !r.Hangs:
+		return min(previous, now+busyTime)
 	case r.Serves && !r.Stop.Ordered:
 		return min(previous, now)
 	default:

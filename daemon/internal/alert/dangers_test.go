@@ -128,6 +128,8 @@ func TestTheLogOfADatabaseHasNoFalseAlarmAndNoFalseAllClear(t *testing.T) {
 		{"it is down again", time.Minute, paired, down, ""},
 		{"and stays so", restartTime, paired, down, "is down"},
 		{"it is back", 0, paired, up, "is responding again"},
+		{"the primary misses a check", 0, paired, database.Report{At: 1, Serves: true, State: database.State{Process: database.ProcessRuns}}, ""},
+		{"and answers the next", time.Second, paired, up, ""},
 		{"the writer's server crashes", 0, paired, crashed, "is down"},
 		{"the group leaves it", 0, alone, down, ""},
 		{"it is back once more", 0, alone, up, "is responding again"},
