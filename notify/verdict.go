@@ -122,6 +122,7 @@ func (w *watch) look(now time.Duration, g Judged, open Incident) bool {
 		w.newsSince, w.lasted = now, 0
 	case v.State != w.state:
 		w.lasted = 0
+	case v.State == api.StateNoFailover && v.Cause.Code == problem.ServerStopped: // as for a package upgrade
 	case !v.Passing || !bad(v.State):
 		w.lasted += now - w.looked
 	}

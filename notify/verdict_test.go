@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/golden"
 )
 
@@ -17,6 +18,7 @@ var (
 	ready      = api.Verdict{State: api.StateReady, UpOn: "db1", Successor: "db2"}
 	alone      = api.Verdict{State: api.StateNoFailover, UpOn: "db1", Cause: silent}
 	barred     = api.Verdict{State: api.StateNoFailover, UpOn: "db1", Cause: api.Problem{Code: "node-barred", What: "db2 came back"}}
+	stopped    = api.Verdict{State: api.StateNoFailover, UpOn: "db1", Cause: api.Problem{Code: problem.ServerStopped}}
 	settling   = api.Verdict{State: api.StateNoFailover, UpOn: "db1", Cause: underWay, Passing: true}
 	moving     = api.Verdict{State: api.StateDown, Cause: underWay, Passing: true}
 	broken     = api.Verdict{State: api.StateDown, Cause: api.Problem{Code: "promote-failed", Node: "db1", What: "the promote hook fails on db1"}}
@@ -83,6 +85,8 @@ func TestAVerdictIsAnEventOnceItHasLasted(t *testing.T) {
 		{"a start that is tried again and again", 0, append([]spell{{ready, 1}}, slices.Repeat([]spell{{broken, 3}, {moving, 1}}, 99)...), "down@14"},
 		{"an outage ends by steps", 0, []spell{{ready, 1}, {broken, 20}, {alone, 40}, {ready, 20}}, "down@11 no-failover@51 recovered@71"},
 		{"a recovery that doesn't last", 0, []spell{{ready, 1}, {broken, 20}, {ready, 5}, {broken, 300}}, "down@11"},
+		{"an upgrade of the standby", 0, []spell{{ready, 1}, {stopped, 80}, {alone, 20}, {ready, 300}}, ""},
+		{"a standby that stays stopped", 0, []spell{{ready, 1}, {stopped, 300}}, "no-failover@121"},
 		{"another cause", 0, []spell{{ready, 1}, {alone, 40}, {barred, 300}}, "no-failover@31 no-failover@101"},
 		{"a verdict that keeps changing", 0, append([]spell{{ready, 1}}, slices.Repeat([]spell{{broken, 5}, {alone, 5}}, 13)...), "down@121"},
 		{"no quorum is no verdict, and no all-clear", 0, []spell{{ready, 1}, {noQuorum, 200}, {broken, 20}, {noQuorum, 200}, {broken, 200}}, "down@211"},

@@ -13,6 +13,7 @@ type Watch struct {
 	stalled, unproved lasting
 	opening           lasting
 	proved            bool // a partner was proved in this epoch
+	away              bool // see [Case.AwayOnPurpose]
 }
 
 // lasting is since when something is so, without a break.
@@ -47,6 +48,11 @@ func (w *Watch) Note(now time.Duration, c Case) {
 	}
 	partner, _ := c.successor()
 	w.stalled.note(now, !c.down().IsZero())
+	away := c.AwayOnPurpose()
+	if w.away && !away { // the standby gets the usual time to catch up
+		w.unproved = lasting{}
+	}
+	w.away = away
 	w.unproved.note(now, partner == "")
 	w.proved = w.proved || partner != ""
 }
