@@ -3,6 +3,7 @@
 package postgresql
 
 import (
+	"errors"
 	"log/slog"
 	"os"
 	"os/exec"
@@ -87,7 +88,8 @@ func TestAnotherServerAtTheSocketIsLeftAlone(t *testing.T) {
 	a := newNode(t, "a")
 	a.open()
 	o := a.pg.o
-	o.Data = a.dir
+	o.Data = a.dir + "/other"
+	must(t, errors.Join(os.Mkdir(o.Data, 0o700), os.Chown(o.Data, a.pg.uid, -1)))
 	s, err := New(o)
 	must(t, err)
 	defer s.Stop()
