@@ -156,16 +156,21 @@ const (
 // reads acknowledgements has ended, and that sleeps for up to a second unless a replica's connection
 // closes. The replica reconnects by itself.
 func (r *replication) disableSync(ctx context.Context) error {
+	switcher, err := r.host.Switch(ctx) // first: while logins are blocked, only one connection may be left
+	if err != nil {
+		return err
+	}
+	defer switcher.Close()
 	brief, cancel := mysqlbase.Soon(ctx, listTime)
 	defer cancel()
 	c, err := r.host.Session(brief)
 	if err != nil {
-		return r.db.setSemiSync(ctx, false)
+		return switcher.Exec(ctx, semiSyncOff)
 	}
 	defer c.Close()
 	connected, _ := session{c}.acknowledgers(brief) // a failure here or below only costs that second
 	done := make(chan error, 1)
-	go func() { done <- r.db.setSemiSync(ctx, false) }()
+	go func() { done <- switcher.Exec(ctx, semiSyncOff) }()
 	select {
 	case err := <-done:
 		return err
