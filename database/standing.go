@@ -45,6 +45,10 @@ type Member struct {
 	// Outdated says that Told may be from before an outage of the ledger, on its side or on this one.
 	// Promised says that it still asks this node for promises, so its daemon runs.
 	Outdated, Promised bool
+	// OutOfService says that an operator is the cause of Unfit.
+	OutOfService bool
+	// Async says that the configuration keeps it from becoming the synchronous standby.
+	Async bool
 }
 
 // Peer is another node's server.
@@ -60,6 +64,10 @@ type Expected struct {
 	Partner Peer
 	// Members are the servers of all other members.
 	Members []Peer
+	// MayAcknowledge is set on the primary of three or more members: those that are not known to be
+	// asynchronous. Where any replica's acknowledgement counts, Pair shuts them out, except for its
+	// standby. Such a member is let in again when it has left this list, or the ledger has no standby.
+	MayAcknowledge []Peer
 	// Fork is the [State.Position] at which the primary took over as the standby, if it did. It
 	// acknowledged no commit of the previous primary beyond that.
 	Fork string

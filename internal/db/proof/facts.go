@@ -59,6 +59,10 @@ type Facts struct {
 	Committing bool   `json:"committing,omitempty"` // clients' commits end, although the heartbeat is late
 	Sending    bool   `json:"sending,omitempty"`    // the partner is receiving a backlog
 
+	// Spare is a member that could replace the standby now. Nominee is the one that is asked to.
+	Spare   string `json:"spare,omitempty"`
+	Nominee string `json:"nominee,omitempty"`
+
 	Tables dbstate.Tables `json:"tables,omitzero"` // each replica compares its own with them
 
 	// Hindrance is what a late heartbeat waits for, unless that is the partner. It only explains.
