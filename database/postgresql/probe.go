@@ -247,8 +247,8 @@ func (p *probe) examine(ctx context.Context) (database.State, error) {
 		acks.Process, acks.Evicted, acks.StillWaiting = fmt.Sprint(first), uint64(f.Note.Doubt), f.WaitProblems() != nil
 		state.Answering, state.Acks = a.Addresses(), &acks
 		state.Problems = append(state.Problems, a.Problems()...)
-		for _, slot := range slots.Abandoned(f, a) {
-			state.Problems = append(state.Problems, database.Problem{Code: problem.SlotKeepsLog, Text: "the standby's previous slot " + slot + " is unused and retains WAL", Mendable: true})
+		for _, slot := range slots.Abandoned(f, a, len(p.replicas.expected().Members)) {
+			state.Problems = append(state.Problems, database.Problem{Code: problem.SlotKeepsLog, Text: "the slot " + slot + " is unused and retains WAL", Mendable: true})
 		}
 	}
 	if err != nil {

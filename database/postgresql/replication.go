@@ -60,7 +60,7 @@ func (r *replication) fix(ctx context.Context) error {
 		}
 		if !f.Standby() {
 			a := r.replicas.identify(ctx, f)
-			err = errors.Join(err, r.rename(ctx, c, a), slots.Drop(ctx, c, slots.Abandoned(f, a)), c.grantConnect(ctx))
+			err = errors.Join(err, r.rename(ctx, c, a), slots.Drop(ctx, c, slots.Abandoned(f, a, len(r.replicas.expected().Members))), c.grantConnect(ctx))
 		}
 		if r.archive.paused(f) != nil {
 			err = errors.Join(err, c.resumeArchive(ctx))

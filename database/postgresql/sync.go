@@ -148,7 +148,9 @@ func (r *replication) enableSync(ctx context.Context, standby database.Peer) err
 	if receiver.Received < since {
 		return fmt.Errorf("another standby is connected under the name of %s, which has received %v of %v", standby.Node, receiver.Received, since)
 	}
-	r.dropIdleSlots(ctx, c)
+	if len(r.replicas.expected().Members) <= 1 { // otherwise one may belong to a member that is away
+		r.dropIdleSlots(ctx, c)
+	}
 	return r.pg.exclusively(ctx, func() error {
 		n := r.pg.data().Note()
 		if n.Doubt <= since { // the test write doesn't cover a later eviction

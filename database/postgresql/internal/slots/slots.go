@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/solevip/solevip/database"
@@ -78,16 +79,24 @@ func Reserve(ctx context.Context, c pgsql.Querier, slot string) (bool, error) {
 	return r != nil, err
 }
 
-// Abandoned returns the idle slots that the partner used before its current one.
-func Abandoned(f replstate.Facts, a standbys.Connected) (out []string) {
+// Abandoned returns the idle slots that the partner used before its current one. Once all of several
+// other members stream, it also returns those that belong to none of them.
+func Abandoned(f replstate.Facts, a standbys.Connected, others int) (out []string) {
 	if len(a.Awaited()) != 1 {
 		return nil
 	}
 	if !a.Streams(a.Awaited()[0]) { // it may be about to use one
 		return nil
 	}
+	var streaming []string
+	for _, r := range f.Replicas {
+		if name := strings.Replace(r["name"], standbys.ReplicaPrefix, standbys.PartnerPrefix, 1); r["state"] == "streaming" && strings.HasPrefix(name, standbys.PartnerPrefix) {
+			streaming = append(streaming, NameFor(standbys.IncarnationOf(name)))
+		}
+	}
 	for _, r := range f.IdleSlots {
-		if strings.HasPrefix(r["name"], NameFor(standbys.IncarnationOf(a.Awaited()[0]))) {
+		unowned := strings.HasPrefix(r["name"], Prefix) && !slices.ContainsFunc(streaming, func(own string) bool { return strings.HasPrefix(r["name"], own) })
+		if unowned && others > 1 && len(streaming) >= others || strings.HasPrefix(r["name"], NameFor(standbys.IncarnationOf(a.Awaited()[0]))) {
 			out = append(out, r["name"])
 		}
 	}
