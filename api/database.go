@@ -20,6 +20,8 @@ type Database struct {
 	Server    *DatabaseServer `json:"server,omitempty"` // of the node that was asked
 	// Synchronous says that the primary, by its last report, is writable and its commits wait for a standby.
 	Synchronous bool `json:"synchronous,omitempty"`
+	// Spare is a replica that can replace the synchronous standby, or is about to.
+	Spare string `json:"spare,omitempty"`
 	// Unopened says that the writer was named, and solevip has not opened its server yet.
 	Unopened bool `json:"unopened,omitempty"`
 	// Fork is set on a former writer: nothing that it wrote beyond this position was acknowledged.

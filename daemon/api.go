@@ -230,4 +230,14 @@ func (l loopAccess) ForceClaim(ctx context.Context, name string, limit time.Dura
 	return mailbox.Ask(ctx, l.mailbox, func(now time.Duration) bool { return l.stepper.forceClaim(now, name, limit) })
 }
 
+func (l loopAccess) WantStandby(ctx context.Context, name, node string) error {
+	_, err := mailbox.Ask(ctx, l.mailbox, func(time.Duration) struct{} {
+		if t := l.stepper.groups; t.byName[name] != nil {
+			t.byName[name].db.wanted, t.changed = node, true
+		}
+		return struct{}{}
+	})
+	return err
+}
+
 func (l loopAccess) Go(f func(context.Context)) { l.mailbox.GoLater(f) }

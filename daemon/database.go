@@ -26,8 +26,13 @@ type databaseState struct {
 	incarnation        string        // of the server, as the machine knows it
 	missed             string        // the text of the marker [rundir.Missed]
 	aloneSince, downAt time.Duration // see [snapshot.Server]
+	wanted             string        // the standby that a switchover on this node waits for
 	awaitsPartner      bool          // the standby began with a partner, so the node serves until it can hand over
 }
+
+// wantedSuffix marks the line of a node's server report that asks for a standby, in place of an
+// incarnation. No group has such a name, so older releases skip it.
+const wantedSuffix = " standby"
 
 // hasDatabase reports whether the configuration or the ledger's data show a database behind the
 // group.
@@ -144,7 +149,7 @@ const (
 func (g *group) departure(now time.Duration, stopping bool) departure {
 	in := g.machine.View().Group
 	standby := g.unfit.Code == problem.NodeOnStandby && g.fitnessFacts(now).Fault(now) == ""
-	g.db.awaitsPartner = standby && (g.db.awaitsPartner || in.Data.Partner != "")
+	g.db.awaitsPartner = standby && (g.db.awaitsPartner || in.Data.Partner != "" || g.keeper != nil && g.keeper.Report().Nominee != "")
 	switch {
 	case g.keeper == nil || !g.unfit.IsZero() && !standby:
 		return failing
@@ -215,12 +220,18 @@ func keeperInput(cl *snapshot.Cluster, g *snapshot.Group, peers []database.Peer)
 	s.Holds = in.Holder.Node == in.Data.Writer && in.Data.Epoch == in.Epoch && in.Suspect.IsZero()
 	s.HandedOver = in.Evidence == arbiter.Released && (in.MovedTo == cl.Self || fitness.Standby(cl.Record, in.Previous) != "")
 	s.Taken = !in.Holder.IsZero() && in.Holder.Node != cl.Self
+	for _, n := range cl.Nodes {
+		if request, made := cl.Record.Nodes[n.Name].Server(g.LedgerName + wantedSuffix); made && !cl.Silent(n.Name) {
+			s.Wanted = request.Life
+		}
+	}
 	for _, p := range peers {
 		n := cl.Record.Nodes[p.Node]
 		reported, _ := n.Server(g.LedgerName)
 		s.Members = append(s.Members, database.Member{
 			Peer: p, Life: reported.Life, Alive: !n.Fenced && !cl.Silent(p.Node), Told: reported, Fresh: cl.Fresh(p.Node),
 			Unfit: fitness.Obstacle(cl, g, p.Node), Outdated: cl.Outdated(p.Node), Promised: cl.Promised(p.Node),
+			OutOfService: n.Standby != "",
 		})
 	}
 	return s

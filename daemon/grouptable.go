@@ -209,6 +209,9 @@ func (t *groupTable) updateSession(cl *snapshot.Cluster, s *claim.Session) (news
 			is := g.snapshot(cl)
 			served[is.LedgerName] = g.served(cl, is)
 		}
+		if g.db.wanted != "" {
+			served[g.nameIn(cl.Record)+wantedSuffix] = arbiter.Served{Life: g.db.wanted}
+		}
 	}
 	news = s.TellDown(arbiter.Down(down...))
 	servers := arbiter.Servers(served)

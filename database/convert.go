@@ -40,13 +40,13 @@ func stateOf(s dbstate.State) State {
 
 func (g Standing) forMachine() control.Standing {
 	out := control.Standing{
-		Self: g.Self, Group: g.Group, Epoch: g.Epoch, Data: g.Data, Heartbeat: g.Heartbeat, Holds: g.Holds, Taken: g.Taken,
+		Self: g.Self, Group: g.Group, Wanted: g.Wanted, Epoch: g.Epoch, Data: g.Data, Heartbeat: g.Heartbeat, Holds: g.Holds, Taken: g.Taken,
 		Maintenance: g.Aside, HandedOver: g.HandedOver, KnowsCopies: g.KnowsCopies, Sealed: g.Sealed, CutOff: g.CutOff, Failsafe: g.Failsafe,
 	}
 	for _, m := range g.Members {
 		out.Members = append(out.Members, control.Member{
 			Peer: dbstate.Peer(m.Peer), Report: m.Told, Life: m.Life, Unfit: m.Unfit,
-			Alive: m.Alive, Fresh: m.Fresh, Outdated: m.Outdated, Promised: m.Promised,
+			Alive: m.Alive, Fresh: m.Fresh, Outdated: m.Outdated, Promised: m.Promised, OutOfService: m.OutOfService, Async: m.Async,
 		})
 	}
 	return out
@@ -56,6 +56,9 @@ func expectedOf(e control.Expect) Expected {
 	out := Expected{Partner: Peer(e.Standby), Fork: e.Fork}
 	for _, m := range e.Members {
 		out.Members = append(out.Members, Peer(m))
+	}
+	for _, m := range e.MayAcknowledge {
+		out.MayAcknowledge = append(out.MayAcknowledge, Peer(m))
 	}
 	return out
 }

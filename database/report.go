@@ -19,6 +19,8 @@ type Report struct {
 	Serves bool          // it was promoted for an epoch, and no demotion has begun
 	Failed string        // how the last step failed; "" once one went well
 
+	Nominee string // the member that is about to become this primary's standby
+
 	NotSetUp    bool // it failed with [ErrNotSetUp]
 	AnswersHeld bool // by the [Guard]
 	// OldestWait is how long the oldest commit has waited for the standby, in whole seconds. The time
@@ -50,7 +52,7 @@ func (k *Keeper) Report() Report {
 	}
 	return Report{
 		State: stateOf(s.State), At: s.At, Doing: s.Doing, Extra: errantIn(s.Errant), Stop: Stop(s.Stop), Serves: s.Serves, Failed: s.Failed, NotSetUp: s.NotSetUp,
-		AnswersHeld: s.Replies.Held, OldestWait: s.OldestWait, Copying: k.copies.progress(), Undecided: s.Undecided,
+		AnswersHeld: s.Replies.Held, OldestWait: s.OldestWait, Copying: k.copies.progress(), Undecided: s.Undecided, Nominee: s.Nominee,
 	}
 }
 

@@ -16,6 +16,8 @@ type Standing struct {
 	Holds bool
 	// Members are the nodes that may hold the group, first choice first.
 	Members []Member
+	// Wanted is the member that a switchover needs as the synchronous standby, or "".
+	Wanted string
 	// Taken says that another node has claimed the group.
 	Taken bool
 	// HandedOver says that the previous holder released the group on purpose.

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,10 +55,14 @@ func (k *Keeper) perform(ctx context.Context, step control.Step, log *slog.Logge
 	case control.PromoteAgain:
 		log.Info("promoting the database server again")
 		return "promote the database server again", k.makeWritable(ctx, g.Epoch)
-	case control.DropStandby:
-		if m.StandbyLeaves() {
+	case control.DropStandby, control.ReplaceStandby:
+		switch goal = "switch to asynchronous commits"; {
+		case step == control.ReplaceStandby:
+			goal = "replace the synchronous standby"
+			log.Info("replacing the synchronous standby", "from", g.Data.Partner, "to", m.Nominee())
+		case m.StandbyLeaves():
 			log.Info("commits become asynchronous until a standby is ready again")
-		} else {
+		default:
 			log.Warn("the standby can no longer be relied on to have every commit; commits become asynchronous, and automatic failover is off until the cause is gone")
 		}
 		if m.DropNeedsDiskTest() {
@@ -66,11 +71,12 @@ func (k *Keeper) perform(ctx context.Context, step control.Step, log *slog.Logge
 		if err == nil {
 			err = k.dropStandby(ctx, g, false)
 		}
-		return "switch to asynchronous commits", err
+		return goal, err
 	case control.AddStandby:
 		standby, _ := m.Candidate()
 		log.Info("enabling synchronous replication", "partner", standby.Node)
-		return "enable synchronous replication", k.addStandby(ctx, m, standby, addStandbyLimit)
+		within := min(cmp.Or(m.WaitsForNominee(k.o.Clock()), addStandbyLimit), addStandbyLimit)
+		return "enable synchronous replication", k.addStandby(ctx, m, standby, within)
 	case control.EnableSync:
 		log.Warn("re-enabling synchronous replication")
 		if err = k.verifyPrimaryData(ctx); err == nil {
@@ -137,7 +143,7 @@ func (k *Keeper) dropStandby(ctx context.Context, g control.Standing, gap bool) 
 	if err := k.o.Agree(ctx, arbiter.Alone{Group: k.o.Group, Boot: k.o.Boot, Epoch: g.Epoch, Gap: gap, Seen: seen}); err != nil {
 		return err
 	}
-	if k.o.Never {
+	if now := k.o.Clock(); k.o.Never || k.view().WaitsForNominee(now) > 0 {
 		return nil
 	}
 	return k.o.Server.Unpair(ctx)
@@ -174,7 +180,7 @@ func (k *Keeper) addStandby(ctx context.Context, m *control.Machine, standby con
 
 // follow also finds out whether a rebuild without an operator may remove errant transactions.
 func (k *Keeper) follow(ctx context.Context, m *control.Machine) error {
-	err := k.o.Server.Follow(ctx, Peer(m.Primary()), m.ShouldAcknowledge())
+	err := k.o.Server.Follow(ctx, Peer(m.Primary()), m.Volunteers())
 	errant, refused := errors.AsType[*Extra](err)
 	if server, can := k.o.Server.(Renewer); can && refused && k.o.Copy != nil {
 		fork, followsPrevious := m.Fork()

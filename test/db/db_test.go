@@ -70,8 +70,8 @@ func (b *bed) play(s scenario) verdict {
 	}
 	if *all {
 		next := lab.Other(writer)
-		if b.Third && b.standing(writer).Partner == third {
-			next = third
+		if b.Third {
+			next = b.standing(writer).Partner
 		}
 		b.must(b.PowerOff(writer))
 		if b.never {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
@@ -118,7 +119,15 @@ func oldWriterMeetsArchive(b *bed, writer, partner string) {
 // without a person.
 func thirdHasTail(b *bed, writer, partner string) {
 	b.hasAll(third)
-	b.diesWithTail(writer, partner)
+	b.must(b.SignalDaemon(third, syscall.SIGSTOP)) // otherwise it would replace the standby
+	b.awaitSpare(writer, "")
+	b.must(b.Cut(lab.Between(writer, partner)...))
+	time.Sleep(time.Second)
+	b.still(time.Second, "with the partner cut off")
+	b.must(b.PowerOff(writer))
+	b.must(b.SignalDaemon(third, syscall.SIGCONT))
+	b.must(b.Heal())
+	b.takenBy(partner)
 	b.await(third+" is the partner", func() bool { return b.standing(partner).Partner == third })
 	b.tailIsKept(third, partner)
 }

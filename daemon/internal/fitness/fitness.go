@@ -118,16 +118,22 @@ func Standby(r arbiter.Record, node string) string {
 // readers stay where they are while an outage of the ledger hides that.
 func ForReaders(cl *snapshot.Cluster, g, db *snapshot.Group) string {
 	data := cl.Record.Groups[g.Config.Reads].Data
-	lags := false
+	lags, next := false, ""
 	if db != nil {
 		data = cl.Record.Groups[db.LedgerName].Data
 		lags = Proof(cl, db).LagsForReaders(g.Config.MaxLag, cl.Record.Groups[g.LedgerName].Holder.Node == data.Writer)
+		if primary := Proof(cl, db).Side(data.Writer); primary.Waits && primary.Fresh {
+			next = primary.Nominee
+		}
 	}
 	reader := data.Writer
 	if data.Partner != "" && !cl.Silent(data.Partner) && Standby(cl.Record, data.Partner) == "" && !lags {
 		reader = data.Partner
 	}
 	holder := cl.Record.Groups[g.LedgerName].Holder.Node
+	if next != "" && data.Partner == "" && holder != data.Writer { // during a replacement they move only once
+		reader = next
+	}
 	inPair := holder != "" && (holder == data.Writer || holder == data.Partner)
 	if inPair && Standby(cl.Record, holder) == "" && (cl.Outdated(data.Writer) || cl.Outdated(data.Partner)) {
 		reader = holder

@@ -38,6 +38,11 @@ func (q *Moves) Switchover(ctx context.Context, req api.SwitchoverRequest) (api.
 	if err == nil && !req.Force {
 		err = q.checkServices(ctx, req.Group, p)
 	}
+	if err == nil && p.replaces && !req.DryRun {
+		if req.To, err = p.to, q.makeStandby(ctx, req.Group, p); err == nil {
+			p, err = q.planWhenProved(ctx, req)
+		}
+	}
 	if req.DryRun && err == nil {
 		err = q.rehearse(ctx, req.Group, p)
 	}
@@ -93,6 +98,7 @@ type move struct {
 	limit time.Duration
 	// unproved says that it is refused for want of a proof that may yet come.
 	unproved bool
+	replaces bool        // the target must first become the synchronous standby
 	writer   proof.Side  // the holder's database server, when the move was planned
 	services bool        // the group has some
 	warning  api.Problem // an obstacle that does not refuse the move
@@ -123,6 +129,14 @@ func planMove(snap *snapshot.Snapshot, g *snapshot.Group, req api.SwitchoverRequ
 	if why := status.StartBlocked(cl, g); !why.IsZero() {
 		m.unproved = why.Passing
 		return m, &api.Error{What: fmt.Sprintf("%s can't move: %s", g.Name, why.What), Hint: why.Advice()}
+	}
+	if known := fitness.Proof(cl, g); needsReplacement(known, to) {
+		if why := whyNoReplacement(known, g.Config.Members, to); why != "" {
+			m.unproved = known.Obstacle(to) == "" && !cl.Record.Maintenance.On
+			return m, &api.Error{What: fmt.Sprintf("%s can't take over %s: %s", to, g.Name, why), Hint: askAgain(g.Name)}
+		}
+		m.replaces = true
+		return m, nil
 	}
 	if why := forecast[to].Refusal; !why.IsZero() && !req.Force {
 		m.unproved = why.Passing
@@ -181,6 +195,9 @@ func chooseTarget(cl *snapshot.Cluster, g *snapshot.Group, forecast map[string]v
 		for _, n := range cl.Nodes {
 			p, member := g.Config.Priority[n.Name]
 			rank := preference(forecast[n.Name])<<8 + int(p)
+			if n.Name == from.Data.Partner { // another member would have to replace it first
+				rank |= 0xff
+			}
 			if member && n.Name != from.Holder.Node && alive(n.Name) && rank > best {
 				to, best = n.Name, rank
 			}
@@ -253,7 +270,7 @@ func (q *Moves) rehearse(ctx context.Context, group string, p move) error {
 	why, err := poll(ctx, q.Loop, group, 2*proofTime, func(cl *snapshot.Cluster, g *snapshot.Group) (string, bool) {
 		data, side := fitness.DataForMove(cl, g, p.to), fitness.Proof(cl, g).Side(p.to)
 		switch {
-		case !data.Whole():
+		case !data.Whole() && !p.replaces:
 			return data.Why, false
 		case side.Applied < number:
 			return p.to + " has not replayed the latest writes in time: " + side.WhyBehind(), false
@@ -387,7 +404,9 @@ func (q *Moves) Standby(ctx context.Context, req api.StandbyRequest) error {
 		return &api.Error{What: err.Error(), Hint: "solevip doctor lists the nodes that must be upgraded"}
 	}
 	var served []status.ServedGroup
-	if snap, err := q.Loop.Snapshot(ctx); err == nil && req.On { // without it, nothing is waited for
+	snap, err := q.Loop.Snapshot(ctx)
+	waits := err == nil && req.On // without a snapshot, nothing is waited for
+	if waits {
 		if err := cmp.Or(refuseIfCutOff(snap.Cluster, req.Node), refuseBlindStop(snap, req.Node, snap.Groups...)); err != nil {
 			return err
 		}
@@ -395,6 +414,9 @@ func (q *Moves) Standby(ctx context.Context, req api.StandbyRequest) error {
 	}
 	if err := q.Client.Agree(ctx, command); err != nil {
 		return ledger.Explain(err)
+	}
+	if waits {
+		q.awaitReplaced(ctx, req.Node, snap)
 	}
 	for _, g := range served {
 		if why := q.awaitRefusal(ctx, g.Name, g.Writer, g.HandOverTime+extraTime(q.Client.Newest(), g.Name)); why != "" {

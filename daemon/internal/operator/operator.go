@@ -24,6 +24,9 @@ type Loop interface {
 	// ForceClaim lets a group's machine ignore address conflicts for a time. It does nothing, and
 	// returns false, unless they still hold the group off.
 	ForceClaim(ctx context.Context, group string, limit time.Duration) (forced bool, err error)
+	// WantStandby asks the group's primary, with this node's beats, to make a member its synchronous
+	// standby. "" ends the request.
+	WantStandby(ctx context.Context, group, node string) error
 	// Go runs f as a task of the daemon, which outlives the request.
 	Go(f func(context.Context))
 }

@@ -64,6 +64,7 @@ func databaseStatus(cl *snapshot.Cluster, g *snapshot.Group, drift []database.Pr
 	}
 	primary := DatabaseCase(cl, g).Side(in.Data.Writer)
 	s.NoWrites, s.Synchronous = dataDown(cl, g), primary.Open && primary.Waits
+	s.Spare = cmp.Or(primary.Nominee, primary.Spare)
 	s.Named = s.Unopened || s.Partner == "" && in.Data.GivenUp > 0 && in.Data.Epoch == in.Data.GivenUp+1
 	for _, name := range slices.Sorted(maps.Keys(g.Config.Priority)) {
 		s.Nodes = append(s.Nodes, databaseNode(cl, g, name))

@@ -52,9 +52,9 @@ type (
 	}
 	// Expect passes the members on to the driver.
 	Expect struct {
-		Standby dbstate.Peer
-		Members []dbstate.Peer
-		Fork    string
+		Standby                 dbstate.Peer
+		Members, MayAcknowledge []dbstate.Peer
+		Fork                    string
 	}
 	// Notify has the daemon read the report.
 	Notify struct{}
@@ -95,20 +95,21 @@ type Step string
 
 // The steps. Their values appear in the log, and are released.
 const (
-	nothing      Step = ""
-	Start        Step = "start"
-	MakeReadOnly Step = "close"
-	PromoteAgain Step = "reopen"
-	DropStandby  Step = "go-alone" // in the ledger first, then on the server
-	AddStandby   Step = "pair"     // on the server first, then in the ledger
-	Follow       Step = "follow"
-	Unblock      Step = "unblock"  // replay, as a promotion would
-	DisableSync  Step = "unpair"   // the database is detached
-	EnableSync   Step = "wait"     // with alone_after: never, commits wait even without a standby
-	Distrust     Step = "distrust" // a copy may have missed writes
-	RegisterCopy Step = "enrol"
-	Fix          Step = "mend"  // the problems that the driver can correct
-	Rebuild      Step = "renew" // a replica has unacknowledged commits of the previous primary
+	nothing        Step = ""
+	Start          Step = "start"
+	MakeReadOnly   Step = "close"
+	PromoteAgain   Step = "reopen"
+	DropStandby    Step = "go-alone" // in the ledger first, then on the server
+	ReplaceStandby Step = "replace"  // dropped in the ledger, while commits keep waiting
+	AddStandby     Step = "pair"     // on the server first, then in the ledger
+	Follow         Step = "follow"
+	Unblock        Step = "unblock"  // replay, as a promotion would
+	DisableSync    Step = "unpair"   // the database is detached
+	EnableSync     Step = "wait"     // with alone_after: never, commits wait even without a standby
+	Distrust       Step = "distrust" // a copy may have missed writes
+	RegisterCopy   Step = "enrol"
+	Fix            Step = "mend"  // the problems that the driver can correct
+	Rebuild        Step = "renew" // a replica has unacknowledged commits of the previous primary
 )
 
 // isMinor reports whether a step can wait for all others, and delays none of them when it fails.

@@ -37,9 +37,14 @@ func (e Decide) apply(m *Machine, now time.Duration) {
 	m.considerFailover(now)
 	m.replica.lastFailover.note(m.ledger)
 	step, why := m.choose(now, own)
+	m.replica.volunteers = step == Follow && m.ShouldAcknowledge()
+	if left := m.WaitsForNominee(now); left > 0 {
+		m.emit(SetTimer{AloneAfterTimer, left + time.Millisecond})
+	}
 	if m.standby.silentSince != 0 {
 		m.wakeAtLimit(AloneAfterTimer, now-m.standby.silentSince, m.AloneAfter)
 	}
+	m.announce(now)
 	m.steps.doing = cmp.Or(why, m.steps.doing)
 	// The result of a step that has just ended may not be visible yet.
 	if step == nothing || step == m.steps.last && now < m.steps.endedAt+CheckEvery {
@@ -79,7 +84,7 @@ func (m *Machine) choose(now time.Duration, own proof.Facts) (Step, string) {
 		return nothing, "the server is left as it is until solevip can log in"
 	case m.failover.why != "" && !(serves && s.Writable):
 		return nothing, "failing over to " + g.Data.Partner + ", because " + m.failover.why
-	case backsOff && !(serves && s.Writable && m.steps.last != DropStandby && g.Data.Partner != ""): // no other failure delays a drop
+	case backsOff && !(serves && s.Writable && m.steps.last != DropStandby && (g.Data.Partner != "" || m.replacement.began != 0)): // no other failure delays a drop
 		return nothing, ""
 	case g.Maintenance && !(s.Up && serves) && !m.completesEviction():
 		return nothing, "solevip doesn't manage this server during maintenance"
@@ -143,6 +148,7 @@ func (s *steps) ended(now time.Duration, step Step, failed bool) {
 
 func (e StepEnded) apply(m *Machine, now time.Duration) {
 	m.replica.stepEnded(now, e)
+	m.replacement.stepEnded(now, e)
 	// A wait that is set may take effect at any moment, so no back-off may delay its removal.
 	m.steps.ended(now, e.Step, e.Err != nil && !(e.Step == AddStandby && e.Cause == NotInForce))
 	switch failed := e.Err != nil && e.Cause != Cancelled; {

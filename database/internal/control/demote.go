@@ -26,6 +26,7 @@ const (
 func (e DemotionBegan) apply(m *Machine, _ time.Duration) {
 	m.emit(Demote{m.demotionMethod(e), m.role.epoch})
 	m.role.epoch, m.role.neverWritable = 0, false
+	m.replacement = replacement{}
 }
 
 // demotionMethod lets the first match win.

@@ -44,7 +44,7 @@ func (m *Machine) facts(now time.Duration) proof.Facts {
 	f := proof.Facts{
 		Serial: s.serial, Up: s.Up, Open: s.Writable, Gap: missed != "", Lacks: m.Rejection(),
 		FullDisk: arbiter.Brief(s.FullDisk), Stopped: s.stop.Ordered, Start: s.stop.Undo, NoProver: !m.Heartbeats,
-		Extra: m.Errant() != nil, OnlyCopy: m.mayBeOnlyCopy(), NotSetUp: m.steps.notSetUp,
+		Extra: m.Errant() != nil, OnlyCopy: m.mayBeOnlyCopy(), NotSetUp: m.steps.notSetUp, KnowsNominees: true,
 		Restored: m.restored(), Recovering: s.Recovery != "", AtTarget: s.Recovery == dbstate.Recovered,
 		Refusals: m.switchovers.refusals, Refused: m.switchovers.refused, Backup: arbiter.Brief(s.Backup),
 		LockedOut: s.LockedOut || s.Writable && m.heartbeat.last.Cause == LoginRefused,
@@ -76,7 +76,7 @@ func (m *Machine) primaryFacts(now time.Duration, f proof.Facts) proof.Facts {
 	if timedOut := h.fails() && m.stall.cause == behindLock; h.last.Err != nil && !f.Beating && !timedOut {
 		f.Unsure = cmp.Or(f.Unsure, arbiter.Brief("the heartbeat write failed: "+h.last.Err.Error()))
 	}
-	f.Tables = m.server.Tables
+	f.Tables, f.Spare, f.Nominee = m.server.Tables, m.replacement.spare, m.Nominee()
 	code, text := m.describeStall(now)
 	f.HindranceCode, f.Hindrance = code, arbiter.Brief(text)
 	// In failsafe mode replies can stay held for long. Commits then end only as clients give up.
@@ -118,6 +118,7 @@ func (m *Machine) replicaFacts(now time.Duration, f proof.Facts) proof.Facts {
 	}
 	f.ReplayBlocked, f.SmallBacklog = m.replayBlocked(now, f), s.Replay.SmallBacklog
 	f.Lagging, f.Leaving = m.lags(), m.In(Withdrawal)
+	f.Volunteers = len(m.ledger.Members) > 2 && (r.volunteers || m.ShouldAcknowledge())
 	if i := slices.IndexFunc(m.ledger.Members, func(member Member) bool { return member.Address == s.Source }); i >= 0 {
 		f.Source = m.ledger.Members[i].Node
 	}

@@ -3,6 +3,7 @@
 //
 //   - choose.go picks the next step, safest case first.
 //   - standby.go decides when the synchronous standby is dropped or added.
+//   - replace.go has a third member take its place.
 //   - failover.go decides what happens when the primary's server dies or stalls.
 //   - lagging.go leaves the group to the last primary while the standby has much to replay.
 //   - replica.go keeps the other members replicating.
@@ -45,6 +46,7 @@ type Machine struct {
 	role        role
 	steps       steps
 	standby     standby
+	replacement replacement
 	replica     replica
 	heartbeat   heartbeat
 	stall       stall

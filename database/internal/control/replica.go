@@ -33,6 +33,7 @@ type replica struct {
 	stuckSince    time.Duration // since when it has had something to replay, and has not moved
 	orphanedSince time.Duration // since when it is disconnected from a primary that is down
 	blockedAt     time.Duration // when a check last found replay blocked
+	volunteers    bool          // the running Follow makes it acknowledge
 	following
 }
 
@@ -108,11 +109,16 @@ func (m *Machine) completesEviction() bool {
 
 // ShouldAcknowledge reports whether this replica is the one to acknowledge commits. That is the
 // ledger's standby, even a silent one: it would lack what another replica acknowledged. Without a
-// standby it is the first member with a trusted copy and a running server, preferably a healthy one.
+// standby it is the primary's nominee, and a former standby goes on until that has taken over. Without
+// a nominee it is the first member with a trusted copy and a running server, preferably a healthy one.
 func (m *Machine) ShouldAcknowledge() bool {
 	g, fallback := m.ledger, ""
 	if g.Data.Partner != "" {
 		return g.isStandby()
+	}
+	if nominee, s := g.side(g.Data.Writer).Nominee, m.server; nominee != "" {
+		self, _ := g.member(g.Self)
+		return nominee == g.Self && !self.Async || s.Acknowledges && s.Connected && s.Source == m.Primary().Address
 	}
 	for _, member := range g.Members {
 		s, self := g.side(member.Node), member.Node == g.Self
@@ -120,8 +126,8 @@ func (m *Machine) ShouldAcknowledge() bool {
 			s.Trusted = g.Data.Trusts(g.Self, m.server.Copy)
 		}
 		switch {
-		case member.Node == g.Data.Writer || !s.Trusted || !self && (!member.Alive || member.Life == ""):
-		case s.Breaks == "" && s.FullDisk == "":
+		case member.Node == g.Data.Writer || member.Async || !s.Trusted || !self && (!member.Alive || member.Life == ""):
+		case s.Breaks == "" && s.FullDisk == "" && !((member.OutOfService || s.Leaves()) && g.knowsNominees()):
 			return self
 		case fallback == "":
 			fallback = member.Node
@@ -187,3 +193,6 @@ func (r *replica) advances(checked time.Duration) bool {
 	mayStand := r.undated && r.Received >= r.Applied.Number+uint64(proof.Standstill/proof.Every)
 	return r.appliedAt != 0 && !mayStand && checked-r.appliedAt < proof.Standstill-proof.Every/2 // checks come a second apart
 }
+
+// Volunteers reports whether the [Follow] that was chosen last makes this replica acknowledge.
+func (m *Machine) Volunteers() bool { return m.replica.volunteers }

@@ -28,6 +28,8 @@ import (
 //  5. At once, when it announces an orderly stop. It acknowledges until commits no longer wait for it,
 //     so clients don't pause. The exceptions of case 3 apply.
 //
+// Where a third member can take its place, commits keep waiting for that one (replace.go).
+//
 // The ledger also forgets the standby with each promotion, db detach, db accept-loss and import, and
 // when the standby itself reports missed writes or a new copy. Lag in replay never drops it.
 // In failsafe mode, cases 1 and 2 demote the primary instead.
@@ -48,6 +50,8 @@ func (m *Machine) chooseAsPrimary(now time.Duration, own proof.Facts) (Step, str
 	}
 	silent, ownFault := verdict.Level == proof.Silent, m.stallsByItself(now)
 	silentFor := m.noteSilence(now, silent && !ownFault)
+	replace := m.nominate(now, own, verdict, silentFor)
+	replacing, waits := !paired && m.replacement.began != 0, m.WaitsForNominee(now) > 0
 	candidate, acknowledges := m.Candidate()
 	unfit := "no replica is ready to become one"
 	if acknowledges {
@@ -60,22 +64,34 @@ func (m *Machine) chooseAsPrimary(now time.Duration, own proof.Facts) (Step, str
 		return PromoteAgain, "the primary was made read-only, or has restarted"
 	case !g.isPrimary() || g.Data.Epoch != g.Epoch:
 		return PromoteAgain, "the ledger doesn't list this node as the primary yet"
+	case replace != "" && (verdict.Level == proof.Broken || g.side(g.Self).Nominee == m.Nominee()):
+		// The report comes first. It shows that the ledger works, and keeps the standby acknowledging.
+		if silent || m.replies.Owed >= replaceAfter {
+			m.replacement.suspect = mention{g.Data.Partner, now}
+		}
+		return ReplaceStandby, replace
+	case replace != "" && waits:
+		return nothing, m.Nominee() + " is about to become the synchronous standby, because " + replace
 	case verdict.Level == proof.Broken:
 		return DropStandby, verdict.Why
 	case paired && ownFault:
 		return nothing, "commits hang on the primary itself, so " + g.Data.Partner + " stays the synchronous standby"
 	case m.StandbyLeaves():
-		return DropStandby, "the database server of " + g.Data.Partner + " is being stopped"
+		return DropStandby, g.whyLeaves()
 	case silent && g.CutOff: // the ledger could accept the command long after its reason has passed
 		return nothing, verdict.Why + "; the primary can't switch to asynchronous commits without a quorum"
 	case silent && !m.Never && silentFor >= m.AloneAfter:
 		return DropStandby, fmt.Sprintf("%s has not acknowledged commits for %v", g.Data.Partner, silentFor.Round(100*time.Millisecond))
-	case silent || m.steps.backsOff(now):
+	case replacing && !waits && !m.Never && !g.CutOff:
+		return DropStandby, "no other member has become the synchronous standby in time"
+	case silent || m.steps.backsOff(now) && !replacing:
 		return nothing, verdict.Why
 	case !paired && !s.Waits && m.Never && (m.steps.last != EnableSync || unfit != ""): // AddStandby enables it, too
 		return EnableSync, "commits are asynchronous, which the configuration forbids (alone_after: never)"
 	case unfit == "" && (g.Data.Partner != candidate.Node || g.Data.Life != candidate.Life):
 		return AddStandby, candidate.Node + " is connected and replicating"
+	case replacing && waits:
+		return nothing, m.Nominee() + " is becoming the synchronous standby"
 	case !paired && s.Waits && !m.Never && !g.CutOff:
 		return DropStandby, "commits are waiting, but there is no synchronous standby"
 	case !paired && s.Waits:
@@ -110,7 +126,18 @@ func (m *Machine) stallsByItself(now time.Duration) bool {
 // StandbyLeaves reports whether the standby has announced a stop, and this primary can go on without it.
 func (m *Machine) StandbyLeaves() bool {
 	g := m.ledger
-	return g.hasStandby() && g.side(g.Data.Partner).Leaves() && !m.Never && !g.CutOff
+	return g.hasStandby() && g.whyLeaves() != "" && !m.Never && !g.CutOff
+}
+
+// whyLeaves says why an operator wants the standby to give up its role, or "".
+func (g Standing) whyLeaves() string {
+	switch standby, _ := g.member(g.Data.Partner); {
+	case standby.Async:
+		return standby.Node + " is configured as asynchronous"
+	case g.side(standby.Node).Leaves():
+		return "the database server of " + standby.Node + " is being stopped"
+	}
+	return ""
 }
 
 // AwaitsDrop reports whether commits wait for this replica, and an announced stop would end that.
@@ -118,7 +145,7 @@ func (m *Machine) AwaitsDrop() bool {
 	g := m.ledger
 	primary := g.side(g.Data.Writer)
 	waits := g.isStandby() || g.Data.Partner == "" && primary.Waits
-	return waits && primary.Open && g.Holds && !m.Never && !g.CutOff
+	return waits && primary.Open && g.Holds && (!m.Never || primary.Spare != "" || primary.Nominee != "") && !g.CutOff
 }
 
 // MustTakeOver reports whether this standby may have the only copy of acknowledged commits that is left.
@@ -166,10 +193,12 @@ func (m *Machine) noteBreach(now time.Duration) {
 // standbyMayLackWrites reports what this primary knows, and the ledger doesn't yet.
 func (m *Machine) standbyMayLackWrites() bool { return m.standby.breached || m.trust.missed != "" }
 
-// Candidate returns the one member whose server acknowledges commits. Among several, nobody could
-// say which has the last write.
+// Candidate returns the nominee, or else the one member whose server acknowledges commits.
 func (m *Machine) Candidate() (Member, bool) {
 	g, from := m.ledger, m.server.Answering
+	if m.Nominee() != "" && g.Data.Partner == "" {
+		return g.member(m.Nominee())
+	}
 	if len(from) != 1 {
 		return Member{}, false
 	}
@@ -190,6 +219,8 @@ func (g Standing) whyNotStandby(own proof.Facts, m Member) string {
 		return "the ledger is sealed for a migration"
 	case g.CutOff:
 		return "there is no quorum"
+	case m.Async:
+		return m.Node + " is configured as asynchronous"
 	case m.Life == "" || !m.Alive:
 		return "waiting for a report on the database server of " + m.Node
 	}

@@ -13,6 +13,7 @@ import (
 // Standing is the group's state in the ledger. database.Standing documents the fields.
 type Standing struct {
 	Self, Group string
+	Wanted      string
 	Epoch       uint64
 	Data        arbiter.Data
 	Members     []Member
@@ -27,7 +28,7 @@ type Member struct {
 	Life, Unfit string
 	Report      arbiter.Served
 
-	Alive, Fresh, Outdated, Promised bool
+	Alive, Fresh, Outdated, Promised, OutOfService, Async bool
 }
 
 func (e Recorded) apply(m *Machine, _ time.Duration) {
@@ -43,7 +44,8 @@ func (e Recorded) apply(m *Machine, _ time.Duration) {
 	if m.Heartbeats && (was.Self == "" || !reflect.DeepEqual(was.expected(), g.expected())) {
 		m.emit(g.expected())
 	}
-	if g.Data.Serial != was.Data.Serial || g.Data.Copies != was.Data.Copies || reported && g.gists() != was.gists() || g.Failsafe != was.Failsafe {
+	if g.Data.Serial != was.Data.Serial || g.Data.Copies != was.Data.Copies || reported && g.gists() != was.gists() ||
+		g.Failsafe != was.Failsafe || g.Wanted != was.Wanted {
 		m.emit(CheckNow{})
 	}
 }
@@ -94,8 +96,11 @@ func (g Standing) pair(own proof.Facts, node string) proof.Pair {
 	return proof.Pair{Writer: primary, Partner: g.side(node), Serial: g.Data.Serial, Life: g.Data.Life, Outdated: m.Outdated}
 }
 
-// gists changes when another member reports something that the primary must act on.
+// gists changes when a member reports something that this node must act on.
 func (g Standing) gists() (all string) {
+	if len(g.Members) > 2 {
+		all = g.side(g.Data.Writer).Nominee
+	}
 	for _, m := range g.Members {
 		if m.Node != g.Self && g.isPrimary() {
 			all += m.Life + g.side(m.Node).Gist()
@@ -105,9 +110,14 @@ func (g Standing) gists() (all string) {
 }
 
 func (g Standing) expected() (e Expect) {
+	shutsOut := g.isPrimary() && g.knowsNominees()
 	for _, m := range g.Members {
-		if m.Node != g.Self {
-			e.Members = append(e.Members, m.Peer)
+		if m.Node == g.Self {
+			continue
+		}
+		e.Members = append(e.Members, m.Peer)
+		if shutsOut && g.mayAcknowledge(m) {
+			e.MayAcknowledge = append(e.MayAcknowledge, m.Peer)
 		}
 	}
 	if standby, _ := g.member(g.Data.Partner); g.isPrimary() {

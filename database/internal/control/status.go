@@ -12,7 +12,7 @@ import (
 type Status struct {
 	dbstate.State
 	At, OldestWait              time.Duration
-	Doing, Failed               string
+	Doing, Failed, Nominee      string
 	Errant                      error
 	Stop                        dbstate.Stop
 	Serves, NotSetUp, Undecided bool
@@ -23,7 +23,7 @@ type Status struct {
 func (m *Machine) Status() Status {
 	g := m.ledger
 	r := Status{
-		State: m.server.State, At: m.server.at, Stop: m.server.stop, Serves: m.role.epoch != 0,
+		State: m.server.State, At: m.server.at, Stop: m.server.stop, Serves: m.role.epoch != 0, Nominee: m.Nominee(),
 		Doing: m.steps.doing, Failed: m.steps.failed, Errant: m.Errant(), OldestWait: m.oldestWait(), Replies: m.replies,
 		Undecided: g.hasStandby() && !m.In(Startup) && !m.In(MakingWritable) && !g.Maintenance,
 	}
@@ -43,7 +43,12 @@ func (m *Machine) Status() Status {
 	return r
 }
 
-func (e Replies) apply(m *Machine, _ time.Duration) { m.replies = e }
+func (e Replies) apply(m *Machine, _ time.Duration) {
+	if m.replacement.spare != "" && m.replies.Owed < replaceAfter && e.Owed >= replaceAfter {
+		m.emit(CheckNow{})
+	}
+	m.replies = e
+}
 
 // HoldLedger is what the ledger says, as far as it may end a hold on replies.
 func (m *Machine) HoldLedger() hold.Ledger {

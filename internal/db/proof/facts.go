@@ -27,6 +27,8 @@ type Facts struct {
 	Unsure string `json:"unsure,omitempty"` // what could not be read, or isn't confirmed yet
 	Lacks  string `json:"lacks,omitempty"`  // why it was not opened: its data are not the ones that count
 
+	KnowsNominees bool `json:"knows_nominees,omitempty"` // false in releases before 0.4.0
+
 	// Restored says that an operator has replaced its data.
 	Restored   bool `json:"restored,omitempty"`
 	Recovering bool `json:"recovering,omitempty"` // the operator's recovery has not been ended
@@ -73,6 +75,7 @@ type Facts struct {
 	Source       string `json:"source,omitempty"` // the member that it follows
 	Receiving    bool   `json:"receiving,omitempty"`
 	Acknowledges bool   `json:"acknowledges,omitempty"`
+	Volunteers   bool   `json:"volunteers,omitempty"` // its daemon wants it to acknowledge
 	Applying     bool   `json:"applying,omitempty"`
 	Advancing    bool   `json:"advancing,omitempty"` // it applied a heartbeat within [Standstill]
 	Fed          bool   `json:"fed,omitempty"`       // its log has grown within [Standstill]

@@ -1,0 +1,73 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/daemon/internal/fitness"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/internal/db/proof"
+)
+
+// replaceTime is how long a request waits for the primary to replace its synchronous standby.
+const replaceTime = 10 * time.Second
+
+// needsReplacement reports whether a move's target is a replica, while another member is the standby
+// or is becoming it.
+func needsReplacement(known proof.Known, to string) bool {
+	data := known.Record.Groups[known.Group].Data
+	return data.Partner != to && (data.Partner != "" || known.Side(data.Writer).Nominee != "")
+}
+
+// whyNoReplacement says why a replica can't become the standby and then the primary, or "".
+func whyNoReplacement(known proof.Known, members []string, to string) string {
+	for _, node := range members {
+		if known.Side(node).IgnoresNominees() {
+			return "it is not the synchronous standby, and can't become it until solevip on " + node + " is upgraded"
+		}
+	}
+	replica := known.Side(to)
+	why := cmp.Or(known.Obstacle(to), proof.WhyNoSpare(proof.Pair{Writer: known.Side(known.Record.Groups[known.Group].Data.Writer), Partner: replica}))
+	switch {
+	case known.Record.Maintenance.On:
+		return "it is not the synchronous standby, and can't become it during maintenance"
+	case why == "" && replica.ReplaysSlowly():
+		return replica.WhyBehind()
+	}
+	return why
+}
+
+// makeStandby has the primary replace its synchronous standby with the target of a switchover.
+func (q *Moves) makeStandby(ctx context.Context, group string, p move) error {
+	defer func() { _ = q.Loop.WantStandby(context.WithoutCancel(ctx), group, "") }() // only an ending daemon fails
+	if err := q.Loop.WantStandby(ctx, group, p.to); err != nil {
+		return err
+	}
+	done, err := poll(ctx, q.Loop, group, replaceTime, func(cl *snapshot.Cluster, g *snapshot.Group) (bool, bool) {
+		done := cl.Record.Groups[g.LedgerName].Data.Partner == p.to
+		return done, done
+	})
+	if done || err != nil {
+		return err
+	}
+	return &api.Error{What: fmt.Sprintf("%s can't take over %s: it did not become the synchronous standby within %v", p.to, group, replaceTime), Hint: askAgain(group)}
+}
+
+// awaitReplaced lets the operator stop a node as soon as it is out of service. The status reports a
+// replacement that fails.
+func (q *Moves) awaitReplaced(ctx context.Context, node string, before *snapshot.Snapshot) {
+	for _, g := range before.Groups {
+		if before.Cluster.Record.Groups[g.LedgerName].Data.Partner != node {
+			continue
+		}
+		_, _ = poll(ctx, q.Loop, g.Name, replaceTime, func(cl *snapshot.Cluster, g *snapshot.Group) (none struct{}, final bool) {
+			data := cl.Record.Groups[g.LedgerName].Data
+			primary := fitness.Proof(cl, g).Side(data.Writer)
+			next := cmp.Or(primary.Nominee, primary.Spare)
+			return none, data.Partner != "" && data.Partner != node || next == "" || fitness.Obstacle(cl, g, next) != ""
+		})
+	}
+}

@@ -1,0 +1,25 @@
+package proof
+
+// maxSpareBehind is how many heartbeats a spare's report may trail. Three are normal.
+const maxSpareBehind = 5
+
+// WhyNoSpare says why a replica can't replace the synchronous standby now, or "".
+func WhyNoSpare(p Pair) string {
+	p.Partner.Acknowledges = true // it begins to when it is asked
+	switch r := p.Partner; {
+	case !r.Reports || !r.Fresh:
+		return r.stale().Why
+	case !r.Up:
+		return r.notUp().Why
+	case WhyNotPair(p) == "" && p.Writer.Applied > r.Received+maxSpareBehind:
+		return r.Node + " has not received the latest writes of " + p.Writer.Node
+	}
+	return WhyNotPair(p)
+}
+
+// ReplaysSlowly reports whether replay would delay a replica's promotion. PostgreSQL also changes its
+// connection only after it has replayed what it received.
+func (f Facts) ReplaysSlowly() bool { return f.Lagging || f.ReplayBlocked != "" || !f.Applying }
+
+// IgnoresNominees reports whether the member runs a release that doesn't know [Facts.Nominee].
+func (s Side) IgnoresNominees() bool { return (s.Reports || s.Life != "") && !s.KnowsNominees }
