@@ -45,6 +45,7 @@ import (
 const (
 	rankArbiter = iota // never holds
 	rankIdle           // a member that holds nothing now
+	rankStandby        // commits would wait for an election before it could be replaced
 	rankHolder
 )
 
@@ -146,7 +147,7 @@ func (s *Steerer) Run(ctx context.Context) {
 		last, notBefore = now, now.Add(wait+rand.N(wait/2))
 		wait = min(2*wait, maxBackoff)
 		err := s.Transfer(ctx, to)
-		s.cfg.Log.Info(handOverOutcome(err), "to", to, "reason", "a failover is faster if the Raft leader is not the node that has the VIP", "err", err)
+		s.cfg.Log.Info(handOverOutcome(err), "to", to, "reason", "a failover is faster if the Raft leader has no VIP and is no synchronous standby", "err", err)
 	}
 }
 
@@ -154,12 +155,16 @@ func (s *Steerer) rank(node string) int {
 	if s.cfg.Peer(node).Arbiter {
 		return rankArbiter
 	}
+	rank := rankIdle
 	for _, g := range s.record().Groups {
 		if g.Holder.Node == node {
 			return rankHolder
 		}
+		if g.Data.Partner == node {
+			rank = rankStandby
+		}
 	}
-	return rankIdle
+	return rank
 }
 
 // byRank orders nodes from the best leader to the worst.
