@@ -24,7 +24,9 @@ import (
 //	server FIELDS         change what the checks find; "server new FIELDS" starts from nothing
 //	unit FIELDS           change what the unit has noted of a stop
 //	ledger FIELDS         change the Standing
-//	db2 FIELDS            change the facts that db2 reports
+//	third                 add db3 as a healthy replica
+//	db2 FIELDS            change the facts that db2 reports; likewise db3
+//	member NAME FIELDS    change what else the ledger says of a member
 //	heartbeats hang|work  say how heartbeats end from now on
 //	transfer fast|slow|stops  say how db2 receives a backlog from now on
 //	held all|committers   say whose replies are held during the transfer
@@ -57,7 +59,7 @@ type player struct {
 	ledger   Standing
 	server   dbstate.State
 	stop     dbstate.Stop
-	db2      proof.Facts
+	db2, db3 proof.Facts
 	row      dbstate.Heartbeat
 	transfer string
 	replies  Replies
@@ -85,6 +87,18 @@ func (p *player) play(line string) {
 		p.set(&p.ledger, rest)
 	case "db2":
 		p.set(&p.db2, rest)
+	case "db3":
+		p.set(&p.db3, rest)
+	case "third":
+		p.ledger.Members = append(slices.Clone(p.ledger.Members), Member{Peer: dbstate.Peer{Node: "db3"}})
+		p.ledger.Data.Copies += " db3=c3"
+		p.play(`member db3 Address: "10.0.0.3:3306", Life: "1", Alive: true, Fresh: true`)
+		p.db3 = proof.Facts{KnowsNominees: true, Up: true, Source: p.ledger.Data.Writer, Receiving: true, Applying: true, Advancing: true}
+		p.db2.KnowsNominees = true
+	case "member":
+		name, fields, _ := strings.Cut(rest, " ")
+		p.ledger.Members = slices.Clone(p.ledger.Members)
+		p.set(&p.ledger.Members[slices.IndexFunc(p.ledger.Members, func(m Member) bool { return m.Node == name })], fields)
 	case "heartbeats":
 		p.hangs = rest == "hang"
 	case "held":
@@ -121,6 +135,7 @@ var (
 		Start: "start", MakeReadOnly: "make-read-only", PromoteAgain: "promote-again", DropStandby: "drop-standby",
 		AddStandby: "add-standby", Follow: "follow", DisableSync: "disable-sync", EnableSync: "enable-sync",
 		Distrust: "distrust", RegisterCopy: "register-copy", Fix: "fix", Unblock: "unblock", Rebuild: "rebuild",
+		ReplaceStandby: "replace-standby",
 	}
 )
 
@@ -156,6 +171,11 @@ func (p *player) second() {
 	p.db2.Data, p.db2.Applied, p.db2.Received = p.row.Data, p.row.Number, p.row.Number
 	p.ledger.Members = slices.Clone(p.ledger.Members)
 	p.ledger.Members[1].Report = arbiter.Served{Copy: "c2", Facts: p.db2.String()}
+	if len(p.ledger.Members) > 2 {
+		p.db3.Data, p.db3.Applied, p.db3.Received = p.row.Data, p.row.Number, p.row.Number
+		p.ledger.Members[0].Report = arbiter.Served{Copy: "c1", Facts: p.m.facts(p.now).String()}
+		p.ledger.Members[2].Report = arbiter.Served{Copy: "c3", Facts: p.db3.String()}
+	}
 	p.step(Recorded{p.ledger})
 	if p.transfer != "" {
 		p.replies.Owed += CheckEvery
@@ -213,6 +233,12 @@ func (p *player) step(e Event) {
 			p.print("-> " + p.roleLane + ": " + a.Why)
 		case RunTask:
 			p.print("-> upkeep: " + string(a.Task))
+		case Expect:
+			var names []string
+			for _, member := range a.MayAcknowledge {
+				names = append(names, member.Node)
+			}
+			p.report("may acknowledge", strings.Join(names, " "))
 		case MarkGap:
 			p.print(fmt.Sprint("-> upkeep: mark-gap ", a.Number))
 		case Demote:
