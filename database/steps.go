@@ -169,7 +169,7 @@ func (k *Keeper) addStandby(ctx context.Context, m *control.Machine, standby con
 	defer cancel()
 	err := k.o.Server.Pair(limit, Peer(standby.Peer))
 	if err == nil {
-		k.record(proved)
+		k.send(proved)
 		err = k.o.Agree(ctx, arbiter.Pair{Group: k.o.Group, Boot: k.o.Boot, Epoch: g.Epoch, Partner: standby.Node, Life: standby.Life, Seen: g.Data.Serial})
 	}
 	if err == nil || !m.DropsAfterFailedAdd(outcome(err).Cause) {

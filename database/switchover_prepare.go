@@ -34,6 +34,8 @@ func (s *switchover) prepare(ctx context.Context) (err error) {
 	if r := k.Report(); r.Serves && r.At != 0 && !r.Up && !s.responds(ctx) {
 		return cmp.Or(s.whyNotKill(), control.ErrNotServing)
 	}
+	defer k.enter(control.Switchover)()
+	poll.Briefly(ctx, standbyTime, func() (bool, error) { return k.view().Nominee() == "", nil }) // no node may take over until then
 	s.Handover, err = k.view().PlanSwitchover(s.forced(), s.needsStandby)
 	if s.mover == nil || s.Standby.Node == "" {
 		return err

@@ -114,7 +114,7 @@ func (r *replication) enableSync(ctx context.Context, standby database.Peer) err
 		return err
 	}
 	defer there.Close()
-	before := r.sync.written()
+	before, former := r.sync.written(), r.pg.data().Note().With
 	who, err := c.nameOf(ctx, there, standby)
 	if err != nil {
 		return err
@@ -128,8 +128,11 @@ func (r *replication) enableSync(ctx context.Context, standby database.Peer) err
 	if err := r.pg.exclusively(ctx, func() error { return r.nameStandby(ctx, c, who, before) }); err != nil {
 		return err
 	}
-	if err := c.inForce(ctx); err != nil {
-		return err
+	// The checkpointer has no part in a change from one proved standby to another.
+	if replaces := former != "" && former != standbys.IncarnationOf(who) && strings.Contains(before, former); !replaces {
+		if err := c.inForce(ctx); err != nil {
+			return err
+		}
 	}
 	if err := c.Do(ctx, "SET LOCAL synchronous_commit = on; SELECT pg_logical_emit_message(true, 'solevip', 'paired')"); err != nil {
 		return fmt.Errorf("test write to the synchronous standby: %w", err)

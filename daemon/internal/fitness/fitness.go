@@ -122,16 +122,14 @@ func ForReaders(cl *snapshot.Cluster, g, db *snapshot.Group) string {
 	if db != nil {
 		data = cl.Record.Groups[db.LedgerName].Data
 		lags = Proof(cl, db).LagsForReaders(g.Config.MaxLag, cl.Record.Groups[g.LedgerName].Holder.Node == data.Writer)
-		if primary := Proof(cl, db).Side(data.Writer); primary.Waits && primary.Fresh {
-			next = primary.Nominee
-		}
+		next = Proof(cl, db).NextForReaders(g.Config.MaxLag)
 	}
 	reader := data.Writer
 	if data.Partner != "" && !cl.Silent(data.Partner) && Standby(cl.Record, data.Partner) == "" && !lags {
 		reader = data.Partner
 	}
 	holder := cl.Record.Groups[g.LedgerName].Holder.Node
-	if next != "" && data.Partner == "" && holder != data.Writer { // during a replacement they move only once
+	if next != "" && holder != data.Writer { // during a replacement they move only once
 		reader = next
 	}
 	inPair := holder != "" && (holder == data.Writer || holder == data.Partner)

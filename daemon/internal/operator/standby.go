@@ -19,11 +19,11 @@ const replaceTime = 10 * time.Second
 // or is becoming it.
 func needsReplacement(known proof.Known, to string) bool {
 	data := known.Record.Groups[known.Group].Data
-	return data.Partner != to && (data.Partner != "" || known.Side(data.Writer).Nominee != "")
+	return data.Partner != to && data.Writer != to && (data.Partner != "" || known.Side(data.Writer).Nominee != "")
 }
 
 // whyNoReplacement says why a replica can't become the standby and then the primary, or "".
-func whyNoReplacement(known proof.Known, members []string, to string) string {
+func whyNoReplacement(known proof.Known, members []string, to string, force bool) string {
 	for _, node := range members {
 		if known.Side(node).IgnoresNominees() {
 			return "it is not the synchronous standby, and can't become it until solevip on " + node + " is upgraded"
@@ -34,10 +34,16 @@ func whyNoReplacement(known proof.Known, members []string, to string) string {
 	switch {
 	case known.Record.Maintenance.On:
 		return "it is not the synchronous standby, and can't become it during maintenance"
-	case why == "" && replica.ReplaysSlowly():
+	case why != "":
+		return why
+	case replica.ReplaysSlowly():
 		return replica.WhyBehind()
+	case force:
+		return ""
+	case replica.Backup != "":
+		return replica.EndsBackup()
 	}
-	return why
+	return replica.Loses
 }
 
 // makeStandby has the primary replace its synchronous standby with the target of a switchover.

@@ -104,6 +104,7 @@ func (m *Machine) choose(now time.Duration, own proof.Facts) (Step, string) {
 
 // chooseDetached only ends the primary's wait, which an ordinary replica would never acknowledge.
 func (m *Machine) chooseDetached() (Step, string) {
+	m.replacement = replacement{}
 	if m.ledger.isPrimary() && m.server.Up && m.server.Waits {
 		return DisableSync, "the database is detached, so commits must not wait for a standby"
 	}

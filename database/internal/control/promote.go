@@ -18,6 +18,7 @@ const (
 	MakingWritable              // from the replay of the received log on; no heartbeat begins
 	Replay                      // of the received log, as the first part of that
 	Withdrawal                  // solevip is about to stop this standby
+	Switchover                  // this primary prepares to hand over
 	Swap                        // the previous primary is becoming the standby
 	phases
 )

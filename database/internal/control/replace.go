@@ -46,6 +46,7 @@ type replacement struct {
 	nominee, passedOver, suspect mention
 	began                        time.Duration // when the standby fell silent, or was to be replaced
 	addedAt, unfitSince          time.Duration // of the standby
+	proposed                     uint64        // the serial that the ledger gets if it accepts the last proved standby
 }
 
 // grade says how good a standby a member would be.
@@ -68,7 +69,7 @@ func (m *Machine) grade(now time.Duration, own proof.Facts, member Member) grade
 		return unusable
 	case p.Partner.ReplaysSlowly() || r.passedOver.names(member.Node, now, retryPause):
 		return slow
-	case member.Unfit != "" || p.Partner.Obstacle != "":
+	case member.Unfit != "" || p.Partner.Obstacle != "" || p.Partner.Loses != "":
 		return copyOnly
 	}
 	return ready
@@ -98,21 +99,23 @@ func (m *Machine) nominate(now time.Duration, own proof.Facts, verdict proof.Ver
 	if s := g.side(r.suspect.node); !s.Fresh || !s.Up {
 		r.suspect = mention{}
 	}
-	if !m.server.Waits || m.Never && m.WaitsForNominee(now) == 0 {
+	if g.Data.Partner != "" || !m.server.Waits || m.Never && m.WaitsForNominee(now) == 0 {
 		r.began = 0
 	}
-	switch {
-	case !g.knowsNominees() || g.Maintenance || g.Sealed || g.CutOff || !m.server.Writable || m.stallsByItself(now):
+	switch barred := !g.knowsNominees() || g.Maintenance || g.Sealed || g.CutOff || m.stallsByItself(now); {
+	case m.proposalIsOpen():
+		return ""
+	case barred && r.began == 0 || !m.server.Writable:
 		r.spare, r.nominee, r.unfitSince = "", mention{}, 0
 		return ""
 	case g.Data.Partner == "":
 		m.keepNominee(now, own)
 		return ""
 	case !m.standbyReceives(now):
-		silentFor = min(max(silentFor, m.replies.Owed), now-r.addedAt)
+		silentFor = min(max(silentFor, m.replies.Owed), now-r.addedAt, now-m.replies.Transfer.AdvancedAt)
 	}
 	spare, is := m.bestSpare(now, own)
-	r.spare, r.nominee, r.began = spare, mention{}, 0
+	r.spare, r.nominee = spare, mention{}
 	if why = m.whyReplace(now, verdict, silentFor, is); why != "" {
 		r.nominee, r.began = mention{spare, now}, now-silentFor
 	}
@@ -124,7 +127,8 @@ func (m *Machine) whyReplace(now time.Duration, verdict proof.Verdict, silentFor
 	g, r := m.ledger, &m.replacement
 	standby, _ := g.member(g.Data.Partner)
 	s, limit := g.side(standby.Node), replaceAfter
-	if s.Fresh && (spare < ready || r.suspect.names(r.spare, now, suspectPause)) {
+	handsOver := m.server.stop.Ordered || m.In(Switchover)
+	if s.Fresh && (spare < ready || handsOver || r.suspect.names(r.spare, now, suspectPause)) {
 		limit = m.patience() / 2
 	}
 	obstacle := g.whyNoTakeover(standby)
@@ -136,7 +140,7 @@ func (m *Machine) whyReplace(now time.Duration, verdict proof.Verdict, silentFor
 		return g.whyLeaves()
 	case silentFor >= limit || verdict.Level == proof.Silent && s.Reports && !s.Up:
 		return standby.Node + " has stopped acknowledging commits"
-	case m.server.stop.Ordered || !m.stall.commitsEnd(now) && m.Heartbeats: // the standby may be needed at once
+	case handsOver && !standby.OutOfService || !m.stall.commitsEnd(now) && m.Heartbeats: // the standby may be needed at once
 	case r.spare == g.Wanted:
 		return "a switchover to " + g.Wanted + " was requested"
 	case spare == ready && standby.OutOfService || unfitFor >= unfitLimit:
@@ -154,6 +158,8 @@ func (g Standing) whyNoTakeover(standby Member) string {
 		return "solevip on " + s.Node + " is not responding"
 	case s.FullDisk != "":
 		return proof.FullDisk(s.Node, s.FullDisk).What
+	case s.Lagging && s.ReplayBlocked == "": // a reader's query is no reason to move the readers
+		return "replay on " + s.Node + " is far behind"
 	default:
 		return s.Obstacle
 	}
@@ -170,8 +176,17 @@ func (m *Machine) keepNominee(now time.Duration, own proof.Facts) {
 		}
 		r.passedOver = mention{nominee.Node, now}
 	}
-	next, _ := m.bestSpare(now, own)
-	r.nominee = mention{next, now}
+	// While commits wait for it, a late report or a missed check doesn't end the only chance.
+	if next, _ := m.bestSpare(now, own); next != "" || r.began == 0 || g.side(nominee.Node).Leaves() {
+		r.nominee = mention{next, now}
+	}
+}
+
+// proposalIsOpen reports whether the ledger may yet accept a standby whose proposal got no answer. No
+// other member may acknowledge in its place until a drop has made that proposal stale.
+func (m *Machine) proposalIsOpen() bool {
+	g := m.ledger
+	return len(g.Members) > 2 && g.Data.Partner == "" && m.replacement.proposed == g.Data.Serial+1
 }
 
 // patience is alone_after, or its stand-in where that is "never".

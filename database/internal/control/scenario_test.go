@@ -32,6 +32,7 @@ import (
 //	held all|committers   say whose replies are held during the transfer
 //	wait DURATION         check the server and decide, once a second
 //	done NAME [ERROR]     end a running step or task
+//	proved                the driver has proved a standby, which is now proposed to the ledger
 //	replay                begin a promotion, which stays in the replay of the received log
 //	demote [planned]      begin a demotion, which "done demotion" ends
 //
@@ -115,6 +116,8 @@ func (p *player) play(line string) {
 		}
 	case "done":
 		p.end(rest)
+	case "proved":
+		p.step(StandbyProved{})
 	case "replay":
 		p.step(Began{Promotion})
 		p.step(Began{Replay})

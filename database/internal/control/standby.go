@@ -31,7 +31,7 @@ import (
 // Where a third member can take its place, commits keep waiting for that one (replace.go).
 //
 // The ledger also forgets the standby with each promotion, db detach, db accept-loss and import, and
-// when the standby itself reports missed writes or a new copy. Lag in replay never drops it.
+// when the standby itself reports missed writes or a new copy. Lag in replay alone never does.
 // In failsafe mode, cases 1 and 2 demote the primary instead.
 
 // standby is what a primary remembers of its synchronous standby.
@@ -82,6 +82,10 @@ func (m *Machine) chooseAsPrimary(now time.Duration, own proof.Facts) (Step, str
 		return nothing, verdict.Why + "; the primary can't switch to asynchronous commits without a quorum"
 	case silent && !m.Never && silentFor >= m.AloneAfter:
 		return DropStandby, fmt.Sprintf("%s has not acknowledged commits for %v", g.Data.Partner, silentFor.Round(100*time.Millisecond))
+	case m.proposalIsOpen() && (g.CutOff || now-m.replacement.addedAt < CheckEvery):
+		return nothing, "waiting for the ledger to record the synchronous standby"
+	case m.proposalIsOpen():
+		return DropStandby, "the ledger has not confirmed the synchronous standby"
 	case replacing && !waits && !m.Never && !g.CutOff:
 		return DropStandby, "no other member has become the synchronous standby in time"
 	case silent || m.steps.backsOff(now) && !replacing:
@@ -230,7 +234,8 @@ func (g Standing) whyNotStandby(own proof.Facts, m Member) string {
 // BeginProof is called before a standby is added. [StandbyProved] returns the result.
 func (m *Machine) BeginProof(now time.Duration) syncset.Proof { return m.upkeep.Acks.BeginQuery(now) }
 
-func (e StandbyProved) apply(m *Machine, _ time.Duration) {
+func (e StandbyProved) apply(m *Machine, now time.Duration) {
 	m.upkeep.Acks.Proved(e.Proof)
+	m.replacement.proposed, m.replacement.addedAt = m.ledger.Data.Serial+1, now
 	m.upkeep.Expedite(dbstate.RecordEvents) // the standby needs them to take over
 }

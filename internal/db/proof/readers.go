@@ -1,6 +1,9 @@
 package proof
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // LagsForReaders reports whether the partner is too far behind to serve readers, while the writer
 // could. Readers that the writer serves return at half the limit, so a lag near it moves them once.
@@ -25,4 +28,20 @@ func (k Known) LagsForReaders(limit time.Duration, onWriter bool) bool {
 		return true
 	}
 	return writer.Applied > partner.Applied+uint64(limit/Every)
+}
+
+// NextForReaders names the member that is about to replace a standby which is dropped or out of
+// service, if it is good for readers. Otherwise it returns "".
+func (k Known) NextForReaders(limit time.Duration) string {
+	data := k.Record.Groups[k.Group].Data
+	if data.Partner != "" && k.Record.Nodes[data.Partner].Standby == "" {
+		return ""
+	}
+	primary := k.Side(data.Writer)
+	next := k.Side(cmp.Or(primary.Nominee, primary.Spare))
+	lags := next.ReplaysSlowly() || limit > 0 && primary.Applied > next.Applied+uint64(limit/Every)
+	if !primary.Fresh || !primary.Waits || !next.seen() || lags || k.Obstacle(next.Node) != "" {
+		return ""
+	}
+	return next.Node
 }
