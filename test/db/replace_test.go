@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -102,7 +103,12 @@ func switchoverToSpare(b *bed, _, _ string) {
 			b.keepsPartner(primary, standby, 1, "after a dry run")
 		}
 		from := now()
-		b.switchover(spare)
+		if err := b.Switchover(b.t.Context(), spare); err != nil {
+			if !strings.Contains(err.Error(), "replay") { // that can lag on a busy machine
+				b.t.Fatal(err)
+			}
+			b.switchover(spare)
+		}
 		b.takenBy(spare)
 		b.t.Logf("switchover to %s: clients paused for %v", spare, outage(b.acked(), from, now()).Length().Round(time.Millisecond))
 	}

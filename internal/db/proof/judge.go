@@ -208,7 +208,7 @@ func (p Pair) breach() Reason {
 // silence is why commits can't count on the partner's answer.
 func (p Pair) silence() Reason {
 	switch w, r := p.Writer, p.Partner; {
-	case !w.seen() || !w.Open:
+	case !p.current(w) || !w.Open: // older facts are about another standby, or none
 		return Reason{}
 	case !w.Answered || w.Unanswered:
 		return because(problem.CommitsWait, r.Node, "commits are stalled, because the synchronous standby %s has stopped acknowledging them", r.Node)
