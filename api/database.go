@@ -115,6 +115,8 @@ type DatabaseNode struct {
 	// false then, and the heartbeats are those of its last report.
 	Off     bool `json:"off,omitempty"`
 	Unknown bool `json:"unknown,omitempty"`
+	// Async says that the configuration keeps it from becoming the synchronous standby.
+	Async bool `json:"async,omitempty"`
 	// Detached says that db detach ran on the node, and db init did not since.
 	Detached bool `json:"detached,omitempty"`
 	// Complete says that it is proved to have every acknowledged write, so a switchover may go there.

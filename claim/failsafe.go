@@ -76,6 +76,15 @@ func (f *Failsafe) Renewed(e Renewed) arbiter.Heirs {
 	return ""
 }
 
+// RenewedFor is [Failsafe.Renewed] for a node whose heirs can change. After a change, promises renew
+// nothing until a beat has recorded the new list.
+func (f *Failsafe) RenewedFor(e Renewed, heirs arbiter.Heirs) arbiter.Heirs {
+	if heirs != f.names {
+		f.names, f.heirs = heirs, NewFailsafe(f.self, heirs, f.ttl, f.margin, f.shared).heirs
+	}
+	return f.Renewed(e)
+}
+
 // heirPatience is how long an heir may be silent in a working ledger, beyond its lease.
 const heirPatience = time.Minute
 
@@ -142,7 +151,11 @@ func (f *Failsafe) Requests(now time.Duration, holds bool, up int) (out []AskHei
 // Answered takes what came of a request. If that renews the lease, every machine and the watchdog
 // are to get the event.
 func (f *Failsafe) Answered(now time.Duration, a AskHeir, answer Promise, err error) (e Promised, renewed bool) {
-	h := &f.heirs[slices.IndexFunc(f.heirs, func(h heir) bool { return h.name == a.Node })]
+	i := slices.IndexFunc(f.heirs, func(h heir) bool { return h.name == a.Node })
+	if i < 0 { // the list has changed since the request
+		return e, false
+	}
+	h := &f.heirs[i]
 	switch known := f.rec.Nodes[a.Node].Boot; {
 	case a.Sent <= h.promised: // a later request has overtaken it
 	case err != nil:

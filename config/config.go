@@ -129,11 +129,22 @@ func (c Config) members() []string {
 	return names
 }
 
-// Heirs lists the other members of a node's protected groups, in the order of the file.
+// Async lists the asynchronous members of a group's database, or of the one that it reads.
+func (c Config) Async(g Group) []string {
+	if g.Reads != "" {
+		g, _ = c.Group(g.Reads)
+	}
+	if g.Database == nil {
+		return nil
+	}
+	return g.Database.Async
+}
+
+// Heirs lists the other members of a node's protected groups, except asynchronous ones, in the order of the file.
 func (c Config) Heirs(node string) []string {
 	return slices.DeleteFunc(c.members(), func(other string) bool {
 		return other == node || !slices.ContainsFunc(c.Groups, func(g Group) bool {
-			return g.Protection != ProtectVRRP && g.MayHold(node) && g.MayHold(other)
+			return g.Protection != ProtectVRRP && g.MayHold(node) && g.MayHold(other) && !slices.Contains(c.Async(g), other)
 		})
 	})
 }

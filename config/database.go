@@ -25,6 +25,8 @@ type Database struct {
 	// Alone and Never are AloneAfter, parsed.
 	Alone time.Duration `mapstructure:"-"`
 	Never bool          `mapstructure:"-"`
+	// Async lists the members that never become the synchronous standby.
+	Async []string `mapstructure:"async" json:",omitempty" hint:"write async: [db3]"`
 	// DownAfter is how long a writer may complete no commit before it hands over to its partner.
 	DownAfter time.Duration `mapstructure:"down_after" default:"4s" range:"3s-1h"`
 	// CloseWithin is how long a planned move waits for transactions to end.
@@ -95,6 +97,7 @@ func validateDatabase(rep *report.Report, c *Config, g *Group, path string) {
 	}
 	validateReplicationTLS(rep, b, path+".replication_tls")
 	validateAloneAfter(rep, b, path+".alone_after")
+	validateAsync(rep, c, g, path+".async")
 	validateMemberKeys(rep, c, g, path+".addresses", slices.Sorted(maps.Keys(b.Addresses)))
 	validateDatabaseAddresses(rep, c, g, path)
 	for key, file := range map[string]string{"socket": b.Socket, "data": b.Data, "control": b.Control, "password_file": b.PasswordFile} {
@@ -110,6 +113,22 @@ func validateDatabase(rep *report.Report, c *Config, g *Group, path string) {
 	}
 	if b.PasswordFile != "" && b.PasswordEnv != "" {
 		rep.Error(path+".password_env", "there is a password_file, too", "keep one of them")
+	}
+}
+
+func validateAsync(rep *report.Report, c *Config, g *Group, path string) {
+	async := g.Database.Async
+	for i, m := range async {
+		switch at := fmt.Sprintf("%s[%d]", path, i); {
+		case rep.HasError(at) || !requireNode(rep, c, at, m):
+		case !g.MayHold(m):
+			rep.Error(at, m+" is not a member of the group", "remove it, or make it a member")
+		case slices.Contains(async[:i], m):
+			rep.Error(at, m+" is here twice", "remove one")
+		}
+	}
+	if len(async) > 0 && len(g.Members)-len(async) < 2 && !rep.HasError(path) {
+		rep.Error(path, "leaves no member to be the synchronous standby", "keep two members out of this list")
 	}
 }
 

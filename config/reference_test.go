@@ -57,7 +57,7 @@ func TestTheReferenceLeadsToTheExample(t *testing.T) {
 // TestEveryKeyIsUsed finds every key of the schema in a file of the tests that is right.
 func TestEveryKeyIsUsed(t *testing.T) {
 	used := map[string]bool{}
-	for _, file := range []string{"full.yaml", "../virtual-servers.yaml", "etcd.yaml", "etcd-env.yaml", "remote.yaml", "database.yaml", "checks.yaml", "services.yaml"} {
+	for _, file := range []string{"full.yaml", "../virtual-servers.yaml", "etcd.yaml", "etcd-env.yaml", "remote.yaml", "database.yaml", "async.yaml", "checks.yaml", "services.yaml"} {
 		b, err := os.ReadFile("testdata/files/" + file)
 		if err != nil {
 			t.Fatal(err)

@@ -42,7 +42,7 @@ func New(o Options) (*Daemon, error) {
 		box.Post(func(now time.Duration) { groups.surveyed(now, moved, unreachable, log) })
 	}))
 	tracker := ledger.NewTracker(snapshot.Cluster{
-		Self: o.Node, Boot: o.Boot, Arbiter: o.Arbiter, Nodes: nodes, TTL: o.TTL, Margin: o.Margin, Heirs: heirsOf(&o),
+		Self: o.Node, Boot: o.Boot, Arbiter: o.Arbiter, Nodes: nodes, TTL: o.TTL, Margin: o.Margin,
 	})
 	watching, failures := newWatchers(), history.NewFailures(o.groupNames())
 	publisher := history.NewPublisher(o.PublishEvery, o.ShortHistory, failures)

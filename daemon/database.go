@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -231,7 +232,7 @@ func keeperInput(cl *snapshot.Cluster, g *snapshot.Group, peers []database.Peer)
 		s.Members = append(s.Members, database.Member{
 			Peer: p, Life: reported.Life, Alive: !n.Fenced && !cl.Silent(p.Node), Told: reported, Fresh: cl.Fresh(p.Node),
 			Unfit: fitness.Obstacle(cl, g, p.Node), Outdated: cl.Outdated(p.Node), Promised: cl.Promised(p.Node),
-			OutOfService: n.Standby != "",
+			OutOfService: n.Standby != "", Async: slices.Contains(g.Config.Async, p.Node),
 		})
 	}
 	return s

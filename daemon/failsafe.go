@@ -1,14 +1,17 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
 )
 
 // failsafe asks this node's heirs for their promises while its beats get no answer, and answers the
@@ -27,12 +30,17 @@ type failsafe struct {
 	loggedBeats map[string]uint64 // by holder: the last beat before its newest hold
 }
 
-// heirsOf names the other members of this node's protected groups, unless failsafe is off.
-func heirsOf(o *Options) arbiter.Heirs {
+// heirsOf names the other members that may take this node's protected groups, unless failsafe is off.
+func heirsOf(o *Options, r arbiter.Record) arbiter.Heirs {
 	var names []string
 	for _, g := range o.Groups {
-		if o.AskHeir != nil && g.Member && g.Protection != arbiter.ProtectVRRP {
-			names = append(names, peers(g.Priority, o.Node)...)
+		if o.AskHeir == nil || !g.Member || g.Protection == arbiter.ProtectVRRP {
+			continue
+		}
+		for node := range g.Priority {
+			if node != o.Node && !slices.Contains(names, node) && !snapshot.Passive(g.Async, r.Groups[cmp.Or(g.Reads, g.Name)].Data, node) {
+				names = append(names, node)
+			}
 		}
 	}
 	return arbiter.HeirsNamed(names...)

@@ -23,6 +23,7 @@ type Peer struct {
 	Name    string
 	Address string // host:port
 	Arbiter bool   // votes, never holds
+	Distant bool   // its link may be slow, so it leads only if no other node can
 }
 
 // Protocols are served on the node's port beside the ledger's own, by their ALPN names, whatever the

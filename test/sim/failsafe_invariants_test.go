@@ -96,7 +96,7 @@ func (a *Audit) extend(p *Process) {
 	}
 	var ends []time.Duration
 	for _, heir := range p.listed() {
-		if heir.name != p.n.name {
+		if heir.name != p.n.name && !p.needsNoPromiseOf(heir) {
 			ends = append(ends, t.arrived[heir])
 		}
 	}

@@ -68,6 +68,7 @@ type Plan struct {
 	Observed     bool                                                          // nodes publish their findings, and the third voter of two members runs a daemon
 	Renames      bool                                                          // each node's file may call the groups otherwise, after each start
 
+	Async  bool // the files list the last member in database.async
 	Probes bool // a running kernel answers pings and connections
 
 	Listing       listing // the groups' services at the beginning; zero: they have none

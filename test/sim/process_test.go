@@ -63,12 +63,13 @@ type file struct {
 	listing listing
 	keyOff  bool // failsafe is turned off
 	short   bool // it lacks the newcomer
+	async   bool // see [Plan.Async]
 }
 
 // newFile is the node's file as somebody writes it now.
 func (n *Node) newFile() file {
 	p := n.w.plan
-	f := file{ttl: p.TTL, renames: p.Renames && n.w.chance(50), listing: n.w.listing}
+	f := file{ttl: p.TTL, renames: p.Renames && n.w.chance(50), listing: n.w.listing, async: p.Async}
 	f.keyOff, f.short = p.Toggles && n.w.chance(25), n.w.short && n != n.w.newcomer()
 	if p.TTLs && n.w.chance(50) {
 		f.ttl = 2 * p.TTL
@@ -197,6 +198,9 @@ func (p *Process) group(i int, name string) daemon.Group {
 		delete(g.Priority, w.newcomer().name)
 	}
 	g.NamesDatabase = w.serverOf(w.nodes[0], name) != nil
+	if p.file.async {
+		g.Async = []string{w.distant().name}
+	}
 	if s := w.serverOf(n, name); s != nil {
 		g.Database = &daemon.Database{Server: &statements{p, s}, AloneAfter: 2 * time.Second, Never: w.plan.Never, CloseWithin: time.Second}
 		if w.plan.TimeOuts {

@@ -65,6 +65,7 @@ func (a *Audit) respectsStop(p *Process, s *Server, does string) {
 func (a *Audit) proposes(p *Process, c arbiter.Command) {
 	a.keepsPartner(p, c)
 	a.keepsPromise(p, c)
+	a.staysAsynchronous(p, c)
 	take, takes := plainCommand(c).(arbiter.Take)
 	if !takes || !a.w.plan.Stops {
 		return

@@ -24,7 +24,7 @@ type Tracker struct {
 // NewTracker returns a tracker that has seen nothing. config has the configuration's fields set.
 func NewTracker(config snapshot.Cluster) *Tracker {
 	shared := &claim.Shared{Pulses: claim.Pulses{}}
-	return &Tracker{state: config, shared: shared, failsafe: claim.NewFailsafe(config.Boot, config.Heirs, config.TTL, config.Margin, shared)}
+	return &Tracker{state: config, shared: shared, failsafe: claim.NewFailsafe(config.Boot, "", config.TTL, config.Margin, shared)}
 }
 
 // Failsafe is the machine that renews this node's lease without the ledger.

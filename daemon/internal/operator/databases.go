@@ -149,6 +149,11 @@ func (q *Databases) prepareEntrust(ctx context.Context, req api.EntrustRequest) 
 	if silent = silentWriter(cl, c.Group); err == nil && silent != "" {
 		if _, refused := c.AfterFence(cl.Record); refused != nil { // the fence would be in vain
 			err = ledger.Explain(refused)
+		} else if heirs := cl.Record.Nodes[silent].Heirs; heirs.Exclude(cl.Self) {
+			err = &api.Error{
+				What: fmt.Sprintf("%s is not confirmed powered off, and %s can't tell whether it still serves in failsafe mode", silent, cl.Self),
+				Hint: fmt.Sprintf("run this command on %s, or first: solevip fence off %s --force; if that node is certainly off: solevip fence confirm %[2]s", heirs.Names()[0], silent),
+			}
 		}
 	}
 	return c, silent, err

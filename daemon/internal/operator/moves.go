@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/api"
@@ -198,9 +199,12 @@ func chooseTarget(cl *snapshot.Cluster, g *snapshot.Group, forecast map[string]v
 			if n.Name == from.Data.Partner { // another member would have to replace it first
 				rank |= 0xff
 			}
-			if member && n.Name != from.Holder.Node && alive(n.Name) && rank > best {
+			if member && n.Name != from.Holder.Node && alive(n.Name) && !slices.Contains(g.Config.Async, n.Name) && rank > best {
 				to, best = n.Name, rank
 			}
+		}
+		if to == "" && len(g.Config.Async) > 0 {
+			return from, "", &api.Error{What: fmt.Sprintf("the other members of group %s are down or asynchronous by configuration", g.Name), Hint: "see solevip status"}
 		}
 		if to == "" {
 			return from, "", &api.Error{What: fmt.Sprintf("no other member of group %s is alive", g.Name), Hint: "see solevip status"}
@@ -214,6 +218,8 @@ func chooseTarget(cl *snapshot.Cluster, g *snapshot.Group, forecast map[string]v
 		return from, "", &api.Error{What: fmt.Sprintf("a switchover of group %s from %s to %s is in progress", g.Name, to, from.Next), Hint: "try again when the switchover has finished"}
 	case to == from.Holder.Node:
 		return from, to, nil
+	case slices.Contains(g.Config.Async, to):
+		return from, "", refusedTarget(g.Name, to, verdict.AlwaysAsynchronous(cmp.Or(g.Config.Reads, g.Name), to))
 	case cl.Record.Nodes[to].Fenced:
 		return from, "", &api.Error{What: fmt.Sprintf("%s was fenced, or confirmed dead, and can't hold a group until it reboots", to), Hint: "reboot " + to + " first"}
 	case !alive(to):

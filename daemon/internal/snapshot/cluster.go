@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -22,7 +23,6 @@ type Cluster struct {
 	Arbiter     bool // this node only votes
 	Nodes       []Node
 	TTL, Margin time.Duration
-	Heirs       arbiter.Heirs // of this node; "" if failsafe is off
 
 	Now     time.Duration
 	Known   bool           // a record has arrived since the start
@@ -151,6 +151,11 @@ func (cl *Cluster) Entry(g *Group) arbiter.Group {
 		return g.Machine.Group
 	}
 	return cl.Record.Groups[g.Name]
+}
+
+// Passive is [Passive] for a group with a database, or for its readers' group.
+func (cl *Cluster) Passive(g *Group, node string) bool {
+	return Passive(g.Config.Async, cl.Record.Groups[cmp.Or(g.Config.Reads, g.LedgerName)].Data, node)
 }
 
 // Health is the state of the ledger; see daemon.LedgerStatus.

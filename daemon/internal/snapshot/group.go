@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/api"
@@ -21,6 +22,7 @@ type GroupConfig struct {
 	Member       bool
 	Priority     map[string]uint8
 	Members      []string // highest priority first
+	Async        []string
 	Addresses    []string // as the operator wrote them
 	Unique       string   // see [Unique]
 	StartDelay   time.Duration
@@ -36,6 +38,12 @@ type GroupConfig struct {
 
 // Protected reports whether this node may hold the group, and needs the ledger for that.
 func (c *GroupConfig) Protected() bool { return c.Protection != arbiter.ProtectVRRP && c.Member }
+
+// Passive reports whether a member is asynchronous by configuration, and can't take the group. After
+// db accept-loss or a reload, the ledger may name it as the primary or the standby nevertheless.
+func Passive(async []string, data arbiter.Data, node string) bool {
+	return slices.Contains(async, node) && node != data.Writer && node != data.Partner
+}
 
 // Unique is what no two nodes may have at once: a group's addresses as the ledger spells them, or
 // its name if it has none.

@@ -25,7 +25,7 @@ func DatabaseCase(cl *snapshot.Cluster, g *snapshot.Group) proof.Case {
 	}
 	return proof.Case{
 		Known: known, Name: g.Name, Members: g.Config.Members, Unread: unread(cl, cl.Record.Groups[g.LedgerName].Data),
-		Services: len(g.Config.Services) > 0,
+		Services: len(g.Config.Services) > 0, Async: g.Config.Async,
 		Heard: func(node string) bool {
 			return cl.Pulses[node].At > cl.Pulses[node].Began && (node == cl.Self || !cl.Failsafe(node))
 		},
@@ -104,7 +104,7 @@ func databaseNode(cl *snapshot.Cluster, g *snapshot.Group, name string) api.Data
 	data, side, verdict := cl.Record.Groups[c.Group].Data, c.Side(name), c.Verdict(name)
 	reported, _ := cl.Record.Nodes[name].Server(c.Group)
 	n := api.DatabaseNode{
-		Node: name, Up: side.Answers(reported), Detached: data.IsOrdinary(name),
+		Node: name, Up: side.Answers(reported), Detached: data.IsOrdinary(name), Async: slices.Contains(c.Async, name),
 		MayTakeOver: verdict.Level == proof.Proved, Complete: verdict.Whole(), Why: verdict.Why, Note: reported.Note,
 		Untrusted: name != data.Writer && !side.Trusted, Outdated: side.Lacks != "", Received: max(side.Received, side.Applied), Applied: side.Applied,
 	}

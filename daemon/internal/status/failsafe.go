@@ -82,7 +82,7 @@ func noHeir(cl *snapshot.Cluster, in arbiter.Group, member string) api.Problem {
 	if p.IsZero() || in.Holder.IsZero() {
 		return p
 	}
-	p.What = fmt.Sprintf("%s can't take over, because the configuration of %s does not list it as a member", member, from)
+	p.What = fmt.Sprintf("%s can't take over, because the configuration of %s does not list it as a member, or lists it as asynchronous", member, from)
 	if !cl.Silent(from) {
 		p.Remedy, p.Command, p.RunOn = "copy the new configuration to "+from+", then", problem.Solevip("reload"), from
 	}

@@ -55,7 +55,7 @@ func UnprotectedFrom(cl *snapshot.Cluster, g *snapshot.Group, node string) api.P
 	_, member := g.Config.Priority[node]
 	switch causes := cl.Paths[node].Causes; {
 	case g.Config.Protection != arbiter.ProtectFence || !g.Config.Member || !member || node == cl.Self:
-	case watchdogCovers(cl, g, cl.Node(node)):
+	case watchdogCovers(cl, g, cl.Node(node)), cl.Passive(g, node), cl.Passive(g, cl.Self):
 	case !cl.Node(node).Fenceable:
 		return api.Problem{
 			Code: problem.NoFenceDevice, Node: node,

@@ -22,8 +22,9 @@ func unheard(snap *snapshot.Snapshot) (out []api.Problem) {
 		if !g.Config.Protected() || holder == cl.Self || !cl.Renews(holder) || !cl.Record.Up(g.LedgerName) {
 			continue
 		}
+		distant := slices.Contains(g.Config.Async, cl.Self) || slices.Contains(g.Config.Async, holder)
 		for _, r := range g.Routers {
-			if r.State == vrrp.Waiting {
+			if r.State == vrrp.Waiting && !distant {
 				out = append(out, api.Problem{
 					Code: problem.AdvertsUnheard, Group: g.Name, Node: cl.Self,
 					What:   fmt.Sprintf("group %s: %s renews its lease and keeps the VIP, but its VRRP adverts don't reach %s", g.Name, holder, cl.Self),

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/solevip/solevip/api"
@@ -155,6 +156,9 @@ func (j *judge) forecast(g *snapshot.Group, s *api.Group) (api.Verdict, []verdic
 		m.Contest, m.NoHeir = j.conflicts[nodeGroup{name, g.Name}], noHeir(j.cl, in, name)
 		j.addData(&m, g, s)
 		j.addHandoverData(&m, g)
+		if m.Passive = j.cl.Passive(g, name); m.Passive {
+			m.HandoverData, m.Synchronous = verdict.AlwaysAsynchronous(cmp.Or(g.Config.Reads, g.Name), name), false
+		}
 		if p, is := j.lacks[nodeGroup{name, g.Name}]; is {
 			m.Doubt = verdict.Cause{Problem: p}
 		}

@@ -15,6 +15,7 @@ type Case struct {
 	Known
 	Name    string   // of the group in commands; the ledger's differs during a rename
 	Members []string // first choice first
+	Async   []string // members that never become the standby
 	Unread  bool     // the node has not reached the ledger since it started
 	// Services says that the group has some. One of them can keep it down while the server writes.
 	Services bool
@@ -50,7 +51,7 @@ func (c Case) gone(node string) bool {
 // a standby is no surprise.
 func (c Case) AwayOnPurpose() bool {
 	return len(c.Members) > 1 && !slices.ContainsFunc(c.Members, func(node string) bool {
-		return node != c.group().Data.Writer && !c.Side(node).Leaves() && !c.Side(node).rebuilding()
+		return node != c.group().Data.Writer && !slices.Contains(c.Async, node) && !c.Side(node).Leaves() && !c.Side(node).rebuilding()
 	})
 }
 
@@ -226,7 +227,7 @@ func (c Case) successor() (node string, why cause) {
 func (c Case) alone() (best cause) {
 	writer := c.Side(c.group().Data.Writer)
 	for _, name := range c.Members {
-		if name == writer.Node {
+		if name == writer.Node || slices.Contains(c.Async, name) {
 			continue
 		}
 		if why := c.unpaired(writer, c.Side(name)); best.IsZero() || why.patience > best.patience {

@@ -127,6 +127,8 @@ func takeOver(g api.Group, n api.DatabaseNode) string {
 		return "yes"
 	case n.Node == g.Holder:
 		return "taking over"
+	case n.Async && n.Node != g.Database.Partner:
+		return "no (async by configuration)"
 	case g.Verdict.State == api.StateUnknown:
 		if code := g.Verdict.Cause.Code; code == problem.NoQuorum {
 			return unknown + briefly(code)

@@ -72,6 +72,14 @@ func Asynchronous(group, node, standby string) Cause {
 	return Cause{Problem: p}
 }
 
+// AlwaysAsynchronous is the cause for a member that database.async lists.
+func AlwaysAsynchronous(group, node string) Cause {
+	return Cause{Problem: problem.Problem{
+		Code: problem.MayLackWrites, Group: group, Node: node, What: node + " is asynchronous by configuration",
+		Remedy: "remove it from database.async on every node, and reload; or, if the other members' data are lost: " + problem.Solevip("db", "accept-loss", group, "--to", node) + " --reason TEXT",
+	}}
+}
+
 // Sealed is the problem of a ledger that gives no group to another node.
 func Sealed() problem.Problem {
 	return problem.Problem{Code: problem.LedgerSealed, What: "the ledger is sealed for a migration, so no node takes over"}

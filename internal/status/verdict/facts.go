@@ -98,6 +98,8 @@ type Member struct {
 	FitOnceAlone bool
 	// Asynchronous says that another member is the synchronous standby.
 	Asynchronous bool
+	// Passive says that it is asynchronous by configuration, as HandoverData explains. No verdict counts on it.
+	Passive bool
 	// Resting says that it is unfit because it pauses after the failed start in Failure.
 	Resting bool
 	// HandoverData takes the place of Data in a planned move, which waits until the member has

@@ -35,6 +35,8 @@ type obstacle struct {
 // this one list of conditions.
 func (n Node) againstHolding(g *Group, m Member) obstacle {
 	switch unfit := n.Unfit[g.Name]; {
+	case m.Passive:
+		return obstacle{stage: stageReplica, Cause: m.HandoverData}
 	case n.Presence == IsFenced:
 		return obstacle{stage: stagePresence, Cause: Cause{Problem: Fenced(m.Name, n.FencedFor)}}
 	case n.Failsafe:

@@ -52,7 +52,7 @@ func (c *Cluster) ofAddresses(g *Group) api.Verdict {
 func (c *Cluster) ofUp(g *Group) api.Verdict {
 	var obstacles []obstacle
 	for _, m := range g.Members {
-		if m.Name == g.Holder {
+		if m.Name == g.Holder || m.Passive {
 			continue
 		}
 		o := c.againstTakeOver(g, m)

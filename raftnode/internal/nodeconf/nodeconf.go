@@ -14,6 +14,7 @@ type Peer struct {
 	Name    string
 	Address string // host:port
 	Arbiter bool   // it votes, and never holds a group
+	Distant bool   // its link may be slow
 }
 
 // Config is the configuration of one node.

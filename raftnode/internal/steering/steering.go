@@ -47,6 +47,7 @@ const (
 	rankIdle           // a member that holds nothing now
 	rankStandby        // commits would wait for an election before it could be replaced
 	rankHolder
+	rankDistant // every lease would depend on its link
 )
 
 const (
@@ -147,13 +148,16 @@ func (s *Steerer) Run(ctx context.Context) {
 		last, notBefore = now, now.Add(wait+rand.N(wait/2))
 		wait = min(2*wait, maxBackoff)
 		err := s.Transfer(ctx, to)
-		s.cfg.Log.Info(handOverOutcome(err), "to", to, "reason", "a failover is faster if the Raft leader has no VIP and is no synchronous standby", "err", err)
+		s.cfg.Log.Info(handOverOutcome(err), "to", to, "reason", "a failover is faster if the Raft leader has no VIP, and is no synchronous standby or asynchronous member", "err", err)
 	}
 }
 
 func (s *Steerer) rank(node string) int {
 	if s.cfg.Peer(node).Arbiter {
 		return rankArbiter
+	}
+	if s.cfg.Peer(node).Distant {
+		return rankDistant
 	}
 	rank := rankIdle
 	for _, g := range s.record().Groups {

@@ -39,6 +39,16 @@ func TestArbitersLeadFirstAndHoldersLast(t *testing.T) {
 	}
 }
 
+func TestEvenAHolderLeadsBeforeADistantNode(t *testing.T) {
+	cfg := &nodeconf.Config{Peers: []nodeconf.Peer{{Name: "far", Distant: true}, {Name: "holder"}}}
+	s := New(cfg, nil, Parts{Record: func() arbiter.Record {
+		return arbiter.Record{Groups: map[string]arbiter.Group{"g": {Holder: arbiter.Boot{Node: "holder"}}}}
+	}})
+	if s.byRank("holder", "far") >= 0 {
+		t.Error("the distant node is preferred")
+	}
+}
+
 func TestANodeMayStopOnceTheOthersFollowALeaderThatStays(t *testing.T) {
 	for name, row := range map[string]struct {
 		leaves bool

@@ -209,7 +209,8 @@ func (e *clusterExam) advertPaths() (all []*advertPath) {
 			}
 			p.routers[in.VRID] = groupInstance{g.Name, in}
 			for _, m := range g.Members {
-				if m != e.node && !slices.Contains(p.members, m) {
+				distant := slices.Contains(e.conf.Async(g), m) || slices.Contains(e.conf.Async(g), e.node)
+				if m != e.node && !distant && !slices.Contains(p.members, m) {
 					p.members = append(p.members, m)
 				}
 			}

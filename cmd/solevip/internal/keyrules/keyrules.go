@@ -44,6 +44,9 @@ func Shared(c config.Config) map[string]string {
 		for i, in := range byVRID(g.Instances) {
 			out[fmt.Sprintf("%sinstances.%d", key, i+1)] = instanceText(in)
 		}
+		if g.Database != nil && len(g.Database.Async) > 0 {
+			out[key+"database.async"] = strings.Join(slices.Sorted(slices.Values(g.Database.Async)), " ")
+		}
 		if len(g.Services) > 0 {
 			out[key+"services"] = servicesDigest(g.Services)
 		}

@@ -2,6 +2,8 @@ package scaffold
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 
 	"github.com/solevip/solevip/internal/host/input"
 )
@@ -23,4 +25,18 @@ func (s *setup) parseDatabasePassword(path string) error {
 		return errors.New(path + " is empty")
 	}
 	return err
+}
+
+func (s *setup) parseAsync(text string) error {
+	for name := range strings.SplitSeq(text, ",") {
+		i := indexOf(s.Members, strings.TrimSpace(name))
+		if i < 0 {
+			return fmt.Errorf("%q is not one of --members", name)
+		}
+		s.async = append(s.async, s.Members[i].Name)
+	}
+	if s.Database.Name == "" || len(s.Members)-len(s.async) < 2 {
+		return errors.New("needs --database, and two other members")
+	}
+	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
@@ -105,8 +106,14 @@ groups:
         addresses: [%s]
 `, yamlText(s.Interface), s.VRID, addresses)
 	if value := s.Database.Name; value != "" {
+		if len(s.async) > 0 {
+			value += `, async: ["` + strings.Join(s.async, `", "`) + `"]`
+		}
 		if len(s.databasePassword) > 0 {
-			value = fmt.Sprintf("{kind: %s, password_file: %s}", value, file(databasePassword))
+			value += ", password_file: " + file(databasePassword)
+		}
+		if value != s.Database.Name {
+			value = "{kind: " + value + "}"
 		}
 		fmt.Fprintf(b, "    database: %s  # see docs/databases.md\n", value)
 		return

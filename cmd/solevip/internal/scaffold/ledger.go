@@ -71,7 +71,7 @@ func (l *ledger) checkFlags(c *cobra.Command) error {
 	for _, flags := range [][]string{ // the first excludes the others
 		{"etcd", "arbiters", "shared-arbiters"},
 		{"shared-arbiters", "arbiters"},
-		{"arbiters-only", "etcd", "shared-arbiters", "members", "group", "vip", "vrid", "interface", "protection", "database", "database-password-file", "machines", "watchdog", "watchdog-evidence"},
+		{"arbiters-only", "etcd", "shared-arbiters", "members", "group", "vip", "vrid", "interface", "protection", "database", "async", "database-password-file", "machines", "watchdog", "watchdog-evidence"},
 		append([]string{"arbiters-only"}, deviceFlags()...),
 	} {
 		if i := slices.IndexFunc(flags[1:], given); i >= 0 && given(flags[0]) {

@@ -33,6 +33,7 @@ type setup struct {
 	Database                  dbkind.Kind // without a name if the group has none
 
 	databasePassword []byte // empty if the login needs none
+	async            []string
 
 	machines  string        // physical, virtual, or "" if unknown
 	ttl       time.Duration // zero: the default
@@ -88,6 +89,7 @@ func (s *setup) questions() []question {
 		{flag: "watchdog-evidence", text: "count the watchdog's reset as fencing: yes, or no to only arm it", suggested: "yes", parse: s.parseEvidence, needed: func() bool { return s.guided && s.plan.watchdog != "" && len(s.plan.levels) > 0 }},
 		{flag: "machines", intro: machinesIntro, text: "type of the members' machines: physical or virtual", parse: s.parseMachines, needed: func() bool { return s.guided }},
 		{flag: "database", intro: databaseIntro, text: "database behind the VIP: " + strings.Join(dbkind.Names(), ", ") + " or " + none, suggested: none, parse: s.parseDatabase, needed: func() bool { return s.guided && fenced() }},
+		{flag: "async", text: "members that never become the synchronous standby, such as one in another site", parse: s.parseAsync, needed: func() bool { return false }},
 		{flag: "database-password-file", text: "file with the password of the database's root or postgres, if the login on its socket needs one", parse: s.parseDatabasePassword, needed: func() bool { return false }},
 	}
 }

@@ -30,6 +30,7 @@ func (b groupBuilder) build(g config.Group, arbiterNode bool) (daemon.Group, err
 		Name: g.Name, Protection: arbiter.Protection(g.Protection), Accept: acceptOf(g), Member: !arbiterNode && g.MayHold(b.env.Node), Priority: map[string]uint8{},
 		Promote: hookOf(g.Hooks.Promote), Demote: hookOf(g.Hooks.Demote), Post: hookOf(g.Hooks.Post),
 		Services:   g.ServiceList(),
+		Async:      b.env.Conf.Async(g),
 		Announce:   announcements(g.Announce),
 		StartDelay: g.StartDelay, Reads: g.Reads, MaxLag: g.MaxLag, NamesDatabase: g.Database != nil, Fault: b.env.Excluded().Fault(g.Name),
 	}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"syscall"
 
 	"github.com/solevip/solevip/arbiter/etcd"
@@ -55,6 +56,7 @@ func (b *backend) raftOptions() (raftnode.Options, error) {
 	for _, n := range b.env.Conf.Cluster.Nodes {
 		o.Peers = append(o.Peers, raftnode.Peer{
 			Name: n.Name, Address: netip.AddrPortFrom(n.Address, b.env.Conf.Cluster.Port).String(), Arbiter: n.Role == config.Arbiter,
+			Distant: slices.ContainsFunc(b.env.Conf.Groups, func(g config.Group) bool { return slices.Contains(b.env.Conf.Async(g), n.Name) }),
 		})
 	}
 	if !o.Insecure {

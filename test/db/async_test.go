@@ -1,0 +1,102 @@
+//go:build linux
+
+package db_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
+)
+
+// withAsync lists the third member as asynchronous, and has a group for readers.
+type withAsync struct{ withReaders }
+
+func (m withAsync) options(lo *lab.Options, e engine, o options) {
+	m.withReaders.options(lo, e, o)
+	last := &lo.Group[len(lo.Group)-1]
+	*last = strings.Replace(*last, "control:", "async: [db3], control:", 1)
+}
+
+func TestAnAsynchronousMember(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	playOn(t, onAll, onAll, withAsync{}, scenario{name: "in another site", o: options{third: true}, befall: func(b *bed, primary, standby string) {
+		defer b.easeOff(0)()
+		asyncIsRefused(b, primary)
+		asyncIsCutOff(b, primary, standby)
+		asyncIsPromoted(b, primary, standby)
+		standbyIsListed(b, standby, primary)
+	}})
+}
+
+func asyncIsRefused(b *bed, primary string) {
+	b.tells(primary, "no (async by configuration)")
+	if !b.member(third).Async || b.member(primary).Async {
+		b.t.Errorf("the JSON has: %v", b.standing("arb"))
+	}
+	for _, force := range []string{"--force", "--force=false"} {
+		b.refusesAlike(primary, "(?s)asynchronous by configuration.*accept-loss", "switchover", group, "--to", third, force)
+	}
+}
+
+func asyncIsCutOff(b *bed, primary, standby string) {
+	readers := b.readersAreOn(standby)
+	b.undisturbed(primary, standby, func() {
+		b.must(b.Cut(b.FromAll(third)...))
+		b.must(b.Cut(b.FromAll("arb")...))
+		b.tells(primary, heldWithoutLedger(primary))
+		time.Sleep(ttl)
+	})
+	b.must(b.Heal(slices.Concat(lab.Between("arb", primary), lab.Between("arb", standby))...))
+	b.tells(primary, "too few voters")
+	if after := b.readersAreOn(standby); after != readers {
+		b.t.Errorf("the readers' epoch is %d, before: %d", after, readers)
+	}
+	b.prints(primary, []string{"switchover", group}, standby)
+	b.await(primary+" is the standby", func() bool { return b.member(primary).Complete && b.standing(standby).Partner == primary })
+	b.prints(primary, []string{"switchover", group}, primary)
+	b.whole()
+	b.catchesUp(primary, third)
+	b.rebuild(third)
+}
+
+// asyncIsPromoted ends with the former standby as the primary. The clients are cut off before the
+// crash, so that the promotion must lose nothing.
+func asyncIsPromoted(b *bed, primary, standby string) {
+	b.must(b.PowerOff(standby))
+	b.stays(primary, "without its standby")
+	b.heartbeats(primary, 5)
+	s, err := b.Status(b.t.Context(), primary)
+	b.must(err)
+	if g := lab.GroupOf(s); g.Database.Partner != "" || g.Database.Spare != "" || strings.Contains(g.Verdict.Cause.What, third) {
+		b.t.Fatalf("the status counts on %s: %+v", third, g)
+	}
+	b.must(b.Cut(lab.Between("client", primary)...))
+	b.heartbeats(primary, 4)
+	b.catchesUp(primary, third)
+	b.must(b.PowerOff(primary))
+	b.must(b.Heal())
+	b.must(b.PowerOn(standby))
+	b.tells(third, "and that node is powered off")
+	b.still(ttl, "before accept-loss")
+	b.prints(third, []string{"db", "accept-loss", group, "--to", third, "--reason", "the site is lost"}, "continues with the data of "+third)
+	b.takenBy(third)
+	b.await(standby+" is the standby", func() bool { return b.member(standby).Complete })
+	b.must(b.PowerOn(primary))
+	b.rebuild(primary)
+	b.switchover(standby)
+	b.await(primary+" is the standby", func() bool { return b.standing(standby).Partner == primary })
+	b.catchesUp(standby, third)
+}
+
+func standbyIsListed(b *bed, primary, standby string) {
+	b.reconfigure("async: [db3]", "async: ["+standby+"]")
+	b.await(third+" is the standby", func() bool { return b.standing(primary).Partner == third })
+	b.readersAreOn(third)
+	b.reconfigure("async: ["+standby+"]", "async: ["+primary+"]")
+	b.stays(primary, "although it is listed")
+}
