@@ -22,6 +22,9 @@ type Database struct {
 	Synchronous bool `json:"synchronous,omitempty"`
 	// Spare is a replica that can replace the synchronous standby, or is about to.
 	Spare string `json:"spare,omitempty"`
+	// ReplicaProblems say why members other than the synchronous standby don't replicate, in a group of
+	// three or more. It is nil from a daemon of an older release.
+	ReplicaProblems []Problem `json:"replica_problems,omitzero"`
 	// Unopened says that the writer was named, and solevip has not opened its server yet.
 	Unopened bool `json:"unopened,omitempty"`
 	// Fork is set on a former writer: nothing that it wrote beyond this position was acknowledged.

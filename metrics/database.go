@@ -16,6 +16,7 @@ var (
 	dataAlone    = desc("solevip_database_alone", "1 while no node but the primary is proved to have every acknowledged write; 0 before db init, and after db detach.", "group")
 	dataLag      = desc("solevip_database_lag_seconds", "How far this node's server is behind the primary. Not shown where that isn't known.", "group")
 	dataExtra    = desc("solevip_database_extra", "1 while this node's server has errant transactions, and so doesn't replicate from the primary.", "group")
+	dataReplica  = desc("solevip_database_replica_problem", "1 for a member other than the synchronous standby that doesn't replicate, with the cause.", "group", "node", "code")
 	dataProblems = desc("solevip_database_problems", "Problems of this node's server, by whether they put acknowledged writes at risk.", "group", "breaks")
 )
 
@@ -31,6 +32,9 @@ func (g gauges) database(group string, d *api.Database) {
 	g.truth(dataPaired, d.Partner != "" && !unproved, group)
 	complete := slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == d.Partner && n.Complete })
 	g.truth(dataAlone, d.Writer != "" && d.DetachedBy == "" && !complete, group)
+	for _, p := range d.ReplicaProblems {
+		g.value(dataReplica, 1, group, p.Node, string(p.Code))
+	}
 	s := d.Server
 	if s == nil {
 		return

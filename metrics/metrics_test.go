@@ -79,7 +79,7 @@ var whole = api.Status{
 				{Kind: "addresses", Name: "addresses", Members: []api.ServiceMember{{Node: "db1", State: api.ServiceRunning}}},
 			},
 			Checks: []api.Check{{Name: "disk", State: "bad"}},
-			Database: &api.Database{Writer: "db1", Partner: "db2", Nodes: []api.DatabaseNode{{Node: "db2", Complete: true, MayTakeOver: true}}, Server: &api.DatabaseServer{Up: true, Writable: true, Waiting: 3, OldestWaitMS: 2000, LagMS: 1500, Extra: "x",
+			Database: &api.Database{Writer: "db1", Partner: "db2", ReplicaProblems: []api.Problem{{Code: "database-not-receiving", Node: "db3"}}, Nodes: []api.DatabaseNode{{Node: "db2", Complete: true, MayTakeOver: true}}, Server: &api.DatabaseServer{Up: true, Writable: true, Waiting: 3, OldestWaitMS: 2000, LagMS: 1500, Extra: "x",
 				Problems: []api.DatabaseProblem{{Text: "a", Breaks: true}, {Text: "b"}}}}},
 		{Name: "web", Protection: "vrrp", Role: "arbiter"},
 	},

@@ -60,7 +60,7 @@ func databaseStatus(cl *snapshot.Cluster, g *snapshot.Group, drift []database.Pr
 	s := &api.Database{
 		Writer: in.Data.Writer, Since: wallTime(in.Data.At), Partner: in.Data.Partner, Entrusted: in.Data.Entrusted, Fork: in.Data.Fork(cl.Self),
 		DetachedBy: in.Data.DetachedBy, Restored: in.Data.Known() && in.Data.Writer == "",
-		Unopened: in.Data.Writer != "" && in.Data.Epoch == 0, Unread: unread(cl, in.Data),
+		Unopened: in.Data.Writer != "" && in.Data.Epoch == 0, Unread: unread(cl, in.Data), ReplicaProblems: []api.Problem{},
 	}
 	primary := DatabaseCase(cl, g).Side(in.Data.Writer)
 	s.NoWrites, s.Synchronous = dataDown(cl, g), primary.Open && primary.Waits
@@ -68,6 +68,7 @@ func databaseStatus(cl *snapshot.Cluster, g *snapshot.Group, drift []database.Pr
 	s.Named = s.Unopened || s.Partner == "" && in.Data.GivenUp > 0 && in.Data.Epoch == in.Data.GivenUp+1
 	for _, name := range slices.Sorted(maps.Keys(g.Config.Priority)) {
 		s.Nodes = append(s.Nodes, databaseNode(cl, g, name))
+		s.ReplicaProblems = append(s.ReplicaProblems, present(g.Proof.Replica(name))...)
 	}
 	addReplication(cl, g, s)
 	if g.Server == nil {
@@ -122,6 +123,8 @@ func databaseNode(cl *snapshot.Cluster, g *snapshot.Group, name string) api.Data
 		n.Unknown, n.Note = true, ""
 	case side.FullDisk != "" && name != data.Writer && n.MayTakeOver:
 		n.MayTakeOver, n.Why = false, proof.FullDisk(name, side.FullDisk).What
+	case cl.Record.Nodes[name].Standby != "" && name != data.Writer && n.MayTakeOver:
+		n.MayTakeOver, n.Why = false, name+" is out of service"
 	}
 	return n
 }
@@ -185,8 +188,8 @@ func DatabaseWarnings(cl *snapshot.Cluster, g *snapshot.Group, r database.Report
 		out = append(out, c.HasExtra(self))
 	}
 	for _, p := range r.Problems {
-		inVerdict := p.Code == problem.NotApplying && r.Replay.Blocked != "" && in.Data.Partner == self
-		if p.Breaks || p.Warns && !inVerdict {
+		onlyBlocked := p.Code == problem.NotApplying && r.Replay.Blocked != "" // the verdict says if that matters
+		if p.Breaks || p.Warns && !onlyBlocked {
 			out = append(out, c.Advised(serverProblem(self, p)))
 		}
 	}

@@ -188,9 +188,9 @@ func (j *judge) addData(m *verdict.Member, g *snapshot.Group, s *api.Group) {
 	own := DatabaseCase(j.cl, g)
 	own.Members = []string{m.Name} // without a synchronous standby, each replica has its own reason
 	switch successor, why := g.Proof.Successor(j.cl.Now, own); {
-	case !s.Held:
-	case standby != "" && m.Name != standby:
+	case standby != "" && m.Name != standby && m.Name != j.cl.Record.Groups[name].Data.Writer:
 		m.Asynchronous = true
+	case !s.Held:
 	case m.Name == successor:
 		m.Doubt = dataCause(why)
 	case successor == "":

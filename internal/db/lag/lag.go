@@ -21,7 +21,7 @@ type Position struct {
 	// At is the end of the log on the primary, and the end of the replayed log on a replica.
 	At Offset `json:"at,omitzero"`
 	// Received is the end of the log that a replica has received.
-	Received Offset `json:"-"`
+	Received Offset `json:"received,omitzero"`
 	// Sizes are those of the primary's files before At.File, newest first.
 	Sizes []uint64 `json:"sizes,omitempty"`
 }

@@ -35,6 +35,8 @@ const (
 	restartTime = 10 * time.Second
 	// openingTime covers a partner's applying what it has received, and its opening.
 	openingTime = 20 * time.Second
+	// stallTime covers a further replica's restart, or its change to a new primary.
+	stallTime = 15 * time.Second
 	// PairingTime covers a replica's start, its first contact with the writer, and the pairing.
 	PairingTime = 20 * time.Second
 )
@@ -170,6 +172,9 @@ func (c Case) waiting(writer Side) problem.Problem {
 		partner := c.group().Data.Partner
 		what := fmt.Sprintf("commits on %s wait for %s, which is not responding; %[1]s can't switch to asynchronous commits without a quorum", writer.Node, cmp.Or(partner, "a replica"))
 		return c.lookAt(problem.CommitsWait, cmp.Or(partner, writer.Node), what)
+	}
+	if writer.Nominee != "" {
+		return c.lookAt(problem.CommitsWait, writer.Node, c.noted(writer, "commits on %s wait while "+writer.Nominee+" is becoming the synchronous standby"))
 	}
 	_, why := c.successor()
 	p := why.Problem

@@ -1,6 +1,7 @@
 package proof
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/solevip/solevip/internal/problem"
@@ -14,6 +15,7 @@ type Watch struct {
 	opening           lasting
 	proved            bool // a partner was proved in this epoch
 	away              bool // see [Case.AwayOnPurpose]
+	replicas          map[string]replica
 }
 
 // lasting is since when something is so, without a break.
@@ -46,6 +48,7 @@ func (w *Watch) Note(now time.Duration, c Case) {
 		*w = Watch{epoch: w.epoch, opening: w.opening}
 		return
 	}
+	w.noteReplicas(now, c)
 	partner, _ := c.successor()
 	w.stalled.note(now, !c.down().IsZero())
 	away := c.AwayOnPurpose()
@@ -82,8 +85,84 @@ func (w Watch) Down(now time.Duration, c Case) problem.Problem {
 // that one can take over.
 func (w Watch) Successor(now time.Duration, c Case) (node string, why problem.Problem) {
 	node, cause := c.successor()
+	if next := c.Side(c.group().Data.Writer).Nominee; next != "" && node == "" && !w.LongUnproved(now) {
+		return "", c.ofGroup(problem.Problem{Code: problem.DatabaseSettling, Node: next, What: next + " is becoming the synchronous standby"})
+	}
 	if w.proved && cause.Code == problem.ServerDown && c.Side(cause.Node).Reports { // no move or start explains it
 		cause.patience = 0
 	}
 	return node, c.ofGroup(w.unproved.shown(now, cause))
+}
+
+// replica is what a [Watch] remembers of a member that is neither primary nor standby.
+type replica struct {
+	last       Side
+	stalled    lasting
+	doubtUntil time.Duration
+	problem    problem.Problem
+}
+
+// noteReplicas makes a new map, because copies of a Watch share the old one. In a pair, the verdict
+// already says what is wrong with the only replica.
+func (w *Watch) noteReplicas(now time.Duration, c Case) {
+	data, before := c.group().Data, w.replicas
+	if w.replicas = nil; len(c.Members) < 3 || data.IsDetached() || !c.Side(data.Writer).Open {
+		return
+	}
+	w.replicas = map[string]replica{}
+	for _, node := range c.Members {
+		s, r := c.Side(node), before[node]
+		if node == data.Writer || node == data.Partner || c.gone(node) || s.rebuilding() {
+			continue
+		}
+		if s.Fresh {
+			r.note(now, s, c.ofGroup(cmp.Or(c.unable(s).Problem, c.whyStalled(r.last, s))))
+		}
+		w.replicas[node] = r
+	}
+}
+
+// note ignores the moment for which a retry makes failing replication look healthy.
+func (r *replica) note(now time.Duration, s Side, why problem.Problem) {
+	if !s.Receiving || !s.Applying {
+		r.doubtUntil = now + Standstill
+	} else if why.IsZero() && s.Applied == r.last.Applied && now < r.doubtUntil {
+		return
+	}
+	r.stalled.note(now, !why.IsZero())
+	if r.last, r.problem = s, why; now < r.stalled.since+stallTime {
+		r.problem = problem.Problem{}
+	}
+}
+
+// Replica says why a running member, other than the synchronous standby, doesn't replicate, or is zero.
+func (w Watch) Replica(node string) problem.Problem { return w.replicas[node].problem }
+
+// whyStalled compares two reports, because a server may not notice that its connection is dead. Lag
+// alone is no fault. Replay can be seen to hang only where an LSN advances within a transaction.
+func (c Case) whyStalled(last, s Side) problem.Problem {
+	primary, was, is := c.Side(c.group().Data.Writer), cmp.Or(last.Replication, &Replication{}), cmp.Or(s.Replication, &Replication{})
+	replays := s.Applied != last.Applied || is.LSN != was.LSN
+	heldByQuery := s.ReplayBlocked != "" && s.Unsure != ""
+	var why Reason
+	switch {
+	case !s.Reports:
+	case !s.Trusted || s.Diverged() || s.Breaks != "" && !(s.Receiving && s.Applying):
+		why = fault(Side{}, s)
+	case replays && primary.Applied > s.Applied+MaxLag: // it may connect only after its backlog
+	case s.Source != primary.Node || !s.Receiving:
+		why = Pair{Writer: primary, Partner: s}.unlinked()
+	case primary.Applied > s.Received && !s.Fed && is.Received == was.Received:
+		why = because(problem.NotReceiving, s.Node, "%s is connected to %s, but receives nothing", s.Node, primary.Node)
+	case !heldByQuery && (!s.Applying || is.LSN != "" && !replays && s.Received > s.Applied):
+		why = Reason{problem.NotApplying, s.Node, with("replay is stopped on "+s.Node, cmp.Or(s.ReplayBlocked, s.Unsure))}
+	}
+	if !why.found() {
+		return problem.Problem{}
+	}
+	p := c.explain(why).Problem
+	if p.Code == problem.NotReceiving {
+		p.Remedy = "check that " + s.Node + " reaches the database port of " + primary.Node + "; for details"
+	}
+	return p
 }

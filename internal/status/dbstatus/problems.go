@@ -20,7 +20,7 @@ func Problems(s api.Status, g api.Group) []api.Problem {
 	for _, p := range tasks.For(s, g.Name) {
 		if p.Group == g.Name && (p.Code.OfDatabase() || p.Code == problem.OtherRelease) && (p.ReportedBy != "" || !g.Verdict.Passing) {
 			p.What = strings.TrimPrefix(p.What, problem.DatabaseSubject(g.Name)+": ") // the first line names it
-			l.add(p, p.Code == problem.ExtraTransactions || p.Code == problem.Behind)
+			l.add(p, p.ReportedBy == "" || p.Code == problem.ExtraTransactions || p.Code == problem.Behind)
 		}
 	}
 	if !cause.IsZero() {
@@ -32,7 +32,7 @@ func Problems(s api.Status, g api.Group) []api.Problem {
 			l.add(p, true)
 		}
 	}
-	if g.Verdict.UpOn != "" && g.Verdict.State != api.StateDown && !g.Verdict.Passing {
+	if g.Database.ReplicaProblems == nil && g.Verdict.UpOn != "" && g.Verdict.State != api.StateDown && !g.Verdict.Passing {
 		l.addStalled(g)
 	}
 	l.addUncoded(s.Node, g)
@@ -136,8 +136,8 @@ func (l *list) addUncoded(self string, g api.Group) {
 	}
 }
 
-// addStalled gives a problem to each replica that doesn't replicate and has none yet. The details
-// are often known only on its own node.
+// addStalled gives a problem to each replica that doesn't replicate and has none yet, for a daemon
+// that is too old to do so.
 func (l *list) addStalled(g api.Group) {
 	for _, n := range g.Database.Nodes {
 		p := api.Problem{Code: problem.NotReceiving, Node: n.Node, Remedy: "for details", Command: problem.Solevip("db", "status", g.Name), RunOn: n.Node}

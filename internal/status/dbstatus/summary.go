@@ -28,6 +28,8 @@ func Headline(g api.Group) string {
 func Caption(g api.Group) string {
 	d := g.Database
 	switch summary := summarize(g); {
+	case d.Partner == "" && d.Spare != "" && g.Verdict.UpOn != "":
+		return d.Writer + " is the primary, and " + d.Spare + " is becoming the synchronous standby"
 	case summary == "" || g.Verdict.State == "" || d.DetachedBy != "":
 		return summary
 	case takingOver(g):
@@ -56,6 +58,8 @@ func summarize(g api.Group) string {
 	case state == api.StateDown:
 		return fmt.Sprintf("nobody writes; %s wrote last", d.Writer)
 	case g.Failsafe && !d.NoWrites.IsZero(): // only the holder sees its server
+		return ""
+	case d.Partner == "" && d.Synchronous && d.Spare != "": // a replacement: no commit exists only once
 		return ""
 	case d.Partner == "":
 		return d.Writer + " writes, alone"

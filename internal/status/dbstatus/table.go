@@ -134,7 +134,7 @@ func takeOver(g api.Group, n api.DatabaseNode) string {
 			return unknown + briefly(code)
 		}
 		return unknown + " (primary's state unknown)"
-	case n.State == api.DatabaseStreaming: // nothing else in its row explains the answer
+	case c.Obstacle.Code == problem.NodeOnStandby || n.State == api.DatabaseStreaming: // nothing else in its row explains the answer
 		return "no" + briefly(c.Obstacle.Code)
 	}
 	return "no"

@@ -33,6 +33,11 @@ func Complete(s api.Status) []api.Problem {
 		if p := g.Verdict.Cause; p.Remedy != "" && (p.Group == "" || !reported[subjectOf(p)]) {
 			l.add(p)
 		}
+		for _, p := range cmp.Or(g.Database, &api.Database{}).ReplicaProblems {
+			if p.What = problem.DatabaseSubject(g.Name) + ": " + p.What; !reported[subjectOf(p)] && subjectOf(p) != subjectOf(g.Verdict.Cause) {
+				l.add(p)
+			}
+		}
 	}
 	all := withoutConsequences(l.problems(), partnerless(s))
 	slices.SortStableFunc(all, func(a, b api.Problem) int { return cmp.Compare(causes.severity(a), causes.severity(b)) })

@@ -45,6 +45,8 @@ func (n Node) againstHolding(g *Group, m Member) obstacle {
 		return obstacle{stage: stagePresence, Cause: Cause{Problem: Silent(m.Name)}}
 	case n.Presence == IsAwaited:
 		return obstacle{stage: stagePresence, Cause: awaited(m.Name)}
+	case n.Standby != "" && m.Asynchronous: // putting it back in service would not be enough
+		return obstacle{stage: stageReplica, Cause: onStandby(m.Name, n.Standby)}
 	case n.Standby != "":
 		return obstacle{stage: stageOperator, Cause: onStandby(m.Name, n.Standby)}
 	case n.Barred && !g.VRRP:

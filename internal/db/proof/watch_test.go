@@ -1,0 +1,76 @@
+package proof
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// withThird adds the member db3.
+func (s site) withThird(f Facts) Case {
+	s.group.Data.Copies += " db3=db3"
+	c := s.seen()
+	c.Members = append(c.Members, "db3")
+	c.Record.Nodes["db3"] = arbiter.Node{
+		Boot: arbiter.Boot{Node: "db3"}, Knows: withFacts,
+		Servers: arbiter.Servers(map[string]arbiter.Served{"db": {Life: "life", Copy: "db3", Facts: f.String()}}),
+	}
+	return c
+}
+
+func TestWhyAReplicaDoesNotReplicate(t *testing.T) {
+	// Each row changes a replica that stands at heartbeat 99, while the primary is at n.
+	for name, row := range map[string]struct {
+		change func(f *Facts, n uint64)
+		want   problem.Code
+	}{
+		"healthy":                      {func(f *Facts, n uint64) { f.Received, f.Applied, f.Fed = n-1, n-1, true }, ""},
+		"a dead connection":            {func(*Facts, uint64) {}, problem.NotReceiving},
+		"disconnected":                 {func(f *Facts, _ uint64) { f.Receiving = false }, problem.NotReceiving},
+		"another source":               {func(f *Facts, n uint64) { f.Source, f.Received, f.Applied = "db2", n, n }, problem.NotReceiving},
+		"receives a large transaction": {func(f *Facts, n uint64) { f.Replication.Received.Byte = n }, ""},
+		"replays a large transaction":  {func(f *Facts, n uint64) { f.Received = n }, ""},
+		"replays before it connects":   {func(f *Facts, n uint64) { f.Receiving, f.Replication.LSN = false, fmt.Sprint(n) }, ""},
+		"WAL replay hangs":             {func(f *Facts, n uint64) { f.Received, f.Replication.LSN = n, "0/1" }, problem.NotApplying},
+		"paused":                       {func(f *Facts, n uint64) { f.Received, f.Applying, f.ReplayBlocked = n, false, "paused" }, problem.NotApplying},
+		"held by a query": {func(f *Facts, n uint64) {
+			f.Received, f.Applying, f.ReplayBlocked, f.Unsure = n, false, "query", "query"
+		}, ""},
+		"replay failed":                 {func(f *Facts, _ uint64) { f.Applying, f.Breaks, f.BreaksCode = false, "error", problem.NotApplying }, problem.NotApplying},
+		"replay fails after each retry": {func(f *Facts, n uint64) { f.Received, f.Applying = n, n%4 == 0 }, problem.NotApplying},
+		"down":                          {func(f *Facts, _ uint64) { f.Up = false }, problem.ServerDown},
+		"being rebuilt":                 {func(f *Facts, _ uint64) { f.Up, f.Replication.Rebuilding = false, true }, ""},
+		"diverged":                      {func(f *Facts, _ uint64) { f.Extra = true }, problem.ExtraTransactions},
+		"never set up":                  {func(f *Facts, _ uint64) { f.NotSetUp = true }, problem.NeedsCopy},
+	} {
+		s, w := serving(), Watch{}
+		for now := time.Duration(0); now < time.Minute; now += Every {
+			f := s.Partner.Facts
+			f.Replication = &Replication{}
+			s.Writer.Applied++
+			row.change(&f, s.Writer.Applied)
+			w.Note(now, s.withThird(f))
+			w.Note(now+Every/2, s.withThird(f)) // the same report again
+			got := w.Replica("db3")
+			if now < stallTime && !got.IsZero() || now > stallTime && (got.Code != row.want || row.want != "" && got.Advice() == "") {
+				t.Fatalf("%s, after %v: %+v; want %q", name, now, got, row.want)
+			}
+		}
+	}
+}
+
+func TestAReplacementIsUnderWayOnlyForAWhile(t *testing.T) {
+	s, w := serving(), Watch{}
+	s.group.Data.Partner, s.Writer.Nominee, s.Writer.Answered = "", "db3", false
+	c := s.withThird(s.Partner.Facts)
+	w.Note(0, c)
+	if _, why := w.Successor(time.Second, c); why.Code != problem.DatabaseSettling || why.What != "db3 is becoming the synchronous standby" || !w.Down(time.Second, c).IsZero() {
+		t.Errorf("at first: %+v", why)
+	}
+	if _, why := w.Successor(time.Minute, c); why.Code != problem.NoPartner {
+		t.Errorf("after a minute: %+v", why)
+	}
+}
