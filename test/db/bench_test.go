@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -71,6 +72,9 @@ func (c *column) measure() {
 	}
 	c.part("idle", c.idle) // the last two end the load
 	c.part("commits", c.commits)
+	c.endBed()
+	c.o.third = true
+	c.part("three", c.replacements)
 	c.endBed()
 	if c.acked > 0 {
 		c.judge(lostRow, "0", fmt.Sprintf("%d of %d", c.lost, c.acked), c.lost == 0)
@@ -162,4 +166,26 @@ func (c *column) crashes(all samples) {
 		c.note(row+string(s), ms(all.median(s)))
 	}
 	c.below(row+string(afterFence), "< 300 ms", all.median(afterFence), 300*time.Millisecond)
+}
+
+// replacements notes the longest of five pauses in which a third member replaces the standby.
+func (c *column) replacements(b *bed) {
+	longest := func(inflict, undo func(standby string)) time.Duration {
+		var standby, spare string
+		return slices.Max(b.measure(fault{
+			name: "replacement", spread: time.Second,
+			before: func(b *bed, _ string) { _, standby, spare = b.roles() },
+			inflict: func(b *bed, primary, _ string) {
+				inflict(standby)
+				time.Sleep(2 * time.Second)
+				b.await(spare+" may take over", func() bool { return mayTakeOver(b.standing(primary), spare) })
+			},
+			after: func(*bed, string) { undo(standby) },
+		}, 5)[noWrite])
+	}
+	planned := longest(func(node string) { b.mustAsk("arb", "node", "standby", node, "--reason", "patches", "--yes") },
+		func(node string) { b.mustAsk("arb", "node", "online", node) })
+	c.below("three members, the standby is taken out of service: no write, longest", "< 200 ms", planned, 200*time.Millisecond)
+	crash := longest(func(node string) { b.must(b.PowerOff(node)) }, func(string) {})
+	c.below("three members, the standby's machine crashes: no write, longest", "< 1.5 s", crash, 1500*time.Millisecond)
 }

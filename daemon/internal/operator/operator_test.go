@@ -130,8 +130,6 @@ func TestOnlyAMoveThatMayBeAgreedIsWithdrawn(t *testing.T) {
 	}
 }
 
-func (fixedLoop) WantStandby(context.Context, string, string) error { return nil }
-
 // ForceClaim finds that the conflict has ended since the snapshot.
 func (fixedLoop) ForceClaim(context.Context, string, time.Duration) (bool, error) { return false, nil }
 

@@ -52,3 +52,31 @@ func TestLagsForReaders(t *testing.T) {
 		}
 	}
 }
+
+func TestReadersMoveOnlyToANomineeThatSuitsThem(t *testing.T) {
+	for name, row := range map[string]struct {
+		standby, outOfService, want string
+		applied                     uint64
+	}{
+		"the standby is dropped":        {applied: 99, want: "db3"},
+		"the standby is out of service": {standby: "db2", outOfService: "db2", applied: 99, want: "db3"},
+		"the standby may yet stay":      {standby: "db2", applied: 99},
+		"the nominee is out of service": {outOfService: "db3", applied: 99},
+		"the nominee exceeds max_lag":   {applied: 94},
+	} {
+		k := Known{
+			Record: arbiter.Record{
+				Groups: map[string]arbiter.Group{"orders": {Data: arbiter.Data{Writer: "db1", Partner: row.standby}}},
+				Nodes:  map[string]arbiter.Node{row.outOfService: {Standby: "root"}},
+			},
+			Group: "orders", Newer: map[string]arbiter.Served{
+				"db1": {Facts: Facts{Up: true, Waits: true, Applied: 100, Nominee: "db3"}.String()},
+				"db3": {Facts: Facts{Up: true, Applying: true, Applied: row.applied}.String()},
+			},
+		}
+		k.Obstacle = func(node string) string { return k.Record.Nodes[node].Standby }
+		if got := k.NextForReaders(5 * time.Second); got != row.want {
+			t.Errorf("%s: %q", name, got)
+		}
+	}
+}

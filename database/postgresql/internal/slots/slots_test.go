@@ -2,12 +2,15 @@ package slots
 
 import (
 	"path/filepath"
+	"slices"
 	"testing"
 
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/sqltest"
+	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 )
 
 func TestWhichSlotAStandbyGets(t *testing.T) {
@@ -30,5 +33,18 @@ func TestWhichSlotAStandbyGets(t *testing.T) {
 		if matches, _ := filepath.Match(row.want, got); !matches || err != nil {
 			t.Errorf("%s: %q, %v", row.name, got, err)
 		}
+	}
+}
+
+func TestAMemberThatIsAwayKeepsItsSlot(t *testing.T) {
+	standby := pgsql.Row{"name": standbys.PartnerPrefix + "A1", "state": "streaming", "address": "10.0.0.2"}
+	f := replstate.Facts{Replicas: []pgsql.Row{standby}, IdleSlots: []pgsql.Row{{"name": Away}, {"name": NameFor("B")}, {"name": "barman"}}}
+	connected := standbys.Census{}.Classify(standbys.Senders(f.Replicas), []string{standby["name"]}, database.Expected{})
+	if got := Abandoned(f, connected, 2); got != nil {
+		t.Errorf("while B is away: %v", got)
+	}
+	f.Replicas = append(f.Replicas, pgsql.Row{"name": standbys.ReplicaPrefix + "B", "state": "streaming"})
+	if got := Abandoned(f, connected, 2); !slices.Equal(got, []string{Away}) {
+		t.Errorf("when B is back: %v", got)
 	}
 }
