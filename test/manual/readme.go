@@ -13,12 +13,26 @@ type Steps struct{ Init, Install, Pair, Try string }
 // text. Each old text must be there, so that a change can't go stale unnoticed.
 func README(t *testing.T, changes ...string) Steps {
 	t.Helper()
-	blocks := Blocks(t, "README.md", "Protect a database", "sh", 4)
+	return stepsOf(t, "README.md", "Protect a database", changes)
+}
+
+func stepsOf(t *testing.T, name, heading string, changes []string) Steps {
+	t.Helper()
+	blocks := Blocks(t, name, heading, "sh", 4)
 	for i := 0; i < len(changes); i += 2 {
 		if !strings.Contains(strings.Join(blocks, "\n"), changes[i]) {
-			t.Fatalf("the README's steps don't have %q", changes[i])
+			t.Fatalf("the steps in %s don't have %q", name, changes[i])
 		}
 	}
 	change := strings.NewReplacer(append(changes, "amd64", runtime.GOARCH)...).Replace
 	return Steps{Init: change(blocks[0]), Install: change(blocks[1]), Pair: change(blocks[2]), Try: change(blocks[3])}
+}
+
+// ThreeMembers is like [README], for a cluster of three members without an arbiter.
+func ThreeMembers(t *testing.T, changes ...string) Steps {
+	t.Helper()
+	download, _, _ := strings.Cut(README(t).Init, "/usr/sbin/solevip init")
+	steps := stepsOf(t, "docs/install.md", "Three database servers", changes)
+	steps.Init = download + steps.Init
+	return steps
 }

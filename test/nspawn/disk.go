@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 )
 
@@ -28,7 +27,7 @@ func (l *Lab) makeDisk(m Machine) error {
 		"disk/etc/hostname":           m.Name + "\n",
 		"disk/etc/machine-id":         fmt.Sprintf("%x\n", id),
 		"disk/etc/resolv.conf":        "",
-		"disk/etc/hosts":              hostsFile(),
+		"disk/etc/hosts":              l.hostsFile(),
 		"disk/etc/network/interfaces": fmt.Sprintf("auto eth0\niface eth0 inet static\n address %s/24\n gateway %s\n", m.Address(), gateway),
 		"settings":                    l.settings(m),
 	} {
@@ -47,16 +46,16 @@ func (l *Lab) Replace(name string) error {
 	if err := l.PowerOff(name); err != nil {
 		return err
 	}
-	m := Machines[slices.IndexFunc(Machines, func(m Machine) bool { return m.Name == name })]
+	m := l.Machine(name)
 	if err := errors.Join(os.RemoveAll(l.path(name, "disk")), os.RemoveAll(l.path(name, "work")), l.makeDisk(m)); err != nil {
 		return err
 	}
 	return l.PowerOn(name)
 }
 
-func hostsFile() string {
+func (l *Lab) hostsFile() string {
 	hosts := "127.0.0.1 localhost\n"
-	for _, m := range Machines {
+	for _, m := range l.Machines() {
 		hosts += m.Address() + " " + m.Name + "\n"
 	}
 	return hosts

@@ -62,6 +62,8 @@ type Lab struct {
 	// ID begins the names of the lab's namespaces. It is random, so nobody else has such a name.
 	ID     string
 	Cgroup string // the directory of the cgroup that has all machines; its name is the ID
+
+	ThreeMembers bool // db3 takes the place of arb
 }
 
 // Available says why machines with that database can't run here, or nil.
@@ -87,7 +89,16 @@ func system(name string) string {
 // Up makes a lab in dir, which must be new or empty, and returns when all machines have booted.
 // If that fails, nothing is left.
 func Up(ctx context.Context, dir string, database Database, extras ...Database) (*Lab, error) {
-	if err := Available(database); err != nil {
+	return up(ctx, dir, &Lab{Database: database, Extras: extras})
+}
+
+// UpWithThreeMembers is like [Up], with the member db3 in place of the arbiter.
+func UpWithThreeMembers(ctx context.Context, dir string, database Database, extras ...Database) (*Lab, error) {
+	return up(ctx, dir, &Lab{Database: database, Extras: extras, ThreeMembers: true})
+}
+
+func up(ctx context.Context, dir string, l *Lab) (*Lab, error) {
+	if err := Available(l.Database); err != nil {
 		return nil, err
 	}
 	parent, err := ownCgroup()
@@ -105,7 +116,7 @@ func Up(ctx context.Context, dir string, database Database, extras ...Database) 
 		return nil, err
 	}
 	id := "svsd-" + strings.ToLower(rand.Text()[:10])
-	l := &Lab{Dir: dir, Database: database, Extras: extras, ID: id, Cgroup: filepath.Join(parent, id)}
+	l.Dir, l.ID, l.Cgroup = dir, id, filepath.Join(parent, id)
 	if err := l.build(ctx); err != nil {
 		return nil, errors.Join(err, l.Down())
 	}
@@ -144,7 +155,7 @@ func (l *Lab) build(ctx context.Context) error {
 	if err := l.makeSwitch(); err != nil {
 		return err
 	}
-	for _, m := range Machines {
+	for _, m := range l.Machines() {
 		if err := l.makeDisk(m); err != nil {
 			return fmt.Errorf("disk of %s: %w", m.Name, err)
 		}
@@ -155,7 +166,7 @@ func (l *Lab) build(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, m := range Machines {
+	for _, m := range l.Machines() {
 		if err := l.AwaitBoot(ctx, m.Name); err != nil {
 			return err
 		}
@@ -205,7 +216,7 @@ func (l *Lab) BMC(name string) (*bmc.BMC, error) { return bmc.Attach(l.path("bmc
 
 // renewPostgreSQL gives each member its own system identifier, as two installations have.
 func (l *Lab) renewPostgreSQL(ctx context.Context) error {
-	for _, m := range Machines {
+	for _, m := range l.Machines() {
 		if !m.Member || l.Database != PostgreSQL {
 			continue
 		}
@@ -220,7 +231,7 @@ func (l *Lab) renewPostgreSQL(ctx context.Context) error {
 // Down removes the lab, also one that was only half made. If it fails, it can be run again.
 func (l *Lab) Down() error {
 	var errs []error
-	for _, m := range Machines {
+	for _, m := range l.Machines() {
 		if b, err := l.BMC(m.Name); err == nil {
 			errs = append(errs, b.Close())
 		}

@@ -26,8 +26,27 @@ type Machine struct {
 // Client is the machine of the administrator and of the application.
 const Client = "client"
 
-// Machines are those of every lab.
+// Machines are those of a lab with a pair.
 var Machines = []Machine{{"db1", true, 5}, {"db2", true, 6}, {"arb", false, 7}, {Client, false, 9}}
+
+// Machines are those of this lab.
+func (l *Lab) Machines() []Machine {
+	all := slices.Clone(Machines)
+	if l.ThreeMembers {
+		all[2].Name, all[2].Member = "db3", true
+	}
+	return all
+}
+
+// Machine returns the machine with that name, or the zero value.
+func (l *Lab) Machine(name string) Machine {
+	for _, m := range l.Machines() {
+		if m.Name == name {
+			return m
+		}
+	}
+	return Machine{}
+}
 
 const (
 	gateway   = "10.0.0.1"
@@ -40,9 +59,9 @@ func (m Machine) Address() string { return fmt.Sprintf("10.0.0.%d", m.host) }
 // BMCAddress is where a member's BMC listens.
 func (m Machine) BMCAddress() string { return fmt.Sprintf("10.1.0.%d", m.host) }
 
-func known(name string) error {
-	if !slices.ContainsFunc(Machines, func(m Machine) bool { return m.Name == name }) {
-		return fmt.Errorf("machine %q: there are db1, db2, arb and client", name)
+func (l *Lab) known(name string) error {
+	if l.Machine(name) == (Machine{}) {
+		return fmt.Errorf("machine %q: there are db1, db2, %s and client", name, l.Machines()[2].Name)
 	}
 	return nil
 }
@@ -54,7 +73,7 @@ func (l *Lab) PowerOn(name string) error { return l.setPower(name, "1") }
 func (l *Lab) PowerOff(name string) error { return l.setPower(name, "0") }
 
 func (l *Lab) setPower(name, to string) error {
-	if err := known(name); err != nil {
+	if err := l.known(name); err != nil {
 		return err
 	}
 	return host(l.path("power"), name, "set", "power", to)
@@ -62,7 +81,7 @@ func (l *Lab) setPower(name, to string) error {
 
 // Unplug pulls a machine's network cable. It stays out over boots, and the BMC keeps its own.
 func (l *Lab) Unplug(name string) error {
-	if err := known(name); err != nil {
+	if err := l.known(name); err != nil {
 		return err
 	}
 	return errors.Join(os.WriteFile(l.path(name, "unplugged"), nil, 0o600), l.setLink(name, "down"))
@@ -70,7 +89,7 @@ func (l *Lab) Unplug(name string) error {
 
 // Plug puts a machine's network cable back.
 func (l *Lab) Plug(name string) error {
-	if err := known(name); err != nil {
+	if err := l.known(name); err != nil {
 		return err
 	}
 	return errors.Join(os.RemoveAll(l.path(name, "unplugged")), l.setLink(name, "up"))
@@ -90,7 +109,7 @@ func (l *Lab) setLink(name, state string) error {
 
 // Command is a program that will run on a machine, as root, in root's home.
 func (l *Lab) Command(ctx context.Context, name string, argv ...string) (*exec.Cmd, error) {
-	if err := known(name); err != nil {
+	if err := l.known(name); err != nil {
 		return nil, err
 	}
 	pid, err := l.initOf(name)
@@ -142,7 +161,7 @@ func (l *Lab) AwaitBoot(ctx context.Context, name string) error {
 
 // Journal is the output of journalctl for all boots of a machine. It works while that is off, too.
 func (l *Lab) Journal(ctx context.Context, name string, args ...string) (string, error) {
-	if err := known(name); err != nil {
+	if err := l.known(name); err != nil {
 		return "", err
 	}
 	loaders, _ := filepath.Glob(system("base/usr/lib/*-linux-gnu/ld-linux*.so.?"))

@@ -67,14 +67,43 @@ func TestAnsibleDeploysAFenceScript(t *testing.T) {
 	})
 }
 
+// TestAnsibleWithThreeMembers has a run break one replica. It must stop there, although the other
+// one can still take over.
+func TestAnsibleWithThreeMembers(t *testing.T) {
+	tier.Long(t)
+	need.Available(t, nspawn.Available(nspawn.Ansible))
+	need.Available(t, nspawn.Available(nspawn.PostgreSQL))
+	t.Parallel()
+	threeMembers.newSite(t, engineOf(nspawn.PostgreSQL), nspawn.Ansible).play(t, func(s *site) {
+		s.run("db1", s.engine.createShop)
+		s.initForPlaybook(" --database postgresql")
+		s.playbook("")
+		s.confirm(nspawn.Client, manual.ThreeMembers(t).Pair)
+		s.client = startClient(s.lab, s.engine)
+		before := s.awaitPair()
+
+		s.run(nspawn.Client, "sed -i s/:9420/:9421/ orders/*/solevip.yaml")
+		s.run("db2", "systemd-run --unit=fault --path-property=PathChanged=/etc/solevip/solevip.yaml systemctl stop "+s.engine.unit)
+		s.playbookLeaves([]string{"db1", "db3"}, func() {
+			s.failingPlaybook("-e solevip_wait=10", "db2", "db2 no longer replicates orders")
+		})
+		s.run("db2", "systemctl stop fault.path; systemctl start "+s.engine.unit)
+		s.playbook("")
+		s.must(s.onAll(s.nodes, "curl -fsS 127.0.0.1:9421/metrics"))
+		if after := s.awaitPair(); after.epoch != before.epoch {
+			t.Errorf("the group went from %+v to %+v", before, after)
+		}
+	})
+}
+
 // initForPlaybook does the README's first step, with other flags in place of the database.
 func (s *site) initForPlaybook(flags string) {
 	s.run(nspawn.Client, fmt.Sprintf(`deb=solevip_$(dpkg-deb --field /mnt/solevip_test.deb Version | tr "~+" ..)_%s.deb
 		cp /mnt/solevip_test.deb $deb; sha256sum $deb >SHA256SUMS
 		sudo() { command sudo "$@" </dev/null; }
-		printf '%%s\n' %s %[2]s | {
+		yes %s | {
 %s
-}`, runtime.GOARCH, nspawn.BMCPassword, manual.README(s.t, databaseFlag, flags).Init))
+}`, runtime.GOARCH, nspawn.BMCPassword, s.firstSteps(flags).Init))
 	s.slowDown()
 }
 
@@ -195,8 +224,9 @@ func (s *site) deployOverEdit() {
 // tryPlaybook adds flags to the manual's command, and looks for secrets in its output.
 func (s *site) tryPlaybook(flags string) (string, error) {
 	s.t.Helper()
+	command := strings.Replace(manual.Blocks(s.t, "docs/install.md", "Ansible", "sh", 1)[0], "db1,db2,arb", strings.Join(s.nodes, ","), 1)
 	// A run has no time limit but the test's: on a busy machine it takes many minutes.
-	out, err := s.lab.Run(s.ctx, nspawn.Client, manual.Blocks(s.t, "docs/install.md", "Ansible", "sh", 1)[0]+" "+flags)
+	out, err := s.lab.Run(s.ctx, nspawn.Client, command+" "+flags)
 	for _, secret := range []string{nspawn.BMCPassword, wrongPassword, "PRIVATE KEY"} {
 		if strings.Contains(out, secret) {
 			s.t.Errorf("the output has the secret %q:\n%s", secret, out)

@@ -5,7 +5,6 @@ package systemd
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -22,7 +21,7 @@ func (w *week) bulkLoad() {
 	}
 	w.nothingMoves(func() {
 		p, began := w.awaitPair(), time.Now()
-		standby := nspawn.Machines[slices.IndexFunc(nspawn.Machines, func(m nspawn.Machine) bool { return m.Name == p.partner })]
+		standby := w.lab.Machine(p.partner)
 		w.run(p.writer, fmt.Sprintf(`tc qdisc add dev eth0 root handle 1: htb
 			tc class add dev eth0 parent 1: classid 1:1 htb rate 16mbit quantum 60000
 			tc filter add dev eth0 parent 1: protocol ip u32 match ip dst %s match ip sport %d 0xffff flowid 1:1`, standby.Address(), port))
@@ -31,7 +30,7 @@ func (w *week) bulkLoad() {
 		go func() { done <- w.onAll([]string{p.writer}, w.engine.sql(load)) }()
 		for ; len(done) == 0; time.Sleep(time.Second) {
 			w.must(w.logInAndRead())
-			if out := w.run("arb", "solevip db status || true"); strings.Contains(out, "is down") || !strings.Contains(out, "sync standby") {
+			if out := w.run(w.third(p.writer, p.partner), "solevip db status || true"); strings.Contains(out, "is down") || !strings.Contains(out, "sync standby") {
 				w.t.Errorf("during the load:\n%s", out)
 			}
 		}

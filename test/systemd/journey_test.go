@@ -76,7 +76,7 @@ func (s *site) makePair() {
 	s.client = startClient(s.lab, s.engine)
 	steps := manual.Blocks(s.t, "docs/databases.md", pairSection, "sh", 4)
 	line := databaseLine(s.t, s.engine.kind)
-	for _, node := range nodes {
+	for _, node := range s.nodes {
 		s.run(node, fmt.Sprintf(`sed -i '/^  orders:/a\%s' /etc/solevip/solevip.yaml`, line))
 		s.run(node, steps[0])
 	}
@@ -134,7 +134,7 @@ func (s *site) cutAll() {
 	s.mayFence = true
 	s.awaitPair()
 	for _, act := range []func(string) error{s.lab.Unplug, s.lab.PowerOff, s.lab.Plug, s.lab.PowerOn} {
-		for _, node := range nodes {
+		for _, node := range s.nodes {
 			s.must(act(node))
 		}
 	}
@@ -176,8 +176,10 @@ func (s *site) detach() {
 	s.last = s.awaitPair()
 	steps := manual.Blocks(s.t, "docs/databases.md", "Leaving", "sh", 2)
 	s.confirm(s.last.writer, steps[0])
-	s.confirm(s.last.partner, steps[0])
-	for _, node := range nodes {
+	for _, node := range s.replicas(s.last.writer) {
+		s.confirm(node, steps[0])
+	}
+	for _, node := range s.nodes {
 		s.run(node, steps[1])
 	}
 	s.awaitWrites()
@@ -187,21 +189,23 @@ func (s *site) detach() {
 // removePackage takes the address away, so the client ends here.
 func (s *site) removePackage() {
 	s.client.stop()
-	for _, node := range []string{s.last.partner, s.last.writer, "arb"} {
+	for _, node := range []string{s.last.partner, s.last.writer, s.third(s.last.writer, s.last.partner)} {
 		s.run(node, "apt-get purge -y solevip")
 	}
-	for _, node := range members {
+	for _, node := range s.members {
 		s.run(node, "systemctl restart "+s.engine.unit)
 	}
 	s.expectOrdinaryServers()
 }
 
-// expectOrdinaryServers checks that the last writer has every row and commits, and that the other is read-only.
+// expectOrdinaryServers checks that the last writer has every row and commits, and that the others are read-only.
 func (s *site) expectOrdinaryServers() {
 	s.t.Helper()
 	s.expectRows(s.last.writer)
 	s.run(s.last.writer, s.engine.sql("insert into t select min(n) - 1 from t"))
-	if closed := s.run(s.last.partner, s.engine.sql(s.engine.isReadOnly)); closed != "1" {
-		s.t.Errorf("%s takes writes, too", s.last.partner)
+	for _, node := range s.replicas(s.last.writer) {
+		if closed := s.run(node, s.engine.sql(s.engine.isReadOnly)); closed != "1" {
+			s.t.Errorf("%s takes writes, too", node)
+		}
 	}
 }

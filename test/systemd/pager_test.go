@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 )
 
 // installPager records the events that the manual recommends for paging.
@@ -17,10 +18,10 @@ func (w *week) installPager() {
 	if events == nil {
 		w.t.Fatal("docs/monitoring.md names no events for paging")
 	}
-	for _, node := range nodes {
+	for _, node := range w.nodes {
 		w.run(node, fmt.Sprintf(`printf '%%s\n' '#!/bin/sh' 'echo "$SOLEVIP_EVENT from $SOLEVIP_NODE: $SOLEVIP_TEXT" >>/mnt/pages' >/usr/local/bin/page
 			chmod 755 /usr/local/bin/page; touch /mnt/pages; chmod 755 /mnt; chmod 666 /mnt/pages
-			echo 'notify: [{script: /usr/local/bin/page, nodes: [db1, db2], %s}]' >>/etc/solevip/solevip.yaml; solevip reload`, events[1]))
+			echo 'notify: [{script: /usr/local/bin/page, nodes: [%s], %s}]' >>/etc/solevip/solevip.yaml; solevip reload`, strings.Join(w.members, ", "), events[1]))
 	}
 }
 

@@ -34,10 +34,15 @@ func (s *site) pairAt(member string) (pair, error) {
 		!slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == d.Partner && n.MayTakeOver }) {
 		return pair{}, fmt.Errorf("%s sees no protected pair: %s", member, g.Data())
 	}
+	for _, n := range d.Nodes {
+		if n.Node != d.Writer && n.Node != d.Partner && n.State != api.DatabaseStreaming {
+			return pair{}, fmt.Errorf("%s sees %s as %s", member, n.Node, n.State)
+		}
+	}
 	return pair{d.Writer, d.Partner, g.Epoch}, nil
 }
 
-// awaitPair waits until the client writes and both members see the same pair. Then no row may be missing.
+// awaitPair waits until the client writes and all members see the same pair. Then no row may be missing.
 func (s *site) awaitPair() (p pair) {
 	s.t.Helper()
 	s.awaitWrites()
@@ -45,23 +50,25 @@ func (s *site) awaitPair() (p pair) {
 		if p, err = s.pairAt("db1"); err != nil {
 			return err
 		}
-		other, err := s.pairAt("db2")
-		if err == nil && other != p {
-			return fmt.Errorf("db1 sees %+v, db2 sees %+v", p, other)
+		for _, member := range s.members[1:] {
+			if other, err := s.pairAt(member); err != nil {
+				return err
+			} else if other != p {
+				return fmt.Errorf("db1 sees %+v, %s sees %+v", p, member, other)
+			}
 		}
-		return err
+		return nil
 	})
 	s.awaitWrites()
 	s.expectRows(p.writer)
 	return p
 }
 
-// expectOneMove waits for the pair, in which the members must have changed roles exactly once.
+// expectOneMove waits for the pair, in which the standby must have become the primary in one move.
 func (s *site) expectOneMove(before pair) {
 	s.t.Helper()
-	want := pair{writer: before.partner, partner: before.writer, epoch: before.epoch + 1}
-	if after := s.awaitPair(); after != want {
-		s.t.Fatalf("the pair went from %+v to %+v, want %+v", before, after, want)
+	if after := s.awaitPair(); after.writer != before.partner || after.epoch != before.epoch+1 {
+		s.t.Fatalf("the pair went from %+v to %+v, want one move to the standby", before, after)
 	}
 }
 

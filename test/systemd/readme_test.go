@@ -15,11 +15,11 @@ const databaseFlag = " --database mariadb"
 // protectDatabase types all the README's steps, and nothing else. Only db1 knows the application
 // until then.
 func (s *site) protectDatabase() {
-	for _, machine := range append([]string{nspawn.Client}, nodes...) {
+	for _, machine := range append([]string{nspawn.Client}, s.nodes...) {
 		s.run(machine, "if command -v go; then exit 1; fi")
 	}
 	s.run("db1", s.engine.createShop)
-	steps := manual.README(s.t, databaseFlag, " --database "+string(s.engine.kind))
+	steps := s.firstSteps(" --database " + string(s.engine.kind))
 	s.initAndInstall(steps)
 	s.confirm(nspawn.Client, steps.Pair)
 	s.client = startClient(s.lab, s.engine)
@@ -31,6 +31,15 @@ func (s *site) protectDatabase() {
 	s.expectOneMove(before)
 }
 
+// firstSteps are the README's steps, or those of docs/install.md for three members, with other flags
+// in place of the database.
+func (s *site) firstSteps(flags string) manual.Steps {
+	if s.lab.ThreeMembers {
+		return manual.ThreeMembers(s.t, databaseFlag, flags)
+	}
+	return manual.README(s.t, databaseFlag, flags)
+}
+
 // followREADME does what it says for an address without a database.
 func (s *site) followREADME() { s.followREADMEWith() }
 
@@ -38,7 +47,7 @@ func (s *site) followREADME() { s.followREADMEWith() }
 func (s *site) followREADMEWith(changes ...string) {
 	steps := manual.README(s.t, append(changes, databaseFlag, "")...)
 	s.initAndInstall(steps)
-	s.await("the address is up", func() error { return s.onAll(nodes, "solevip status") })
+	s.await("the address is up", func() error { return s.onAll(s.nodes, "solevip status") })
 	s.run(nspawn.Client, steps.Try)
 }
 
@@ -46,7 +55,7 @@ func (s *site) initAndInstall(steps manual.Steps) {
 	s.run(nspawn.Client, fmt.Sprintf("cp /mnt/solevip_test.deb solevip_test_%s.deb; sha256sum *.deb >SHA256SUMS", runtime.GOARCH)) // the download
 	// apt-get would swallow the passwords that a person types after it has ended.
 	s.run(nspawn.Client, fmt.Sprintf(`sudo() { command sudo "$@" </dev/null; }
-		printf '%%s\n' %s %[1]s | {
+		yes %s | {
 %s
 }`, nspawn.BMCPassword, steps.Init))
 	s.slowDown()

@@ -31,24 +31,16 @@ func (w *week) recoverToPointInTime() {
 	w.awaitWrites()
 
 	stop := step("1. Stop the servers", "mariadb", w.engine.unit)
-	w.run(p.partner, stop)
-	w.await("no sync standby", func() error {
-		g, err := w.groupAt(p.writer)
-		if err == nil && g.Database.Partner != "" {
-			return fmt.Errorf("it is %s", g.Database.Partner)
-		}
-		return err
-	})
-	w.run(p.writer, stop)
+	w.stopServers(p.writer, stop)
 	_, before, _ := w.client.progress()
 	w.run(p.writer, step("2. Recover "+[]string{"PostgreSQL", "MariaDB", "MySQL"}[kind], target...))
 	w.reboot(p.partner)
-	w.await("both servers answer", func() error { return w.onAll(members, w.engine.sql("select 1")) })
+	w.await("both servers answer", func() error { return w.onAll([]string{p.writer, p.partner}, w.engine.sql("select 1")) })
 	hasTable := w.engine.sql("select n from precious") + " | grep -x 42"
 	w.await("the table is back", func() error { return w.onAll([]string{p.writer}, hasTable) })
 	time.Sleep(5 * time.Second) // a lease, in which a failover would begin
 	w.t.Log(w.run(p.writer, "solevip db status || true"))
-	w.must(w.onAll(members, "! ip address | grep -w "+address))
+	w.must(w.onAll(w.members, "! ip address | grep -w "+address))
 	if _, now, _ := w.client.progress(); len(now) != len(before) {
 		w.t.Fatalf("writes were acknowledged during the recovery: %v", now[len(before):])
 	}
@@ -59,25 +51,43 @@ func (w *week) recoverToPointInTime() {
 	w.confirm(p.writer, step("3. Promote the recovered server", "db1", p.writer))
 	w.awaitWrites()
 	const countKept = "find /var/lib -maxdepth 3 -type d -name '*-extra-2*' | wc -l"
-	keptBefore := w.run(p.partner, countKept)
-	w.confirm(p.partner, step("4. Rebuild the standby"))
+	keptBefore := map[string]string{}
+	for _, node := range w.replicas(p.writer) {
+		keptBefore[node] = w.run(node, countKept)
+		w.confirm(node, step("4. Rebuild the standby"))
+	}
 	p = w.awaitPair()
-	w.run(p.partner, "test $("+countKept+") -gt "+keptBefore)
+	for node, count := range keptBefore {
+		w.run(node, "test $("+countKept+") -gt "+count)
+	}
 	w.run(p.writer, "systemctl restart "+w.engine.unit) // no target may be left
 	w.expectOneMove(p)
 	givenUp := fmt.Sprintf("select count(*) from t where n > %d and n <= %d", lastPossible, before[len(before)-1])
-	w.must(w.onAll(members, hasTable+"; "+w.engine.sql(givenUp)+" | grep -x 0"))
+	w.must(w.onAll(w.members, hasTable+"; "+w.engine.sql(givenUp)+" | grep -x 0"))
+}
+
+// stopServers stops the primary last, so that no other member takes over.
+func (w *week) stopServers(primary, stop string) {
+	w.must(w.onAll(w.replicas(primary), stop))
+	w.await("no sync standby", func() error {
+		g, err := w.groupAt(primary)
+		if err == nil && g.Database.Partner != "" {
+			return fmt.Errorf("it is %s", g.Database.Partner)
+		}
+		return err
+	})
+	w.run(primary, stop)
 }
 
 // prepareBackups gives the members a shared /backup, and PostgreSQL an archive there.
 func (w *week) prepareBackups() pair {
-	w.must(w.onAll(members, "mkdir -p -m 777 /mnt/recovery /mnt/recovery/wal; ln -s /mnt/recovery /backup"))
+	w.must(w.onAll(w.members, "mkdir -p -m 777 /mnt/recovery /mnt/recovery/wal; ln -s /mnt/recovery /backup"))
 	p := w.awaitPair()
 	if w.engine.kind != nspawn.PostgreSQL {
 		w.run(p.writer, w.engine.sql("show binary logs")+" | tail -1 | cut -f1 >/backup/first-log")
 		return p
 	}
-	for _, node := range []string{p.partner, p.writer} {
+	for _, node := range append(w.replicas(p.writer), p.writer) {
 		w.run(node, w.engine.sql("alter system set archive_mode = on"))
 		w.run(node, w.engine.sql("alter system set archive_command = $$cp %p /backup/wal/%f$$"))
 		w.run(node, "systemctl restart "+w.engine.unit)

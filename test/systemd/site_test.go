@@ -28,8 +28,30 @@ var (
 	nodes   = []string{"db1", "db2", "arb"}
 )
 
+// layout says which machines a site has.
+type layout struct {
+	members, nodes []string
+	up             func(context.Context, string, nspawn.Database, ...nspawn.Database) (*nspawn.Lab, error)
+}
+
+var (
+	pairAndArbiter = layout{members, nodes, nspawn.Up}
+	threeMembers   = layout{[]string{"db1", "db2", "db3"}, []string{"db1", "db2", "db3"}, nspawn.UpWithThreeMembers}
+)
+
+// replicas are all members but the primary.
+func (l layout) replicas(primary string) []string {
+	return slices.DeleteFunc(slices.Clone(l.members), func(m string) bool { return m == primary })
+}
+
+// third is the arbiter, or the member that is neither the primary nor its standby.
+func (l layout) third(primary, standby string) string {
+	return l.nodes[slices.IndexFunc(l.nodes, func(n string) bool { return n != primary && n != standby })]
+}
+
 // site is a lab, and the administrator who works in it.
 type site struct {
+	layout
 	t      *testing.T // of the present step
 	ctx    context.Context
 	lab    *nspawn.Lab
@@ -64,6 +86,10 @@ var builtPackage = sync.OnceValues(func() ([]byte, error) {
 var sites atomic.Int32
 
 func newSite(t *testing.T, e engine, extras ...nspawn.Database) *site {
+	return pairAndArbiter.newSite(t, e, extras...)
+}
+
+func (l layout) newSite(t *testing.T, e engine, extras ...nspawn.Database) *site {
 	// The machines would outlive this process, so an interruption fails the step and cleans up.
 	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	t.Cleanup(stop)
@@ -71,10 +97,10 @@ func newSite(t *testing.T, e engine, extras ...nspawn.Database) *site {
 		ctx, stop = context.WithDeadline(ctx, end.Add(-30*time.Second))
 		t.Cleanup(stop)
 	}
-	s := &site{t: t, ctx: ctx, engine: e}
+	s := &site{layout: l, t: t, ctx: ctx, engine: e}
 	deb, err := builtPackage()
 	s.must(err)
-	s.lab, err = nspawn.Up(ctx, filepath.Join(nspawn.DefaultRoot, fmt.Sprintf("test-%d-%d", os.Getpid(), sites.Add(1))), e.kind, extras...)
+	s.lab, err = l.up(ctx, filepath.Join(nspawn.DefaultRoot, fmt.Sprintf("test-%d-%d", os.Getpid(), sites.Add(1))), e.kind, extras...)
 	s.must(err)
 	t.Cleanup(func() {
 		if s.client != nil {
@@ -103,7 +129,7 @@ func (s *site) play(t *testing.T, step func(*site)) {
 	if cuts = s.powerCuts() - cuts; cuts > 0 && !s.mayFence {
 		t.Errorf("a healthy machine's power was cut %d times", cuts)
 	}
-	for _, node := range nodes {
+	for _, node := range s.nodes {
 		s.awaitBoot(node)
 		if failed := s.run(node, "systemctl list-units --failed --plain --no-legend"); failed != "" {
 			t.Errorf("failed units on %s:\n%s", node, failed)
@@ -114,7 +140,7 @@ func (s *site) play(t *testing.T, step func(*site)) {
 
 // powerCuts counts the commands to power off that the BMCs have got.
 func (s *site) powerCuts() (n int) {
-	for _, member := range members {
+	for _, member := range s.members {
 		b, err := s.lab.BMC(member)
 		s.must(err)
 		commands, err := b.Commands()
@@ -133,7 +159,7 @@ func (s *site) slowDown() {
 
 // report logs what each node says now, and the end of its journal.
 func (s *site) report(since time.Time) {
-	for _, node := range nodes {
+	for _, node := range s.nodes {
 		status, _ := s.try(node, "timeout 10 solevip status || true; timeout 10 solevip db status")
 		journal := s.journal(node, "--lines=80", fmt.Sprintf("--since=@%d", since.Unix()), "--unit=solevip*", "--unit="+s.engine.unit)
 		s.t.Logf("%s (power: %t):\n%s\n\n%s", node, s.lab.Powered(node), status, journal)

@@ -279,7 +279,7 @@ func (s *site) renewCertificates() {
 func (s *site) presentedCertificate(node string) string {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(s.run(nspawn.Client, "cat orders/ca/ca.crt")))
-	machine := nspawn.Machines[slices.IndexFunc(nspawn.Machines, func(m nspawn.Machine) bool { return m.Name == node })]
+	machine := s.lab.Machine(node)
 	raw, err := dialerIn(s.lab.Namespace(nspawn.Client))(s.ctx, "tcp", machine.Address()+":7420")
 	s.must(err)
 	conn := tls.Client(raw, &tls.Config{RootCAs: roots, ServerName: node})

@@ -32,12 +32,14 @@ func (w *week) dumpAndLoad(section string) {
 		w.run(pair.holder, w.engine.sql("drop database crm"))
 		w.run(pair.holder, "cd /tmp\n"+commands[1])
 		w.run(pair.holder, crm.sql("insert into c values (4)"))
-		w.await("the standby has the loaded rows", func() error {
-			if rows, err := w.try(pair.backup, crm.sql("select count(*) from c")); strings.TrimSpace(rows) != "4" {
-				return fmt.Errorf("%q rows: %v", rows, err)
-			}
-			return nil
-		})
+		for _, node := range w.replicas(pair.holder) {
+			w.await(node+" has the loaded rows", func() error {
+				if rows, err := w.try(node, crm.sql("select count(*) from c")); strings.TrimSpace(rows) != "4" {
+					return fmt.Errorf("%q rows: %v", rows, err)
+				}
+				return nil
+			})
+		}
 		time.Sleep(6 * time.Second) // in which a false alarm would end the standby's trust
 		w.run(pair.holder, w.engine.sql("drop database crm"))
 	})

@@ -32,46 +32,52 @@ func TestAnOrdinaryWeek(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	for _, e := range append([]engine{{kind: nspawn.None, unit: store}}, engines...) {
-		t.Run(string(e.kind), func(t *testing.T) {
-			need.Available(t, nspawn.Available(e.kind))
-			t.Parallel()
-			w := &week{disks: mountDisks(t)}
-			w.site = newSite(t, e)
-			t.Cleanup(func() {
-				if w.load.reader != nil {
-					w.load.reader.stop()
-				}
-			})
-			for _, step := range []struct {
-				name string
-				do   func()
-			}{
-				{"set-up", w.setUp},
-				{"snapshot of each disk", w.snapshotEach},
-				{"snapshot of all disks", func() { w.snapshot(8*time.Second, nodes...) }},
-				{"bulk load", w.withDatabase(w.bulkLoad)},
-				{"work on the standby", w.withDatabase(w.workOnStandby)},
-				{"alter a table", w.withDatabase(w.alterTable)},
-				{"restart while the standby lags", w.withDatabase(w.restartWhileStandbyLags)},
-				{"reboot of the switch", w.rebootSwitch},
-				{"reboot of each node", w.rebootEach},
-				{"load a dump", w.withDatabase(w.loadDump)},
-				{"a second data directory", w.withDatabase(w.secondDataDirectory)},
-				{"upgrade", w.upgrade},
-				{"tuning and hardening", w.withDatabase(w.tuneAndHarden)},
-				{"off and on, the holder last", w.offAndOnInTurn},
-				{"off and on, the backup last", w.offAndOnBackupLast},
-				{"off and on, all at once", w.offAndOnAtOnce},
-				{"point-in-time recovery", w.withDatabase(w.recoverToPointInTime)},
-			} {
-				if step.do != nil && !t.Run(step.name, func(t *testing.T) { w.play(t, func(*site) { w.do(step.do) }) }) {
-					return
-				}
-				if pages := w.takePages(); pages != "" && !w.mayPage { // the week can go on
-					t.Errorf("%s paged an operator:\n%s", step.name, pages)
-				}
-			}
-		})
+		t.Run(string(e.kind), func(t *testing.T) { playWeek(t, pairAndArbiter, e) })
+	}
+}
+
+func playWeek(t *testing.T, l layout, e engine) {
+	need.Available(t, nspawn.Available(e.kind))
+	t.Parallel()
+	w := &week{disks: mountDisks(t, l.nodes)}
+	w.site = l.newSite(t, e)
+	t.Cleanup(func() {
+		if w.load.reader != nil {
+			w.load.reader.stop()
+		}
+	})
+	for _, step := range []struct {
+		name string
+		do   func()
+	}{
+		{"set-up", w.setUp},
+		{"snapshot of each disk", w.snapshotEach},
+		{"snapshot of all disks", func() { w.snapshot(8*time.Second, w.nodes...) }},
+		{"bulk load", w.withDatabase(w.bulkLoad)},
+		{"work on the standby", w.withDatabase(w.workOnStandby)},
+		{"the standby is out of service", w.withThreeMembers(w.takeStandbyOutOfService)},
+		{"switchover to the third member", w.withThreeMembers(w.switchOverToThird)},
+		{"alter a table", w.withDatabase(w.alterTable)},
+		{"restart while the standby lags", w.withDatabase(w.restartWhileStandbyLags)},
+		{"reboot of the switch", w.rebootSwitch},
+		{"reboot of each node", w.rebootEach},
+		{"load a dump", w.withDatabase(w.loadDump)},
+		{"a second data directory", w.withDatabase(w.secondDataDirectory)},
+		{"upgrade", w.upgrade},
+		{"tuning and hardening", w.withDatabase(w.tuneAndHarden)},
+		{"off and on, the holder last", w.offAndOnInTurn},
+		{"off and on, the backup last", w.offAndOnBackupLast},
+		{"off and on, all at once", w.offAndOnAtOnce},
+		{"keep the database down", w.withThreeMembers(w.keepDown)},
+		{"point-in-time recovery", w.withDatabase(w.recoverToPointInTime)},
+		{"leaving", w.withThreeMembers(w.leave)},
+	} {
+		if step.do != nil && !t.Run(step.name, func(t *testing.T) { w.play(t, func(*site) { w.do(step.do) }) }) {
+			return
+		}
+		if pages := w.takePages(); pages != "" && !w.mayPage { // the week can go on
+			t.Errorf("%s paged an operator:\n%s", step.name, pages)
+		}
 	}
 }
 
@@ -79,7 +85,9 @@ func TestAnOrdinaryWeek(t *testing.T) {
 func (w *week) do(step func()) {
 	w.mayPage = false
 	step()
-	w.settled()
+	if w.last == (pair{}) { // detached servers don't fail over
+		w.settled()
+	}
 	if w.engine.kind != nspawn.None {
 		w.checkWorkload()
 	}
@@ -101,7 +109,7 @@ func onHost(script string, args ...string) error {
 	return nil
 }
 
-func mountDisks(t *testing.T) string {
+func mountDisks(t *testing.T, nodes []string) string {
 	dir, err := os.MkdirTemp("/var/tmp", "solevip-disks")
 	if err != nil {
 		t.Fatal(err)
@@ -120,11 +128,11 @@ func mountDisks(t *testing.T) string {
 }
 
 func (w *week) setUp() {
-	w.shutDown(nodes...)
-	for _, node := range nodes {
+	w.shutDown(w.nodes...)
+	for _, node := range w.nodes {
 		w.must(w.lab.MoveDisk(node, filepath.Join(w.disks, node)))
 	}
-	w.switchOn(nodes...)
+	w.switchOn(w.nodes...)
 	if w.engine.kind == nspawn.None {
 		w.followREADME()
 		w.adoptShop()
@@ -144,28 +152,31 @@ func (w *week) settled() (now shop) {
 		p := w.awaitPair()
 		now = shop{p.writer, p.partner, p.epoch}
 	}
-	w.await("a failover is possible", func() error { return w.onAll(nodes, "solevip status --require-failover") })
+	w.await("a failover is possible", func() error { return w.onAll(w.nodes, "solevip status --require-failover") })
 	return now
 }
 
+// nothingMoves checks that the group stays with its holder. A third member may replace the standby.
 func (w *week) nothingMoves(during func()) {
 	w.t.Helper()
 	before := w.settled()
 	during()
-	if after := w.settled(); after != before {
+	if after := w.settled(); after.holder != before.holder || after.epoch != before.epoch {
 		w.t.Fatalf("the group went from %+v to %+v", before, after)
+	} else if after != before {
+		w.t.Logf("%s has replaced %s as the standby", after.backup, before.backup)
 	}
 }
 
 func (w *week) snapshotEach() {
-	for _, node := range nodes {
+	for _, node := range w.nodes {
 		w.snapshot(2*time.Second, node)
 	}
 }
 
 // snapshot freezes the whole root file systems of machines, as a hypervisor's guest agent does.
 func (w *week) snapshot(long time.Duration, machines ...string) {
-	w.mayPage = len(machines) == len(nodes) // the ledger is away for longer than a lease
+	w.mayPage = len(machines) == len(w.nodes) // the ledger is away for longer than a lease
 	fsfreeze := func(flag string) (err error) {
 		for _, m := range machines {
 			err = errors.Join(err, onHost(`fsfreeze "$0" "$1"`, flag, filepath.Join(w.disks, m)))
@@ -184,18 +195,20 @@ func (w *week) snapshot(long time.Duration, machines ...string) {
 func (w *week) rebootSwitch() {
 	w.mayPage = true
 	before := w.settled()
-	for _, node := range []string{"arb", before.backup, before.holder} {
+	third := w.third(before.holder, before.backup)
+	for _, node := range []string{third, before.backup, before.holder} {
 		w.must(w.lab.Unplug(node))
 	}
 	time.Sleep(10 * time.Second)
-	w.must(errors.Join(w.lab.Plug("arb"), w.lab.Plug(before.backup)))
+	w.must(errors.Join(w.lab.Plug(third), w.lab.Plug(before.backup)))
 	time.Sleep(15 * time.Second)
 	w.must(w.lab.Plug(before.holder))
 }
 
 func (w *week) rebootEach() {
 	before := w.settled()
-	for _, node := range []string{"arb", before.backup} {
+	third := w.third(before.holder, before.backup)
+	for _, node := range []string{third, before.backup} {
 		w.nothingMoves(func() { w.reboot(node) })
 	}
 	w.reboot(before.holder)
@@ -206,10 +219,11 @@ func (w *week) upgrade() {
 	w.run(nspawn.Client, `dpkg-deb -R /mnt/solevip_test.deb next; sed -i '/^Version:/s/$/+1/' next/DEBIAN/control
 		dpkg-deb -Znone --build next /mnt/next.deb`)
 	before := w.settled()
-	for _, node := range []string{"arb", before.backup, before.holder} {
+	third := w.third(before.holder, before.backup)
+	for _, node := range []string{third, before.backup, before.holder} {
 		w.nothingMoves(func() { w.run(node, "apt-get install -y /mnt/next.deb") })
 	}
-	for _, node := range []string{before.backup, before.holder} {
+	for _, node := range append(w.replicas(before.holder), before.holder) {
 		if w.engine.kind == nspawn.None {
 			w.run(node, "dpkg -i /mnt/shop.deb")
 		} else {
@@ -221,27 +235,29 @@ func (w *week) upgrade() {
 
 func (w *week) offAndOnInTurn() {
 	before := w.settled()
-	for _, node := range []string{before.backup, "arb", before.holder} {
+	third := w.third(before.holder, before.backup)
+	for _, node := range []string{before.backup, third, before.holder} {
 		w.shutDown(node)
 	}
-	w.switchOn("arb", before.backup)
+	w.switchOn(third, before.backup)
 	time.Sleep(5 * time.Second)
 	w.switchOn(before.holder)
 }
 
 func (w *week) offAndOnBackupLast() {
 	before := w.settled()
-	for _, node := range []string{"arb", before.holder, before.backup} {
+	third := w.third(before.holder, before.backup)
+	for _, node := range []string{third, before.holder, before.backup} {
 		w.shutDown(node)
 	}
-	w.switchOn("arb", before.backup)
+	w.switchOn(third, before.backup)
 	time.Sleep(5 * time.Second)
 	w.switchOn(before.holder)
 }
 
 func (w *week) offAndOnAtOnce() {
-	w.shutDown(nodes...)
-	w.switchOn(nodes...)
+	w.shutDown(w.nodes...)
+	w.switchOn(w.nodes...)
 }
 
 // shutDown does what a UPS's agent does on each machine.

@@ -16,7 +16,7 @@ const secretValue = "hush4711"
 // tuning is what a DBA types for one kind of server.
 type tuning struct {
 	tune, harden     string // shell commands for the primary
-	strict, lenient  string // commands that set and reset tight limits, on both servers
+	strict, lenient  string // commands that set and reset tight limits, on all servers
 	names            string // of the tuned settings
 	query, wantValue string
 }
@@ -58,14 +58,16 @@ func tuningOf(e engine) tuning {
 // tuneAndHarden changes settings on the primary, and copies them as the manual says. They must then
 // survive a switchover, a crash and a rebuild of the hardened pair.
 func (w *week) tuneAndHarden() {
-	dba, before, members := tuningOf(w.engine), w.settled(), []string{"db1", "db2"}
+	dba, before := tuningOf(w.engine), w.settled()
 	w.awaitDrift("")
 	w.nothingMoves(func() {
 		w.run(before.holder, dba.tune+"\n"+dba.harden)
 		w.awaitDrift(dba.names)
 		said := w.run(before.backup, "solevip status --require-failover; solevip status -o json; solevip db status; solevip doctor")
-		said += w.run(before.backup, manual.Blocks(w.t, "docs/databases.md", "Changing a setting", "sh", 1)[0]+" --yes")
-		for _, node := range nodes {
+		for _, node := range w.replicas(before.holder) {
+			said += w.run(node, manual.Blocks(w.t, "docs/databases.md", "Changing a setting", "sh", 1)[0]+" --yes")
+		}
+		for _, node := range w.nodes {
 			said += w.journal(node, "--unit=solevip*") + w.run(node, "grep -raoh "+secretValue+" /var/lib/solevip || true")
 		}
 		if strings.Contains(said, secretValue) {
@@ -73,7 +75,7 @@ func (w *week) tuneAndHarden() {
 		}
 		w.awaitDrift("")
 	})
-	w.must(w.onAll(members, dba.strict+"\nsolevip reload"))
+	w.must(w.onAll(w.members, dba.strict+"\nsolevip reload"))
 	w.settled()
 	w.switchOver()
 	if pages := w.takePages(); pages != "" {
@@ -81,28 +83,34 @@ func (w *week) tuneAndHarden() {
 	}
 	w.mayPage = true
 	w.killWriter()
-	w.run(before.backup, "solevip db rebuild orders")
+	w.run(w.settled().backup, "solevip db rebuild orders")
 	w.settled()
-	w.must(w.onAll(members, dba.lenient))
+	w.must(w.onAll(w.members, dba.lenient))
 	w.awaitDrift("")
-	if got := strings.TrimSpace(w.run(before.backup, w.engine.sql(dba.query))); got != dba.wantValue {
-		w.t.Errorf("the standby has %q, want %q", got, dba.wantValue)
+	for _, node := range w.members {
+		if got := strings.TrimSpace(w.run(node, w.engine.sql(dba.query))); got != dba.wantValue {
+			w.t.Errorf("%s has %q, want %q", node, got, dba.wantValue)
+		}
 	}
 }
 
-// awaitDrift waits until both members report exactly these settings as different.
+// awaitDrift waits until exactly these settings are reported to differ between the primary and each replica.
 func (w *week) awaitDrift(names string) {
 	w.t.Helper()
-	for _, node := range []string{"db1", "db2"} {
+	for _, node := range w.members {
 		w.await("the settings that differ are: "+names, func() error {
 			var got string
-			for _, p := range w.statusAt(node).Groups[0].Database.Server.Problems {
+			d, want := w.statusAt(node).Groups[0].Database, names
+			if node == d.Writer {
+				want = strings.Repeat(names, len(w.members)-1)
+			}
+			for _, p := range d.Server.Problems {
 				if p.Code == problem.SettingsDiffer || p.Code == problem.RestartPending {
 					_, listed, _ := strings.Cut(p.Text, ": ")
 					got += listed
 				}
 			}
-			if got != names {
+			if got != want {
 				return fmt.Errorf("%s reports %q", node, got)
 			}
 			return nil

@@ -67,8 +67,10 @@ func (w *week) checkWorkload() {
 	})
 	w.run(nspawn.Client, "systemctl stop benchmark")
 	w.await("equal checksums", func() error {
-		if one, other := checksum("db1"), checksum("db2"); one != other {
-			return fmt.Errorf("db1 has %s, and db2 has %s", one, other)
+		for _, node := range w.members[1:] {
+			if one, other := checksum("db1"), checksum(node); one != other {
+				return fmt.Errorf("db1 has %s, and %s has %s", one, node, other)
+			}
 		}
 		return nil
 	})

@@ -177,7 +177,7 @@
          | map('extract', hostvars, 'solevip_plan') | list }}
 
     view: "{{ (status.stdout | default('') or '{}') | from_json }}"
-    before: "{{ solevip_before | default({'faults': [], 'held': [], 'fenceable': []}) }}"
+    before: "{{ solevip_before | default({'faults': [], 'held': [], 'fenceable': [], 'replicas': []}) }}"
     # These causes are the operator's choice, or last until every node has the new file.
     harmless: [only-member, vrrp-unknown, database-not-set-up, other-file, no-heir]
     voter_trouble: [voter-unreachable, node-joining, ledger-disk-new, ledger-disk-put-back, ledger-disk-failed, ledger-disk-stalled, arbiter-unreachable, etcd-member-unreachable]
@@ -186,6 +186,14 @@
     # are up. Each node is judged in full once it is upgraded.
     old_nodes: "{{ later_plans | selectattr('gives_no_verdicts') | map(attribute='node') | list }}"
     upgraded: "{{ view.version | regex_replace('[~+]', '.') == plan.version }}"
+    # The groups whose database works on this node. Among three members, a verdict hides the loss of one.
+    replicas: "{{ replica_lines.split() }}"
+    replica_lines: |
+      {% for group in view.groups if group.database.nodes | default([]) | length > 2 %}
+        {% for node in group.database.nodes if node.node == view.node and node.state | default('') in ['streaming', 'running'] %}
+          {{ group.name }}
+        {% endfor %}
+      {% endfor %}
     # The faults of the cluster in the node's latest status.
     faults: "{{ fault_lines.splitlines() | map('trim') | select | unique | list }}"
     fault_lines: |
@@ -203,6 +211,9 @@
             {% endif %}
           {% endfor %}
         {% endif %}
+        {% for name in before.replicas if name not in replicas %}
+          {{ view.node }} no longer replicates {{ name }}
+        {% endfor %}
         {% for problem in view.problems | default([]) if problem.code in voter_trouble %}
           {{ problem.code }} {{ problem.node | default('') }} {{ problem.device | default('') }}
         {% endfor %}
@@ -267,6 +278,7 @@
           ansible.builtin.set_fact:
             solevip_before:
               faults: "{{ faults }}"
+              replicas: "{{ replicas }}"
               held: "{{ view.groups | selectattr('held') | map(attribute='name') | list }}"
               fenceable: "{{ view.nodes | selectattr('fence_path_ok') | map(attribute='name') | list }}"
 
