@@ -113,7 +113,7 @@ func Problems(group string, here Server, peers []Server) []database.Problem {
 		for _, d := range Compare(here, peer) {
 			names = append(names, d.Name())
 		}
-		remedy := "to see the values and copy the primary's, run on the standby: solevip db init " + group
+		remedy := "to see the values and copy the primary's, run on each replica: solevip db init " + group
 		out = slices.Concat(out, note(problem.SettingsDiffer, "settings differ between "+here.Node+" and "+peer.Node, names, remedy), pending(peer))
 	}
 	return out
