@@ -31,6 +31,29 @@ func TestAnAsynchronousMember(t *testing.T) {
 		asyncIsPromoted(b, primary, standby)
 		standbyIsListed(b, standby, primary)
 	}})
+	playOn(t, onAll, onPostgreSQL, withAsync{}, scenario{name: "behind a lossy link, then promoted", o: options{third: true}, accepted: true, befall: asyncLosesPackets})
+}
+
+// asyncLosesPackets ends with a primary that is cut off but has power. Only its heir may fence it.
+func asyncLosesPackets(b *bed, primary, standby string) {
+	defer b.easeOff(0)()
+	b.undisturbed(primary, standby, func() {
+		b.must(b.Cut(slices.Concat(lab.Lossy(third, primary, 30), lab.Lossy(third, standby, 30), lab.Lossy(third, "arb", 30))...))
+		time.Sleep(5 * ttl)
+	})
+	b.must(b.Heal())
+	b.catchesUp(primary, third)
+	b.must(b.PowerOff(standby))
+	b.stays(primary, "without its standby")
+	b.heartbeats(primary, 5)
+	b.catchesUp(primary, third)
+	b.must(b.Cut(b.FromAll(primary)...))
+	b.must(b.PowerOn(standby))
+	b.tells(third, "and that node is not responding")
+	promote := []string{"db", "accept-loss", group, "--to", third, "--reason", "the primary is lost"}
+	b.refusesAlike(third, "run this command on "+standby, promote...)
+	b.succeeds(standby, promote...)
+	b.takenBy(third)
 }
 
 func asyncIsRefused(b *bed, primary string) {
@@ -53,6 +76,8 @@ func asyncIsCutOff(b *bed, primary, standby string) {
 	})
 	b.must(b.Heal(slices.Concat(lab.Between("arb", primary), lab.Between("arb", standby))...))
 	b.tells(primary, "too few voters")
+	status, _ := b.ask(primary, "status")
+	b.t.Logf("the status without %s:\n%s", third, status)
 	if after := b.readersAreOn(standby); after != readers {
 		b.t.Errorf("the readers' epoch is %d, before: %d", after, readers)
 	}
