@@ -40,7 +40,7 @@ func (q *Moves) Switchover(ctx context.Context, req api.SwitchoverRequest) (api.
 		err = q.checkServices(ctx, req.Group, p)
 	}
 	if err == nil && p.replaces && !req.DryRun {
-		if req.To, err = p.to, q.makeStandby(ctx, req.Group, p); err == nil {
+		if req.To, err = p.to, makeStandby(ctx, q.Loop, req.Group, p); err == nil {
 			p, err = q.planWhenProved(ctx, req)
 		}
 	}
@@ -422,7 +422,7 @@ func (q *Moves) Standby(ctx context.Context, req api.StandbyRequest) error {
 		return ledger.Explain(err)
 	}
 	if waits {
-		q.awaitReplaced(ctx, req.Node, snap)
+		awaitReplaced(ctx, q.Loop, req.Node, snap)
 	}
 	for _, g := range served {
 		if why := q.awaitRefusal(ctx, g.Name, g.Writer, g.HandOverTime+extraTime(q.Client.Newest(), g.Name)); why != "" {

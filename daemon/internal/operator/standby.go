@@ -26,14 +26,14 @@ func needsReplacement(known proof.Known, to string) bool {
 func whyNoReplacement(known proof.Known, members []string, to string, force bool) string {
 	for _, node := range members {
 		if known.Side(node).IgnoresNominees() {
-			return "it is not the synchronous standby, and can't become it until solevip on " + node + " is upgraded"
+			return "the synchronous standby can't be replaced until solevip on " + node + " is upgraded"
 		}
 	}
 	replica := known.Side(to)
 	why := cmp.Or(known.Obstacle(to), proof.WhyNoSpare(proof.Pair{Writer: known.Side(known.Record.Groups[known.Group].Data.Writer), Partner: replica}))
 	switch {
 	case known.Record.Maintenance.On:
-		return "it is not the synchronous standby, and can't become it during maintenance"
+		return "the synchronous standby can't be replaced during maintenance"
 	case why != "":
 		return why
 	case replica.ReplaysSlowly():
@@ -47,29 +47,29 @@ func whyNoReplacement(known proof.Known, members []string, to string, force bool
 }
 
 // makeStandby has the primary replace its synchronous standby with the target of a switchover.
-func (q *Moves) makeStandby(ctx context.Context, group string, p move) error {
-	defer func() { _ = q.Loop.WantStandby(context.WithoutCancel(ctx), group, "") }() // only an ending daemon fails
-	if err := q.Loop.WantStandby(ctx, group, p.to); err != nil {
+func makeStandby(ctx context.Context, loop Loop, group string, p move) error {
+	defer func() { _ = loop.WantStandby(context.WithoutCancel(ctx), group, "") }() // only an ending daemon fails
+	if err := loop.WantStandby(ctx, group, p.to); err != nil {
 		return err
 	}
-	done, err := poll(ctx, q.Loop, group, replaceTime, func(cl *snapshot.Cluster, g *snapshot.Group) (bool, bool) {
+	done, err := poll(ctx, loop, group, replaceTime, func(cl *snapshot.Cluster, g *snapshot.Group) (bool, bool) {
 		done := cl.Record.Groups[g.LedgerName].Data.Partner == p.to
 		return done, done
 	})
 	if done || err != nil {
 		return err
 	}
-	return &api.Error{What: fmt.Sprintf("%s can't take over %s: it did not become the synchronous standby within %v", p.to, group, replaceTime), Hint: askAgain(group)}
+	return &api.Error{What: fmt.Sprintf("%s did not become the synchronous standby of %s within %v", p.to, group, replaceTime), Hint: askAgain(group)}
 }
 
 // awaitReplaced lets the operator stop a node as soon as it is out of service. The status reports a
 // replacement that fails.
-func (q *Moves) awaitReplaced(ctx context.Context, node string, before *snapshot.Snapshot) {
+func awaitReplaced(ctx context.Context, loop Loop, node string, before *snapshot.Snapshot) {
 	for _, g := range before.Groups {
 		if before.Cluster.Record.Groups[g.LedgerName].Data.Partner != node {
 			continue
 		}
-		_, _ = poll(ctx, q.Loop, g.Name, replaceTime, func(cl *snapshot.Cluster, g *snapshot.Group) (none struct{}, final bool) {
+		_, _ = poll(ctx, loop, g.Name, replaceTime, func(cl *snapshot.Cluster, g *snapshot.Group) (none struct{}, final bool) {
 			data := cl.Record.Groups[g.LedgerName].Data
 			primary := fitness.Proof(cl, g).Side(data.Writer)
 			next := cmp.Or(primary.Nominee, primary.Spare)
