@@ -127,16 +127,22 @@ func (s *Store) Secret() Secret {
 
 // Addresses are all from which members connect, in order and without zones.
 func (s *Store) Addresses() (all []netip.Addr) {
-	r, _ := s.read()
 	for _, m := range s.o.Members {
-		for _, at := range append([]netip.Addr{m.Address.Addr()}, r.Sources[m.Node]...) {
-			if at.IsValid() {
-				all = append(all, bare(at))
-			}
-		}
+		all = append(all, s.AddressesOf(m)...)
 	}
 	slices.SortFunc(all, netip.Addr.Compare)
 	return slices.Compact(all)
+}
+
+// AddressesOf returns those of one member.
+func (s *Store) AddressesOf(m database.Peer) (all []netip.Addr) {
+	r, _ := s.read()
+	for _, at := range append([]netip.Addr{m.Address.Addr()}, r.Sources[m.Node]...) {
+		if at.IsValid() {
+			all = append(all, bare(at))
+		}
+	}
+	return all
 }
 
 func bare(at netip.Addr) netip.Addr { return at.Unmap().WithZone("") }

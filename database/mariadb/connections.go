@@ -45,23 +45,27 @@ func (db *connections) wrap(c *mysqlbase.Session, err error) (*session, error) {
 
 // withFacts runs a step with a connection and the server's facts.
 func (db *connections) withFacts(ctx context.Context, do func(*session, facts) error) error {
-	return db.with(func(c *session, ctx context.Context) error {
+	return db.withSession(ctx, func(c *session) error {
 		f, err := c.facts(ctx)
 		if err != nil {
 			return err
 		}
 		return do(c, f)
-	})(ctx)
+	})
+}
+
+func (db *connections) withSession(ctx context.Context, do func(*session) error) error {
+	c, err := db.session(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return do(c)
 }
 
 func (db *connections) with(do func(*session, context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
-		c, err := db.session(ctx)
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		return do(c, ctx)
+		return db.withSession(ctx, func(c *session) error { return do(c, ctx) })
 	}
 }
 

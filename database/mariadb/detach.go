@@ -43,7 +43,7 @@ func (in *installer) endSemiSync(ctx context.Context, c *session, f facts) error
 	if err := in.db.setSemiSync(ctx, false); err != nil {
 		return err
 	}
-	if err := in.replication.unlockAccounts(ctx, true); err != nil {
+	if err := errors.Join(in.replication.unlockAccounts(ctx, true), in.host.LetIn(ctx, c.Session, true)); err != nil {
 		return err
 	}
 	off := []string{"SET GLOBAL rpl_semi_sync_slave_enabled = OFF"}

@@ -32,6 +32,8 @@ type eviction struct {
 func (re *replication) evict(ctx context.Context, f facts) error {
 	began, members := time.Now(), re.replicas.members()
 	switch {
+	case slices.ContainsFunc(re.replicas.current().present(f), re.replicas.intrudes):
+		return re.db.with(re.shutOut)(ctx)
 	case re.replicas.current().explains(f):
 		return nil
 	case !f.waits() || len(members) == 0:
@@ -52,6 +54,24 @@ func (re *replication) evict(ctx context.Context, f facts) error {
 	return err
 }
 
+// shutOut keeps the standby's rivals from acknowledging. The server only counts the connections that
+// do, so it ends the identified ones, and then others while the count is too high.
+func (re *replication) shutOut(c *session, ctx context.Context) error {
+	readers, err := re.host.ShutOut(ctx, c.Session, re.replicas.hostOf)
+	for standby, _ := re.host.Rivals(); err == nil && standby.Node != ""; readers = readers[1:] {
+		var f facts
+		f, err = c.facts(ctx)
+		known := re.replicas.current().verified(f)
+		if i := slices.IndexFunc(known, func(a acknowledger) bool { return a.Peer != standby && len(a.readers) == 1 }); i >= 0 {
+			readers = slices.Insert(readers, 0, known[i].readers[0].id)
+		} else if len(readers) == 0 || f.clients() <= 1 {
+			break
+		}
+		err = c.End(ctx, readers[0])
+	}
+	return err
+}
+
 // identifyAndEvict needs the turn of the replica set.
 func (re *replication) identifyAndEvict(ctx context.Context, members []database.Peer) error {
 	if err := re.replicas.identify(ctx, members); err != nil {
@@ -65,20 +85,17 @@ func (re *replication) evictIdentified(ctx context.Context) error {
 	if !id.foreign {
 		return nil
 	}
-	c, err := re.db.session(ctx)
-	if err != nil {
+	return re.db.withSession(ctx, func(c *session) error {
+		out, err := re.evictSuspects(ctx, c, id)
+		if out.futile || out.remains && id.eviction.remains {
+			out.failed = []netip.Addr{re.replicas.addressOf(ctx, id.suspects)}
+		}
+		out.ended = time.Now()
+		id.eviction, id.foreign, id.ended = out, out.remains || err != nil, time.Time{}
+		id.evicted++ // a confirmation that began before this point doesn't count
+		re.replicas.store(id)
 		return err
-	}
-	defer c.Close()
-	out, err := re.evictSuspects(ctx, c, id)
-	if out.futile || out.remains && id.eviction.remains {
-		out.failed = []netip.Addr{re.replicas.addressOf(ctx, id.suspects)}
-	}
-	out.ended = time.Now()
-	id.eviction, id.foreign, id.ended = out, out.remains || err != nil, time.Time{}
-	id.evicted++ // a confirmation that began before this point doesn't count
-	re.replicas.store(id)
-	return err
+	})
 }
 
 const createLockouts = `CREATE TABLE IF NOT EXISTS solevip.barred (user VARCHAR(128), host VARCHAR(255), made BOOL NOT NULL, shared BOOL NOT NULL,
@@ -147,7 +164,7 @@ func (re *replication) evictSuspects(ctx context.Context, c *session, id identif
 func (rs *replicaSet) addressOf(ctx context.Context, suspects []reader) netip.Addr {
 	var all []netip.Addr
 	if len(suspects) > 0 {
-		all = suspects[0].addresses(ctx)
+		all = mysqlbase.Resolve(ctx, suspects[0].host)
 	}
 	if len(all) == 0 || slices.ContainsFunc(rs.members(), func(p database.Peer) bool { return slices.Contains(all, p.Address.Addr().Unmap()) }) {
 		return netip.IPv4Unspecified()
@@ -191,14 +208,7 @@ func (c *session) mayLockOut(f facts, one reader) bool {
 
 // disconnect kills a reader's connection, and reports whether fewer replicas acknowledge without it.
 func (c *session) disconnect(ctx context.Context, before facts, one reader) (fewer bool, err error) {
-	if err := c.Kill(ctx, one.id); err != nil {
-		return false, err
-	}
-	err = mysqlbase.Until(ctx, func() (bool, error) {
-		row, err := c.Row(ctx, "SELECT id FROM information_schema.processlist WHERE id = "+one.id)
-		return err != nil || row == nil, err
-	})
-	if err != nil {
+	if err := c.End(ctx, one.id); err != nil {
 		return false, err
 	}
 	after, err := c.facts(ctx)
@@ -213,7 +223,7 @@ func (c *session) lockOut(ctx context.Context, l login, shared bool) (lockouts [
 	if err != nil {
 		return nil, err
 	}
-	addresses, exists := l.addresses(ctx), false
+	addresses, exists := mysqlbase.Resolve(ctx, l.host), false
 	for _, a := range accounts {
 		if at, _ := netip.ParseAddr(a["host"]); a["host"] == l.host || slices.Contains(addresses, at) {
 			if exists = true; a["locked"] != "1" {

@@ -1,6 +1,7 @@
 package mariadb
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,18 +25,15 @@ const errReplicaFiles = 1201
 // follow resets a replica whose files were torn by a power cut. None of its threads starts then, so
 // the reset loses nothing.
 func (re *replication) follow(ctx context.Context, primary database.Peer, standby bool) error {
-	c, err := re.db.session(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	if err := re.followAsIs(ctx, c, primary, standby); !mysqlbase.Is(err, errReplicaFiles) {
-		return err
-	}
-	if err := c.Exec(ctx, "RESET SLAVE ALL"); err != nil {
-		return err
-	}
-	return re.followAsIs(ctx, c, primary, standby)
+	return re.db.withSession(ctx, func(c *session) error {
+		if err := re.followAsIs(ctx, c, primary, standby); !mysqlbase.Is(err, errReplicaFiles) {
+			return err
+		}
+		if err := c.Exec(ctx, "RESET SLAVE ALL"); err != nil {
+			return err
+		}
+		return re.followAsIs(ctx, c, primary, standby)
+	})
 }
 
 // followAsIs keeps the replica's configuration as far as it is correct.
@@ -58,8 +56,13 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 	if err := f.refuseFilters(); err != nil {
 		return err
 	}
-	if err := re.unlockAccounts(ctx, true); err != nil {
+	if err := errors.Join(re.unlockAccounts(ctx, true), re.host.LetIn(ctx, c.Session, true)); err != nil {
 		return err
+	}
+	if !standby && f.replica != nil { // the primary may refuse the login until then
+		if err := c.setAcknowledging(ctx, f, false); err != nil {
+			return err
+		}
 	}
 	there, err := re.db.logIn(ctx, c, primary)
 	if err != nil {
@@ -111,19 +114,25 @@ func (re *replication) resume(ctx context.Context, c *session, f facts, standby 
 			return err
 		}
 	}
-	answers := mysqlbase.OnOff(standby)
-	if f.replica["slave_io_running"] == "Yes" && f.set["rpl_semi_sync_slave_enabled"] == answers {
+	connected := f.replica["slave_io_running"] == "Yes"
+	if connected && f.set["rpl_semi_sync_slave_enabled"] == mysqlbase.OnOff(standby) {
 		return nil
 	}
-	if f.set["rpl_semi_sync_slave_enabled"] != answers {
-		if err := c.Do(ctx, "SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1", "STOP SLAVE IO_THREAD", "SET GLOBAL rpl_semi_sync_slave_enabled = "+answers); err != nil {
-			return err
-		}
+	if err := c.setAcknowledging(ctx, f, standby); err != nil {
+		return err
 	}
 	if err := c.Exec(ctx, "START SLAVE IO_THREAD"); err != nil {
 		return err
 	}
-	return c.receives(ctx, false)
+	return c.receives(ctx, connected) // the source has accepted its position before
+}
+
+// setAcknowledging leaves the receiver stopped if it changes the setting.
+func (c *session) setAcknowledging(ctx context.Context, f facts, on bool) error {
+	if f.set["rpl_semi_sync_slave_enabled"] == mysqlbase.OnOff(on) {
+		return nil
+	}
+	return c.Do(ctx, "SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1", "STOP SLAVE IO_THREAD", "SET GLOBAL rpl_semi_sync_slave_enabled = "+mysqlbase.OnOff(on))
 }
 
 // compare fails with an [*database.Extra] if this server has errant transactions. If all of them
@@ -203,15 +212,12 @@ func (c *session) startReplica(ctx context.Context, primary database.Peer, l mys
 // receives waits until something new arrives from the source, which may still refuse the position
 // of a connected receiver. A new replica needn't wait for a heartbeat, because the source names a
 // file only after it has accepted the position.
-func (c *session) receives(ctx context.Context, isNew bool) error {
+func (c *session) receives(ctx context.Context, fileSuffices bool) error {
 	before := ""
 	return mysqlbase.Until(ctx, func() (bool, error) {
-		r, err := c.replica(ctx)
-		if err != nil {
-			return true, err
-		}
-		beats, err := c.Row(ctx, "SELECT variable_value AS n FROM information_schema.global_status WHERE variable_name = 'Slave_received_heartbeats'")
-		if err != nil {
+		r, err1 := c.replica(ctx)
+		beats, err2 := c.Row(ctx, "SELECT variable_value AS n FROM information_schema.global_status WHERE variable_name = 'Slave_received_heartbeats'")
+		if err := cmp.Or(err1, err2); err != nil {
 			return true, err
 		}
 		text := r["last_io_error"]
@@ -230,6 +236,6 @@ func (c *session) receives(ctx context.Context, isNew bool) error {
 		if before == "" {
 			before = now
 		}
-		return now != before || isNew && r["master_log_file"] != "", nil
+		return now != before || fileSuffices && r["master_log_file"] != "", nil
 	})
 }

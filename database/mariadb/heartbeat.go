@@ -13,7 +13,7 @@ func (ro *role) commitHeartbeat(ctx context.Context, h database.Heartbeat) (stri
 		return "", err
 	}
 	defer c.Close()
-	was := ro.replicas.current()
+	was, replacing := ro.replicas.current(), ro.host.Replacing()
 	before, err := c.commits(ctx)
 	if err != nil {
 		return "", err
@@ -27,16 +27,16 @@ func (ro *role) commitHeartbeat(ctx context.Context, h database.Heartbeat) (stri
 		return "", err
 	case after["own"] == before["own"]:
 		return "", database.ErrNotLogged
-	case before["waits"] == "1" && (after["waits"] != "1" || after["interrupted"] != before["interrupted"] || ro.foreignMayHaveAcked(was, before["clients"], after["clients"])):
+	case before["waits"] == "1" && (after["waits"] != "1" || after["interrupted"] != before["interrupted"] || ro.foreignMayHaveAcked(was, replacing || ro.host.Replacing(), before["clients"], after["clients"])):
 		return "", database.ErrUnconfirmed
 	}
 	return after["own"], nil
 }
 
 // foreignMayHaveAcked takes the identification before a commit, and the client counts around it.
-func (ro *role) foreignMayHaveAcked(was identification, clients ...string) bool {
+func (ro *role) foreignMayHaveAcked(was identification, replacing bool, clients ...string) bool {
 	now := ro.replicas.current()
-	return now.foreign || now.evicted != was.in(now.process).evicted || slices.ContainsFunc(clients, func(n string) bool { return n != "0" && n != "1" })
+	return now.foreign || now.evicted != was.in(now.process).evicted || !replacing && slices.ContainsFunc(clients, func(n string) bool { return n != "0" && n != "1" })
 }
 
 // commits reads this session's last transaction in the log, whether commits wait, how many

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"net"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -57,31 +55,13 @@ type login struct{ user, host string }
 
 func (l login) String() string { return mysqlbase.Quote(l.user) + "@" + mysqlbase.Quote(l.host) }
 
-// addresses returns none for a name that can't be resolved.
-func (l login) addresses(ctx context.Context) []netip.Addr {
-	ctx, cancel := mysqlbase.Soon(ctx, askTime)
-	defer cancel()
-	all, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", l.host)
-	for i := range all {
-		all[i] = all[i].Unmap()
-	}
-	return all
-}
-
 // reader is a connection that reads the binary log.
 type reader struct {
 	id string
 	login
 }
 
-// loginOf cuts the port off. The server writes IPv6 without brackets.
-func loginOf(thread map[string]string) login {
-	host := thread["host"]
-	if i := strings.LastIndexByte(host, ':'); i >= 0 {
-		host = host[:i]
-	}
-	return login{thread["user"], host}
-}
+func loginOf(thread map[string]string) login { return login{thread["user"], mysqlbase.HostOf(thread)} }
 
 func (f facts) readers() []reader {
 	var out []reader
@@ -171,7 +151,8 @@ func (rs *replicaSet) identify(ctx context.Context, members []database.Peer) err
 	if !now.foreign || !f.waits() && !now.ended.IsZero() { // the next eviction starts over
 		now.eviction = eviction{}
 	}
-	now.suspects, now.unplaced, now.ended = rs.suspects(f, now.members, hosts), slices.ContainsFunc(reports, rs.unplaced), time.Now()
+	now.unplaced = slices.ContainsFunc(reports, func(r report) bool { return r.err != nil && rs.hostOf(r.Peer) == "" })
+	now.suspects, now.ended = rs.suspects(f, now.members, hosts), time.Now()
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	rs.identified = now
@@ -179,14 +160,6 @@ func (rs *replicaSet) identify(ctx context.Context, members []database.Peer) err
 		rs.logins[a.Node] = a.readers[0].login
 	}
 	return nil
-}
-
-// unplaced reports whether a member can't be asked, and may connect from any address.
-func (rs *replicaSet) unplaced(r report) bool {
-	rs.mu.Lock()
-	defer rs.mu.Unlock()
-	_, known := rs.logins[r.Node]
-	return r.err != nil && !known
 }
 
 // replicaHosts are the hosts of the readers that are replicas, by server_id. A replica may name any
@@ -249,7 +222,9 @@ func (r report) readers(ctx context.Context, all []reader, hosts map[string]stri
 	keep := func(is func(reader) bool) []reader {
 		return slices.DeleteFunc(slices.Clone(all), func(one reader) bool { return !is(one) })
 	}
-	atHome := func(one reader) bool { return slices.Contains(one.addresses(ctx), r.Address.Addr().Unmap()) }
+	atHome := func(one reader) bool {
+		return slices.Contains(mysqlbase.Resolve(ctx, one.host), r.Address.Addr().Unmap())
+	}
 	if r.err != nil {
 		return keep(func(one reader) bool { return isOwnAccount(one.user) && atHome(one) })
 	}

@@ -84,7 +84,7 @@ func (pr *probe) check(ctx context.Context) database.State {
 	var due []dbstate.Task
 	if f.primary() {
 		pr.identify(ctx, f)
-		due = pr.due(f)
+		due = append(pr.due(f), pr.host.LetInDue()...)
 	}
 	var acks *dbstate.Acks // before the state, which must list each member that counts as identified
 	if f.writable() && f.counts != nil {

@@ -135,7 +135,7 @@ func (ro *role) promote(ctx context.Context, wait bool) error {
 			ro.o.Log.Warn("could not remove the crash marker; this server may need a rebuild when it becomes a replica", "err", err)
 		}
 		ro.data.recordIndex(f.set)
-		ro.db.admitMembers(ctx, ro.replicas.configured())
+		ro.db.admitMembers(ctx)
 		if f.primary() && f.set["rpl_semi_sync_master_enabled"] != "ON" {
 			if err := ro.adoptEvents(ctx); err != nil {
 				ro.o.Log.Debug("the scheduled events are not recorded yet", "err", err)

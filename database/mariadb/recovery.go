@@ -230,21 +230,18 @@ func (c *session) refetch(ctx context.Context, primaryState string, follow func(
 func (db *connections) endRefetch(ctx context.Context, id, lastSession string) error {
 	ctx, cancel := mysqlbase.Soon(context.WithoutCancel(ctx), resetTime)
 	defer cancel()
-	c, err := db.session(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	if err := c.Do(ctx, "STOP SLAVE", "RESET SLAVE ALL", "SET GLOBAL server_id = "+id, "SET SESSION server_id = "+id); err != nil {
-		return err
-	}
-	newer, err := c.Rows(ctx, "SELECT id FROM information_schema.processlist WHERE id <> CONNECTION_ID() AND user <> 'system user' AND id > "+lastSession)
-	for _, t := range newer {
-		if err := c.Kill(ctx, t["id"]); err != nil {
+	return db.withSession(ctx, func(c *session) error {
+		if err := c.Do(ctx, "STOP SLAVE", "RESET SLAVE ALL", "SET GLOBAL server_id = "+id, "SET SESSION server_id = "+id); err != nil {
 			return err
 		}
-	}
-	return err
+		newer, err := c.Rows(ctx, "SELECT id FROM information_schema.processlist WHERE id <> CONNECTION_ID() AND user <> 'system user' AND id > "+lastSession)
+		for _, t := range newer {
+			if err := c.Kill(ctx, t["id"]); err != nil {
+				return err
+			}
+		}
+		return err
+	})
 }
 
 // awaitOwn waits until a standby has applied its own truncated transactions, and refuses one that

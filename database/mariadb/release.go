@@ -1,7 +1,9 @@
 package mariadb
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/solevip/solevip/database"
@@ -32,28 +34,22 @@ func (re *replication) releaseCommits(ctx context.Context, f facts) error {
 		return err
 	}
 	defer there.Close()
-	c, err := re.db.session(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	return mysqlbase.Until(ctx, func() (bool, error) { return c.releaseFirst(ctx, there, standby) })
+	return re.db.withSession(ctx, func(c *session) error {
+		return mysqlbase.Until(ctx, func() (bool, error) { return c.releaseFirst(ctx, there, standby) })
+	})
 }
 
 // releaseFirst releases the first waiting commit if the standby has it, and reports whether no
 // commit is overdue any more. KILL makes the commit succeed. It names the statement, because the
 // session may have moved on to its next commit.
 func (c *session) releaseFirst(ctx context.Context, there *session, standby database.Peer) (done bool, err error) {
-	f, err := c.facts(ctx)
-	if err != nil {
-		return true, err
-	}
+	f, err1 := c.facts(ctx)
 	// Read after the commit was seen to wait, or had ended, so it is part of this.
-	written, err := c.gtids(ctx, "@@global.gtid_binlog_pos")
-	if err != nil {
+	written, err2 := c.gtids(ctx, "@@global.gtid_binlog_pos")
+	if err := cmp.Or(err1, err2); err != nil {
 		return true, err
 	}
-	if ready, err := c.acknowledgesAlone(ctx, there, standby); !ready || err != nil {
+	if _, err := c.acknowledgesAlone(ctx, there, standby); err != nil && !(errors.Is(err, errOthersAcknowledge) && c.db.host.Replacing()) {
 		return false, err
 	}
 	r, err := there.replica(ctx)

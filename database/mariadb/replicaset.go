@@ -24,7 +24,6 @@ type replicaSet struct {
 	turn mysqlbase.Mutex // held during an identification, an eviction or an unlocking of accounts
 
 	mu         sync.Mutex
-	expected   database.Expected
 	standby    *database.Peer   // the one that enableSync proved, or that the ledger named last
 	identified identification   // changed only by the holder of the turn
 	logins     map[string]login // with which each member was last seen to acknowledge
@@ -49,13 +48,6 @@ func (rs *replicaSet) setStandby(standby *database.Peer) {
 	rs.standby = standby
 }
 
-// configured returns the members that the ledger names.
-func (rs *replicaSet) configured() []database.Peer {
-	rs.mu.Lock()
-	defer rs.mu.Unlock()
-	return rs.expected.Members
-}
-
 // lockedOut returns the lockouts that may keep a member out, or all of them.
 func (rs *replicaSet) lockedOut(all bool) []lockout {
 	rs.mu.Lock()
@@ -64,10 +56,8 @@ func (rs *replicaSet) lockedOut(all bool) []lockout {
 }
 
 func (rs *replicaSet) expect(e database.Expected) {
-	rs.mu.Lock()
-	defer rs.mu.Unlock()
-	if rs.expected = e; e.Partner != (database.Peer{}) {
-		rs.standby = &e.Partner
+	if rs.db.host.Expect(e); e.Partner != (database.Peer{}) {
+		rs.setStandby(&e.Partner)
 	}
 }
 
@@ -75,20 +65,32 @@ func (rs *replicaSet) expect(e database.Expected) {
 func (rs *replicaSet) members() []database.Peer {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	out := slices.Clone(rs.expected.Members)
+	out := slices.Clone(rs.db.host.Expected().Members)
 	if rs.standby != nil && !slices.Contains(out, *rs.standby) {
 		out = append(out, *rs.standby)
 	}
 	return out
 }
 
+func (rs *replicaSet) hostOf(member database.Peer) string {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	return rs.logins[member.Node].host
+}
+
+// intrudes reports whether the ledger names another standby, and this member can be shut out.
+func (rs *replicaSet) intrudes(a acknowledger) bool {
+	e := rs.db.host.Expected()
+	return len(e.MayAcknowledge) > 0 && e.Partner.Node != "" && a.Peer != e.Partner && !a.assumed && a.readers[0].host != rs.hostOf(e.Partner)
+}
+
 // awaitedStandby returns the member for which commits wait.
 func (rs *replicaSet) awaitedStandby(f facts) (database.Peer, bool) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	switch answer := rs.identified.verified(f); {
-	case rs.expected.Partner != (database.Peer{}):
-		return rs.expected.Partner, true
+	switch named, answer := rs.db.host.Expected().Partner, rs.identified.verified(f); {
+	case named != (database.Peer{}):
+		return named, true
 	case len(answer) == 1:
 		return answer[0].Peer, true
 	case rs.standby != nil:
@@ -116,7 +118,7 @@ func (rs *replicaSet) loadLockouts(ctx context.Context, c *session) error {
 }
 
 // answering is [database.State.Answering]. No member counts while a commit is stuck: the connection
-// of a replica whose machine lost power remains for minutes.
+// of a replica whose machine lost power remains for minutes. A nominee is not to blame for that.
 func (rs *replicaSet) answering(f facts) []netip.Addr {
 	var out []netip.Addr
 	if len(rs.members()) == 0 { // no member can be asked
@@ -128,8 +130,8 @@ func (rs *replicaSet) answering(f facts) []netip.Addr {
 	}
 	id := rs.current().in(f.process)
 	present := id.present(f)
-	if f.hasAckClient() && !f.stuck() {
-		for _, a := range present {
+	if f.hasAckClient() && (!f.stuck() || rs.db.host.Replacing()) {
+		for _, a := range slices.DeleteFunc(slices.Clone(present), rs.intrudes) {
 			out = append(out, a.Address.Addr().Unmap())
 		}
 	}
@@ -142,7 +144,7 @@ func (rs *replicaSet) answering(f facts) []netip.Addr {
 // describe adds the replicas that acknowledge, and the problems with foreign ones.
 func (rs *replicaSet) describe(out *database.State, f facts) {
 	out.Answering = rs.answering(f)
-	if n := len(out.Answering); n > 1 {
+	if n := len(out.Answering); n > 1 && (!rs.db.host.Replacing() || len(rs.current().eviction.failed) > 0) {
 		out.Problems = append(out.Problems, database.Problem{
 			Code:   problem.Stranger,
 			Text:   fmt.Sprintf("%d semi-sync replicas acknowledge commits, so the synchronous standby may not have the latest commit", n),
@@ -168,7 +170,7 @@ func (rs *replicaSet) acks(f facts) *dbstate.Acks {
 		Stuck:        f.stuck(),
 	}
 	// The count alone is enough: the replica may be gone before it is identified.
-	if out.Unidentified && (f.clients() > members || id.foreign && f.clients() > len(id.present(f))) {
+	if out.Unidentified && (f.clients() > members || id.foreign && f.clients() > len(id.present(f))) || slices.ContainsFunc(id.present(f), rs.intrudes) {
 		out.Foreign = "another replica"
 	}
 	return out

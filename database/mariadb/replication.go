@@ -34,12 +34,13 @@ func isOwnAccount(user string) bool { return user == memberAccount || user == my
 
 // admitMembers gives each other member its account while the password is in the table. A member
 // without one then uses the account for all replicas, so a failure is only logged.
-func (db *connections) admitMembers(ctx context.Context, members []database.Peer) {
+func (db *connections) admitMembers(ctx context.Context) {
+	members := db.host.Expected().Members
 	if len(members) == 0 {
 		return
 	}
-	admit := db.with(func(c *session, ctx context.Context) error { return c.admit(ctx, members) })
-	if err := admit(ctx); err != nil && !errors.Is(err, database.ErrNotSetUp) {
+	err := db.withSession(ctx, func(c *session) error { return c.admit(ctx, members) })
+	if err != nil && !errors.Is(err, database.ErrNotSetUp) {
 		db.o.Log.Info("per-member replication accounts not created; the members use "+mysqlbase.Account, "err", err)
 	}
 }

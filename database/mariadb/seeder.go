@@ -29,12 +29,11 @@ import (
 
 // seeder sends base backups, and replaces the data with one.
 type seeder struct {
-	o        *Options
-	host     *mysqlbase.Host
-	db       *connections
-	data     *dataDir
-	probe    *probe
-	replicas *replicaSet
+	o     *Options
+	host  *mysqlbase.Host
+	db    *connections
+	data  *dataDir
+	probe *probe
 }
 
 // header precedes a base backup.
@@ -57,7 +56,7 @@ func (se *seeder) send(ctx context.Context, to io.Writer) error {
 		return err
 	}
 	se.probe.forgetLogReset()
-	se.db.admitMembers(ctx, se.replicas.configured())
+	se.db.admitMembers(ctx)
 	out := &local.Framed{To: to}
 	h := header{row["version"], row["state"], row["at"], mysqlbase.SizeOf(row["datadir"]), readUpgradeNotes(row["datadir"])}
 	if err := json.NewEncoder(out).Encode(h); err != nil {
@@ -256,7 +255,7 @@ func (se *seeder) renew(ctx context.Context, server database.Server, from io.Rea
 }
 
 func (se *seeder) describe(ctx context.Context) (any, error) {
-	se.db.admitMembers(ctx, se.replicas.configured())
+	se.db.admitMembers(ctx)
 	row, err := mysqlbase.Once(ctx, se.host.Session, "SELECT @@global.gtid_binlog_state AS state, @@log_bin_index AS logs")
 	if err != nil {
 		return nil, err

@@ -31,6 +31,16 @@ func (re *replication) enableSync(ctx context.Context, standby database.Peer) er
 	members := append(slices.DeleteFunc(re.replicas.members(), func(p database.Peer) bool { return p == standby }), standby)
 	err = mysqlbase.Until(ctx, func() (bool, error) {
 		alone, err := c.acknowledgesAlone(ctx, there, standby)
+		if _, rivals := re.host.Rivals(); len(rivals) > 0 && (err == nil || errors.Is(err, errOthersAcknowledge)) {
+			if err := c.awaitNear(ctx, there, standby); err != nil { // a former standby acknowledges until then
+				return true, err
+			}
+			_, _ = c.releaseFirst(ctx, there, standby) // a waiting GRANT would block the next step
+			if err := re.shutOut(c, ctx); err != nil {
+				return true, err
+			}
+			alone, err = c.acknowledgesAlone(ctx, there, standby)
+		}
 		if err == nil || errors.Is(err, errOthersAcknowledge) {
 			if failed := re.replicas.turn.Do(ctx, func() error { return re.identifyAndEvict(ctx, members) }); failed != nil {
 				return false, errors.Join(err, failed)
@@ -111,21 +121,14 @@ var errOthersAcknowledge = errors.New("turn rpl_semi_sync_slave_enabled off on t
 // acknowledgesAlone reports whether the standby is connected to this server, and is the only
 // replica that acknowledges.
 func (c *session) acknowledgesAlone(ctx context.Context, there *session, standby database.Peer) (bool, error) {
-	r, err := there.replica(ctx)
-	if err != nil {
-		return true, err
-	}
-	self, err := c.Row(ctx, `SELECT @@global.server_id AS id, (SELECT variable_value FROM information_schema.global_status
+	r, err1 := there.replica(ctx)
+	self, err2 := c.Row(ctx, `SELECT @@global.server_id AS id, (SELECT variable_value FROM information_schema.global_status
 		WHERE variable_name = 'Rpl_semi_sync_master_clients') AS clients`)
-	if err != nil {
-		return true, err
-	}
-	answers, err := there.Row(ctx, "SELECT variable_value AS status FROM information_schema.global_status WHERE variable_name = 'Rpl_semi_sync_slave_status'")
-	if err != nil {
-		return true, err
-	}
+	answers, err3 := there.Row(ctx, "SELECT variable_value AS status FROM information_schema.global_status WHERE variable_name = 'Rpl_semi_sync_slave_status'")
 	n, _ := strconv.Atoi(self["clients"])
-	switch {
+	switch err := cmp.Or(err1, err2, err3); {
+	case err != nil:
+		return true, err
 	case r["slave_io_running"] != "Yes" || r["master_server_id"] != self["id"]:
 		return false, fmt.Errorf("standby %s isn't replicating from the primary: %s", standby.Node, r["last_io_error"])
 	case answers["status"] != "ON":
@@ -149,7 +152,7 @@ func (re *replication) commitMarker(ctx context.Context, release func() error) (
 	defer c.Close()
 	err = c.BeginMarker(ctx)
 	if err == nil {
-		err = meanwhile(stuckAfter, release, func() error { return c.Exec(ctx, "COMMIT") })
+		err = meanwhile(stuckAfter/10, release, func() error { return c.Exec(ctx, "COMMIT") })
 	}
 	if err != nil {
 		return nil, fmt.Errorf("test write for synchronous replication: %w", err)

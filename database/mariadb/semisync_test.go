@@ -34,7 +34,11 @@ func (l *link) cut() {
 	l.open = nil
 }
 
-func (n *node) link() *link {
+func (n *node) link() *link { return n.linkFrom("127.0.0.1") }
+
+// linkFrom arrives at the server from an address.
+func (n *node) linkFrom(address string) *link {
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(address)}}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must(n.t, err)
 	l := &link{peer: database.Peer{Node: n.name, Address: netip.MustParseAddrPort(listener.Addr().String())}}
@@ -45,7 +49,7 @@ func (n *node) link() *link {
 			if err != nil {
 				return
 			}
-			out, err := net.Dial("tcp", n.peer.Address.String())
+			out, err := dialer.Dial("tcp", n.peer.Address.String())
 			if err != nil {
 				in.Close()
 				continue

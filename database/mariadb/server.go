@@ -47,7 +47,7 @@ func New(o Options) (*Server, error) {
 	s.process = &process{o: &o, host: host, db: db, data: data, probe: s.probe}
 	s.role = &role{o: &o, host: host, db: db, data: data, probe: s.probe, replicas: replicas, sqlThread: thread, tasks: tasks}
 	s.replication = &replication{o: &o, host: host, db: db, data: data, optionFile: file, replicas: replicas, role: s.role, sqlThread: thread, tasks: tasks}
-	s.seeder = &seeder{o: &o, host: host, db: db, data: data, probe: s.probe, replicas: replicas}
+	s.seeder = &seeder{o: &o, host: host, db: db, data: data, probe: s.probe}
 	s.installer = &installer{o: &o, host: host, db: db, optionFile: file, replication: s.replication}
 	return s, nil
 }
@@ -154,7 +154,7 @@ func (s *Server) Follow(ctx context.Context, primary database.Peer, standby bool
 
 // Pair implements [database.Server].
 func (s *Server) Pair(ctx context.Context, standby database.Peer) error {
-	return s.replication.enableSync(ctx, standby)
+	return s.host.Pair(ctx, standby, s.replication.enableSync)
 }
 
 // Unpair implements [database.Server].

@@ -62,6 +62,9 @@ func (re *replication) upkeep(ctx context.Context, task dbstate.Task) error {
 		dbstate.ReleaseCommits: re.releaseCommits,
 		dbstate.UnlockAccounts: re.unlockShared,
 		dbstate.RecordEvents:   re.recordEvents,
+		dbstate.LetMembersIn: func(ctx context.Context, _ facts) error {
+			return re.db.withSession(ctx, func(c *session) error { return re.host.LetIn(ctx, c.Session, false) })
+		},
 	}[task]
 	if perform == nil {
 		return errors.ErrUnsupported

@@ -2,6 +2,7 @@ package mysql
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"os"
 	"slices"
@@ -54,7 +55,7 @@ func (i *installer) endSemiSync(ctx context.Context) error {
 			}
 			off = []string{"STOP REPLICA IO_THREAD FOR CHANNEL ''", off[0], "START REPLICA IO_THREAD FOR CHANNEL ''"}
 		}
-		return c.DoUninterrupted(ctx, append(off, "SET GLOBAL rpl_semi_sync_source_timeout = DEFAULT")...)
+		return errors.Join(i.host.LetIn(ctx, c.Session, true), c.DoUninterrupted(ctx, append(off, "SET GLOBAL rpl_semi_sync_source_timeout = DEFAULT")...))
 	})
 }
 

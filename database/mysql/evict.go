@@ -80,6 +80,21 @@ func (r *replication) disconnect(ctx context.Context, c session, f facts, foreig
 	return nil
 }
 
+// shutOut keeps the standby's rivals from acknowledging.
+func (r *replication) shutOut(ctx context.Context, c session) error {
+	if _, rivals := r.host.Rivals(); len(rivals) == 0 {
+		return nil
+	}
+	readers, err1 := r.host.ShutOut(ctx, c.Session, func(m database.Peer) string { return r.replicas.identityOf(m).host })
+	acks, err2 := c.acknowledgers(ctx)
+	for _, a := range acks {
+		if err2 == nil && slices.Contains(readers, a.session) {
+			err2 = c.End(ctx, a.session)
+		}
+	}
+	return errors.Join(err1, err2)
+}
+
 // displace connects with a replica's UUID for a moment.
 func (r *replication) displace(ctx context.Context, f facts, uuid string) error {
 	end, err := r.db.logEnd(ctx, f)

@@ -25,6 +25,10 @@ func (r *replication) follow(ctx context.Context, primary database.Peer, standby
 				return err
 			}
 		}
+		// The primary may refuse the login until this server has stopped acknowledging.
+		if err := errors.Join(c.setAcknowledging(ctx, f, standby && f.on("rpl_semi_sync_replica_enabled")), r.host.LetIn(ctx, c.Session, true)); err != nil {
+			return err
+		}
 		there, err := r.db.remote(ctx, c, primary)
 		if err != nil {
 			return err
@@ -113,11 +117,8 @@ func (r *replication) changeSource(ctx context.Context, c, there session, f fact
 // startReplica starts what is stopped, and waits for the connection. The receiver says whether it
 // acknowledges when it connects, so it is restarted when that changes.
 func (r *replication) startReplica(ctx context.Context, c session, f facts, standby bool) error {
-	if f.on("rpl_semi_sync_replica_enabled") != standby {
-		err := c.Do(ctx, "STOP REPLICA IO_THREAD FOR CHANNEL ''", "SET GLOBAL rpl_semi_sync_replica_enabled = "+mysqlbase.OnOff(standby))
-		if err != nil {
-			return err
-		}
+	if err := c.setAcknowledging(ctx, f, standby); err != nil {
+		return err
 	}
 	if err := c.Exec(ctx, "START REPLICA FOR CHANNEL ''"); err != nil {
 		return err
@@ -137,4 +138,12 @@ func (r *replication) startReplica(ctx context.Context, c session, f facts, stan
 		}
 		return status["replica_io_running"] == "No", fmt.Errorf("the replica isn't connected to the primary: %s", status["last_io_error"])
 	})
+}
+
+// setAcknowledging leaves the receiver stopped if it changes the setting.
+func (c session) setAcknowledging(ctx context.Context, f facts, on bool) error {
+	if f.on("rpl_semi_sync_replica_enabled") == on {
+		return nil
+	}
+	return c.Do(ctx, "STOP REPLICA IO_THREAD FOR CHANNEL ''", "SET GLOBAL rpl_semi_sync_replica_enabled = "+mysqlbase.OnOff(on))
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -65,7 +66,6 @@ type replicas struct {
 	db connections
 
 	mu        sync.Mutex
-	expected  database.Expected
 	known     map[database.Peer]identity // as each member's server reported at its configured address
 	evicted   acknowledger               // the latest
 	evictedAt time.Time
@@ -78,9 +78,12 @@ type replicas struct {
 }
 
 func (r *replicas) expect(e database.Expected) {
+	r.db.host.Expect(e)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.expected = e
+	if len(e.MayAcknowledge) > 0 { // the others may be rebuilt before they are nominated
+		maps.DeleteFunc(r.known, func(m database.Peer, _ identity) bool { return m != e.Partner && !slices.Contains(e.MayAcknowledge, m) })
+	}
 }
 
 func (r *replicas) learn(member database.Peer, is identity) {
@@ -95,27 +98,23 @@ func (r *replicas) learn(member database.Peer, is identity) {
 	}
 }
 
-func (r *replicas) knows(member database.Peer, as identity) bool {
+func (r *replicas) identityOf(member database.Peer) identity {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.known[member] == as
+	return r.known[member]
 }
 
 // entitled returns the members that may acknowledge: the standby, or all while the ledger names
 // none. It is empty until [Server.Expect] is called.
 func (r *replicas) entitled() []database.Peer {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.expected.Partner != (database.Peer{}) {
-		return []database.Peer{r.expected.Partner}
+	if standby := r.db.host.Expected().Partner; standby != (database.Peer{}) {
+		return []database.Peer{standby}
 	}
-	return r.expected.Members
+	return r.db.host.Expected().Members
 }
 
 func (r *replicas) member(at netip.AddrPort) (database.Peer, bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, m := range r.expected.Members {
+	for _, m := range r.db.host.Expected().Members {
 		if m.Address == at {
 			return m, true
 		}
@@ -127,6 +126,7 @@ func (r *replicas) member(at netip.AddrPort) (database.Peer, bool) {
 type ackSources struct {
 	answering  []netip.Addr   // see [database.State.Answering]
 	foreign    []acknowledger // these must not acknowledge
+	replacing  bool           // several members may acknowledge
 	unverified bool           // one of them was not identified by a member's own server
 }
 
@@ -169,7 +169,9 @@ func (r *replicas) sole(acks []acknowledger) (database.Peer, bool) {
 // list reads and classifies the connections that acknowledge now.
 func (r *replicas) list(ctx context.Context, c session) (ackSources, error) {
 	acks, err := c.acknowledgers(ctx)
-	return r.classify(acks, r.entitled()), err
+	who := r.classify(acks, r.entitled())
+	who.replacing = r.db.host.Replacing()
+	return who, err
 }
 
 // queryTime is how long a member's server has to confirm that it has received everything.
@@ -230,7 +232,7 @@ func (r *replicas) identify(ctx context.Context, c, there session, member databa
 		return errNotAcknowledging
 	}
 	// A member with a hung connection doesn't learn that it was displaced, but receives nothing.
-	if !r.knows(member, acks[i].identity) && acks[i].at.Unmap() != member.Address.Addr() {
+	if r.identityOf(member) != acks[i].identity && acks[i].at.Unmap() != member.Address.Addr() {
 		if err := c.awaitProgress(ctx, there, status["retrieved_gtid_set"]); err != nil {
 			return err
 		}

@@ -91,7 +91,7 @@ func (p *probe) check(ctx context.Context) database.State {
 	state := whole.state()
 	state.Backup, state.Log = whole.backup, p.logPosition(whole)
 	state.Tables = p.host.Tables(&p.lane, f.process, nil) // [seeder.refuseLoad] finds a loader
-	if !stuck {                                           // the connection of a replica whose machine lost its power stays for minutes
+	if !stuck || whole.replacing {                        // the connection of a replica whose machine lost its power stays for minutes
 		state.Answering = whole.answering
 	}
 	if len(whole.foreign) < len(was.foreign) {
@@ -99,7 +99,7 @@ func (p *probe) check(ctx context.Context) database.State {
 	}
 	if state.Writable {
 		state.Stall = p.host.Stall(mysqlbase.Activity{Threads: whole.threads, Commits: state.Commits, LogIndex: f.set["log_bin_index"], FullDisk: p.host.FullDisk(f.set)})
-		state.Acks, state.Due = p.acks(was, whole, stuck), whole.due(stuck)
+		state.Acks, state.Due = p.acks(was, whole, stuck), append(whole.due(stuck), p.host.LetInDue()...)
 	}
 	switch {
 	case !state.Waits || !state.Writable:

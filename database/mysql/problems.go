@@ -169,7 +169,7 @@ func (f facts) problems() (out []database.Problem) {
 		{len(f.unpersisted) > 0, problem.UnsafeSetting, warns, false,
 			"after a restart the server would be writable, or start replicating before solevip has checked it", strings.Join(f.unpersisted, "; ")},
 		{f.waits() && len(f.foreign) > 0, problem.Stranger, noted, false, "a replica other than the synchronous standby may be acknowledging commits", ""},
-		{len(f.answering) > 1, problem.Stranger, warns, false,
+		{len(f.answering) > 1 && !f.replacing, problem.Stranger, warns, false,
 			"several semi-sync replicas acknowledge commits, so the synchronous standby may not have the latest commit",
 			"on all replicas but the synchronous standby: SET PERSIST rpl_semi_sync_replica_enabled = OFF; STOP REPLICA IO_THREAD; START REPLICA IO_THREAD"},
 		{len(channels) > 0, problem.OtherSource, either(running && f.isReplica(), breaks, warns), false,

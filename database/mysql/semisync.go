@@ -29,8 +29,9 @@ func (r *replication) enableSync(ctx context.Context, standby database.Peer) err
 
 func (r *replication) synchronize(ctx context.Context, c, there session, f facts, standby database.Peer) error {
 	var approach poll.Approach
+	_, rivals := r.host.Rivals() // a former standby acknowledges until this one is near
 	err := mysqlbase.Until(ctx, func() (bool, error) {
-		if done, err := r.acknowledgesAlone(ctx, c, there, f, standby); err != nil {
+		if done, err := r.acknowledgesAlone(ctx, c, there, f, standby, rivals...); err != nil {
 			return done, err
 		}
 		began := time.Now()
@@ -40,7 +41,7 @@ func (r *replication) synchronize(ctx context.Context, c, there session, f facts
 		if !approach.Close(time.Since(began)) {
 			return false, errors.New("replication is still far behind")
 		}
-		return true, nil
+		return true, r.shutOut(ctx, c)
 	})
 	if err != nil {
 		return err
@@ -66,29 +67,23 @@ func (r *replication) synchronize(ctx context.Context, c, there session, f facts
 
 // acknowledgesAlone fails unless the standby replicates from this server, and no foreign replica
 // acknowledges. It evicts those. It returns false with an error that may be temporary.
-func (r *replication) acknowledgesAlone(ctx context.Context, c, there session, f facts, standby database.Peer) (done bool, err error) {
-	err = r.evicting.Do(ctx, func() (err error) { // the Evict task must not take the standby for foreign meanwhile
-		done, err = r.identifyAndEvict(ctx, c, there, f, standby)
-		return err
+func (r *replication) acknowledgesAlone(ctx context.Context, c, there session, f facts, standby database.Peer, tolerated ...database.Peer) (done bool, err error) {
+	err = r.evicting.Do(ctx, func() error { // the Evict task must not take the standby for foreign meanwhile
+		if err := r.replicas.identify(ctx, c, there, standby); err != nil {
+			done = !errors.Is(err, errNotReceiving) && !errors.Is(err, errNotAcknowledging)
+			return err
+		}
+		acks, err := c.acknowledgers(ctx)
+		foreign := r.replicas.classify(acks, append(tolerated, standby)).foreign
+		if err == nil && len(r.replicas.entitled()) > 0 {
+			err = r.disconnect(ctx, c, f, foreign)
+		}
+		if done = err != nil || len(foreign) == 0; done {
+			return err
+		}
+		return fmt.Errorf("%s acknowledges commits, but only the synchronous standby may: turn rpl_semi_sync_replica_enabled off there", foreign[0])
 	})
 	return done, err
-}
-
-func (r *replication) identifyAndEvict(ctx context.Context, c, there session, f facts, standby database.Peer) (bool, error) {
-	if err := r.replicas.identify(ctx, c, there, standby); err != nil {
-		return !errors.Is(err, errNotReceiving) && !errors.Is(err, errNotAcknowledging), err
-	}
-	acks, err := c.acknowledgers(ctx)
-	foreign := r.replicas.classify(acks, []database.Peer{standby}).foreign
-	if err != nil || len(foreign) == 0 {
-		return true, err
-	}
-	if len(r.replicas.entitled()) > 0 {
-		if err := r.disconnect(ctx, c, f, foreign); err != nil {
-			return true, err
-		}
-	}
-	return false, fmt.Errorf("%s acknowledges commits, but only the synchronous standby may: turn rpl_semi_sync_replica_enabled off there", foreign[0])
 }
 
 // awaitReceived returns when a replica has received all that is logged here now.

@@ -308,7 +308,11 @@ func (l *link) heal() {
 	l.from.Store(math.MaxInt64)
 }
 
-func (n *node) link() *link {
+func (n *node) link() *link { return n.linkFrom("127.0.0.1") }
+
+// linkFrom arrives at the server from an address.
+func (n *node) linkFrom(address string) *link {
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(address)}}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must(n.t, err)
 	n.t.Cleanup(func() { listener.Close() })
@@ -316,7 +320,7 @@ func (n *node) link() *link {
 	l.heal()
 	go func() {
 		for in, err := listener.Accept(); err == nil; in, err = listener.Accept() {
-			out, err := net.Dial("tcp", n.peer.Address.String())
+			out, err := dialer.Dial("tcp", n.peer.Address.String())
 			if err != nil {
 				in.Close()
 				continue

@@ -32,6 +32,9 @@ func (r *replication) upkeep(ctx context.Context, task dbstate.Task) error {
 		dbstate.ReleaseHeartbeat: r.releaseHeartbeat,
 		dbstate.RecordEvents:     r.recordEvents,
 		dbstate.AcceptOffers:     r.acceptOffers,
+		dbstate.LetMembersIn: func(ctx context.Context) error {
+			return r.db.with(ctx, func(c session, _ facts) error { return r.host.LetIn(ctx, c.Session, false) })
+		},
 	}[task]
 	if !supported {
 		return errors.ErrUnsupported

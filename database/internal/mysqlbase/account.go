@@ -8,7 +8,6 @@ import (
 	"os"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/go-sql-driver/mysql"
 
@@ -125,7 +124,7 @@ func (h *Host) postponed(ctx context.Context, c *Session) error {
 	rows, err := c.Rows(ctx, "SELECT host FROM information_schema.processlist WHERE user = ? AND command LIKE 'Binlog Dump%'", Account)
 	var hosts []string
 	for _, r := range rows {
-		hosts = append(hosts, r["host"][:max(0, strings.LastIndex(r["host"], ":"))])
+		hosts = append(hosts, HostOf(r))
 	}
 	return cmp.Or(err, h.accounts.Obstacle(ctx, hosts))
 }
@@ -239,7 +238,7 @@ func (h *Host) Verifies() bool { return h.accounts.TLS().Mode == account.VerifyF
 // RemoteAs is a connection to another node's server, with any account.
 func (h *Host) RemoteAs(ctx context.Context, user, password string, peer database.Peer) (*Session, error) {
 	config := mysql.NewConfig()
-	config.User, config.Passwd, config.Net, config.Addr = user, password, "tcp", peer.Address.String()
+	config.User, config.Passwd, config.Net, config.Addr, config.DBName = user, password, "tcp", peer.Address.String(), daemonSchema
 	tls, err := h.accounts.TLS().Config(peer.Address.Addr())
 	if err != nil {
 		return nil, err

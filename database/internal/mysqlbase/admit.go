@@ -39,9 +39,10 @@ func (k Kind) mark(secret account.Secret) (column, value string) {
 type mismatch struct {
 	account.Standing
 	secret  account.Secret
-	missing []string // hosts
-	spare   []string // accounts
-	require string   // what new ones demand of TLS: as much as the operator gave any other
+	missing []string          // hosts
+	spare   []string          // accounts
+	locks   map[string]string // by host: the clause that keeps a member shut out
+	require string            // what new ones demand of TLS: as much as the operator gave any other
 }
 
 func (h *Host) compareAccounts(ctx context.Context, c *Session) (m mismatch, err error) {
@@ -50,7 +51,7 @@ func (h *Host) compareAccounts(ctx context.Context, c *Session) (m mismatch, err
 		return m, err
 	}
 	column, mark := h.kind.mark(m.secret)
-	rows, err := c.Rows(ctx, "SELECT user, host, ssl_type, repl_slave_priv, "+column+" AS mark FROM mysql.user WHERE user IN (?, ?)", h.kind.Member, Account)
+	rows, err := c.Rows(ctx, "SELECT user, host, ssl_type, repl_slave_priv, max_updates, "+column+" AS mark FROM mysql.user WHERE user IN (?, ?)", h.kind.Member, Account)
 	for _, at := range h.accounts.Addresses() {
 		m.missing = append(m.missing, at.String())
 	}
@@ -58,7 +59,11 @@ func (h *Host) compareAccounts(ctx context.Context, c *Session) (m mismatch, err
 	if required {
 		m.require = " REQUIRE SSL"
 	}
+	m.locks = map[string]string{}
 	for _, r := range rows {
+		if tag, _ := strconv.Atoi(r["max_updates"]); tag >= leastTag {
+			m.locks[r["host"]] = fmt.Sprintf(lockWith, r["max_updates"])
+		}
 		ours := r["user"] == h.kind.Member && r["mark"] != ""
 		switch place := r["user"] == h.kind.Member && slices.Contains(wanted, r["host"]); {
 		case !place && (ours || r["user"] == Account): // the latter has the table's password
@@ -85,17 +90,21 @@ func (h *Host) Accept(ctx context.Context, c *Session, inStep bool) error {
 	if err != nil || !m.Differs {
 		return err
 	}
+	return h.changeUnlogged(ctx, c, inStep, func() error { return h.changeAccounts(ctx, c, m) })
+}
+
+func (h *Host) changeUnlogged(ctx context.Context, c *Session, inStep bool, change func() error) error {
 	guarded, err := c.Row(ctx, "SHOW GLOBAL VARIABLES LIKE 'super_read_only'")
 	if err != nil {
 		return err
 	}
 	if guarded["value"] != "ON" || !inStep {
-		return h.changeAccounts(ctx, c, m)
+		return c.Discreetly(ctx, change)
 	}
 	if err := c.Exec(ctx, "SET GLOBAL super_read_only = OFF"); err != nil {
 		return err
 	}
-	err = h.changeAccounts(ctx, c, m)
+	err = c.Discreetly(ctx, change)
 	ctx, cancel := Soon(context.WithoutCancel(ctx), 3*time.Second)
 	defer cancel()
 	return errors.Join(err, Until(ctx, func() (bool, error) { // the applier may hold a lock
@@ -105,25 +114,23 @@ func (h *Host) Accept(ctx context.Context, c *Session, inStep bool) error {
 }
 
 func (h *Host) changeAccounts(ctx context.Context, c *Session, m mismatch) error {
-	return c.Discreetly(ctx, func() error {
-		for _, host := range m.missing {
-			if err := h.createMember(ctx, c, who(h.kind.Member, host), m); err != nil {
-				return err
-			}
+	for _, host := range m.missing {
+		if err := h.createMember(ctx, c, who(h.kind.Member, host), m.locks[host], m); err != nil {
+			return err
 		}
-		for _, spare := range m.spare {
-			if err := c.Exec(ctx, "DROP USER IF EXISTS "+spare); err != nil {
-				return err
-			}
+	}
+	for _, spare := range m.spare {
+		if err := c.Exec(ctx, "DROP USER IF EXISTS "+spare); err != nil {
+			return err
 		}
-		return nil
-	})
+	}
+	return nil
 }
 
-func (h *Host) createMember(ctx context.Context, c *Session, who string, m mismatch) (err error) {
+func (h *Host) createMember(ctx context.Context, c *Session, who, lock string, m mismatch) (err error) {
 	_, mark := h.kind.mark(m.secret)
 	create := func(identified, more string) error {
-		return c.Do(ctx, "DROP USER IF EXISTS "+who, "CREATE USER "+who+" IDENTIFIED BY "+identified+m.require+" PASSWORD EXPIRE NEVER"+more,
+		return c.Do(ctx, "DROP USER IF EXISTS "+who, "CREATE USER "+who+" IDENTIFIED BY "+identified+m.require+lock+" PASSWORD EXPIRE NEVER"+more,
 			"GRANT "+h.kind.Privileges+" ON *.* TO "+who)
 	}
 	if !h.kind.TakesHashes {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strconv"
@@ -117,4 +118,31 @@ func (c *Session) Kill(ctx context.Context, id string) error {
 		return err
 	}
 	return nil
+}
+
+// HostOf cuts the port off a session's host. The server writes IPv6 without brackets.
+func HostOf(thread map[string]string) string {
+	return cmp.Or(thread["host"][:max(0, strings.LastIndexByte(thread["host"], ':'))], thread["host"])
+}
+
+// Resolve returns the addresses of such a host, or none.
+func Resolve(ctx context.Context, host string) []netip.Addr {
+	ctx, cancel := Soon(ctx, 700*time.Millisecond)
+	defer cancel()
+	all, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	for i := range all {
+		all[i] = all[i].Unmap()
+	}
+	return all
+}
+
+// End kills a session, and waits until it is gone.
+func (c *Session) End(ctx context.Context, id string) error {
+	if err := c.Kill(ctx, id); err != nil {
+		return err
+	}
+	return Until(ctx, func() (bool, error) {
+		row, err := c.Row(ctx, "SELECT id FROM information_schema.processlist WHERE id = "+id)
+		return err != nil || row == nil, err
+	})
 }

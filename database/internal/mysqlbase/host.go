@@ -56,6 +56,7 @@ type Kind struct {
 
 // Host is the process of a server on this machine, and the connections to it.
 type Host struct {
+	roster
 	kind    Kind
 	o       *Options
 	kept    *kept

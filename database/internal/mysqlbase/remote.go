@@ -129,6 +129,10 @@ func (h *Host) knock(ctx, caller context.Context, peer database.Peer, config *my
 	began := time.Now()
 	for tries, asks := 0, true; ; tries++ {
 		l, err = h.connect(ctx, config)
+		locked := Is(err, errLockedMariaDB) || Is(err, errLockedMySQL) // until the primary lets this member in
+		if locked && time.Since(began) < knockTime && poll.Sleep(caller, 100*time.Millisecond) {
+			continue
+		}
 		if !IsFull(err) || caller.Err() != nil || time.Since(began) > knockTime {
 			return l, tries > 0 || time.Since(began) > hardLogin, err
 		}

@@ -57,6 +57,8 @@ const (
 const (
 	// UnlockAccounts undoes the evictions that may also keep a member out.
 	UnlockAccounts Task = "unlock-accounts"
+	// LetMembersIn unlocks the accounts of members that were shut out when a standby was added.
+	LetMembersIn Task = "let-members-in"
 	// RecordEvents records which scheduled events the primary runs.
 	RecordEvents Task = "record-events"
 	// AcceptOffers takes over the harmless errant transactions that a replica has offered.

@@ -1,0 +1,155 @@
+package mysqlbase
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"hash/crc32"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
+)
+
+// The server accepts any replica's acknowledgement, and a former standby reconnects by itself. So
+// the primary locks that member's accounts, outside the binary log. The same statement sets a tag that
+// identifies the member, so a new daemon or a copy of the data knows which locks are solevip's. The
+// tag is a limit on updates: both servers store one, and these accounts update nothing.
+const (
+	leastTag = 1 << 30
+	lockWith = " WITH MAX_UPDATES_PER_HOUR %s ACCOUNT LOCK"
+
+	errLockedMariaDB, errLockedMySQL = 4151, 3118
+	// daemonSchema distinguishes a daemon's sessions on another server from those of its replica.
+	daemonSchema = "information_schema"
+	ledgerTime   = 10 * time.Second // how long the ledger may take to name a proved standby
+)
+
+func tagOf(m database.Peer) string {
+	return fmt.Sprint(leastTag + crc32.ChecksumIEEE([]byte(m.Node))%leastTag)
+}
+
+// roster knows which members may acknowledge.
+type roster struct {
+	expected atomic.Pointer[database.Expected]
+	nominee  atomic.Pointer[database.Peer] // from the start of its proof until the ledger names it
+	settled  atomic.Value                  // the server process and the rivals with which [Host.LetIn] last succeeded
+}
+
+// Expect takes what the ledger says.
+func (r *roster) Expect(e database.Expected) {
+	r.expected.Store(&e)
+	if nominee := r.nominee.Load(); nominee != nil && *nominee == e.Partner {
+		r.nominee.CompareAndSwap(nominee, nil)
+	}
+}
+
+// Expected returns that. The caller must not change it.
+func (r *roster) Expected() *database.Expected {
+	return cmp.Or(r.expected.Load(), new(database.Expected))
+}
+
+// Replacing reports whether several members may acknowledge, because the ledger names no standby.
+func (r *roster) Replacing() bool {
+	e := r.Expected()
+	return e.Partner.Node == "" && len(e.MayAcknowledge) > 0
+}
+
+// Rivals returns the standby or nominee, if there is one, and the others that may acknowledge beside it.
+func (r *roster) Rivals() (standby database.Peer, rivals []database.Peer) {
+	standby = *cmp.Or(r.nominee.Load(), &r.Expected().Partner)
+	return standby, slices.DeleteFunc(slices.Clone(r.Expected().MayAcknowledge), func(m database.Peer) bool { return m == standby || standby.Node == "" })
+}
+
+// Pair runs a nominee's proof, which must call [Host.ShutOut] if there are rivals.
+func (r *roster) Pair(ctx context.Context, nominee database.Peer, prove func(context.Context, database.Peer) error) error {
+	r.nominee.Store(&nominee)
+	if err := prove(ctx, nominee); err != nil || nominee == r.Expected().Partner {
+		r.nominee.Store(nil)
+		return err
+	}
+	time.AfterFunc(ledgerTime, func() { r.nominee.CompareAndSwap(&nominee, nil) })
+	return nil
+}
+
+// ShutOut locks the rivals' accounts, except at an address that the standby uses too, and ends their
+// sessions that could still request the log. It returns those that read it: the caller ends the ones
+// that acknowledge. Seen returns the host from which a member last acknowledged, or "".
+func (h *Host) ShutOut(ctx context.Context, c *Session, seen func(database.Peer) string) (readers []string, err error) {
+	h.accepting.Lock()
+	defer h.accepting.Unlock()
+	h.settled.Store("")
+	tabled, err := c.Password(ctx)
+	if err != nil {
+		return nil, err
+	}
+	addresses := func(m database.Peer) []netip.Addr { return append(h.accounts.AddressesOf(m), Resolve(ctx, seen(m))...) }
+	standby, rivals := h.Rivals()
+	var statements []string
+	locked, spared := map[netip.Addr]bool{}, addresses(standby)
+	for _, m := range rivals {
+		for _, at := range addresses(m) {
+			if locked[at] || slices.Contains(spared, at) {
+				continue
+			}
+			locked[at] = true
+			lock := fmt.Sprintf(lockWith, tagOf(m))
+			if open := who(Account, at.String()); tabled != "" { // an account without privileges hides the one for all hosts
+				statements = append(statements, "CREATE USER IF NOT EXISTS "+open+" IDENTIFIED BY "+Quote(tabled)+lock, "ALTER USER "+open+lock)
+			}
+			statements = append(statements, "ALTER USER IF EXISTS "+who(h.kind.Member, at.String())+lock)
+		}
+	}
+	if err := c.Discreetly(ctx, func() error { return c.Do(ctx, statements...) }); err != nil {
+		return nil, fmt.Errorf("lock the other members' replication accounts: %w", err)
+	}
+	sessions, err := c.Rows(ctx, "SHOW PROCESSLIST")
+	for _, s := range sessions {
+		switch {
+		case err != nil || s["user"] != Account && s["user"] != h.kind.Member || s["db"] == daemonSchema:
+		case !slices.ContainsFunc(Resolve(ctx, HostOf(s)), func(at netip.Addr) bool { return locked[at] }):
+		case strings.HasPrefix(s["command"], "Binlog Dump"):
+			readers = append(readers, s["id"])
+		default:
+			err = c.End(ctx, s["id"])
+		}
+	}
+	return readers, err
+}
+
+// LetInDue returns the task that calls [Host.LetIn], if that may have work to do.
+func (h *Host) LetInDue() []dbstate.Task {
+	if _, rivals := h.Rivals(); h.settled.Load() == fmt.Sprint(h.Find(), rivals) {
+		return nil
+	}
+	return []dbstate.Task{dbstate.LetMembersIn}
+}
+
+// LetIn unlocks the accounts of the members that are no longer rivals. Only a step may ask for all.
+func (h *Host) LetIn(ctx context.Context, c *Session, all bool) error {
+	h.accepting.Lock()
+	defer h.accepting.Unlock()
+	_, rivals := h.Rivals()
+	locked, err := c.Rows(ctx, "SELECT user, host, repl_slave_priv, max_updates FROM mysql.user WHERE user IN (?, ?) AND max_updates >= ? ORDER BY user", h.kind.Member, Account, leastTag)
+	var statements []string
+	for _, a := range locked {
+		switch name := who(a["user"], a["host"]); {
+		case !all && slices.ContainsFunc(rivals, func(m database.Peer) bool { return tagOf(m) == a["max_updates"] }):
+		case a["repl_slave_priv"] == "Y":
+			statements = append(statements, "ALTER USER "+name+" WITH MAX_UPDATES_PER_HOUR 0 ACCOUNT UNLOCK")
+		default:
+			statements = append(statements, "DROP USER "+name)
+		}
+	}
+	if len(statements) > 0 {
+		err = h.changeUnlogged(ctx, c, all, func() error { return c.Do(ctx, statements...) })
+	}
+	if err == nil {
+		h.settled.Store(fmt.Sprint(h.Find(), rivals))
+	}
+	return err
+}

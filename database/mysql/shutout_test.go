@@ -1,0 +1,116 @@
+//go:build linux
+
+package mysql
+
+import (
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/test/tier"
+)
+
+// The members connect from other addresses than their configured ones, with the account for all hosts.
+func TestFormerStandbyIsShutOut(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	a, b, c := newServer(t, ""), newServer(t, ""), newServer(t, "")
+	ctx := a.ctx
+	fromB, fromC := a.linkFrom("127.0.0.2").peer, a.linkFrom("127.0.0.3").peer
+	both := []database.Peer{b.peer, c.peer}
+	expect := func(standby database.Peer, may ...database.Peer) {
+		a.Expect(database.Expected{Partner: standby, Members: both, MayAcknowledge: may})
+	}
+	answering := func(count int) {
+		t.Helper()
+		a.await("the right members acknowledge", func() bool {
+			s := a.look()
+			if slices.ContainsFunc(s.Problems, func(p database.Problem) bool { return p.Breaks || p.Warns && p.Code == problem.Stranger }) {
+				t.Fatalf("%+v", s.Problems)
+			}
+			return len(s.Answering) == count && s.Unsure == ""
+		})
+	}
+	refused := func(n *node) {
+		t.Helper()
+		n.await("its login is refused", func() bool {
+			a.look()
+			return slices.ContainsFunc(n.look().Problems, func(p database.Problem) bool { return strings.Contains(p.Text, "is locked") })
+		})
+	}
+	locked := func(n *node, want string) {
+		t.Helper()
+		if got := n.get("SELECT GROUP_CONCAT(DISTINCT host) FROM mysql.user WHERE max_updates > 0"); got != want {
+			t.Fatalf("%s has locked %q, want %q", n.peer.Node, got, want)
+		}
+	}
+	expect(database.Peer{}, both...)
+	must(t, a.Open(ctx, false))
+	must(t, b.Follow(ctx, fromB, true))
+	must(t, c.Follow(ctx, fromC, false))
+	must(t, a.Pair(ctx, b.peer))
+	expect(b.peer, b.peer)
+	answering(1)
+
+	t.Log("the standby freezes, and commits wait")
+	frozen := b.host.Find()
+	must(t, frozen.Signal(syscall.SIGSTOP))
+	b.await("it is frozen", func() bool { return !b.Look(ctx).Up })
+	ordered := a.order(1)
+	a.await("commits are stuck", func() bool { return len(a.look().Answering) == 0 })
+	expect(database.Peer{}, both...)
+	must(t, c.Follow(ctx, fromC, true))
+	answering(2)
+	began := time.Now()
+	must(t, a.Pair(ctx, c.peer))
+	t.Log("the proof took", time.Since(began))
+	must(t, <-ordered)
+	must(t, a.Upkeep(ctx, dbstate.LetMembersIn)) // the ledger has yet to name the standby
+	locked(a, "127.0.0.2")
+
+	t.Log("a new daemon keeps it out")
+	a.upkeep.Stop()
+	a.Stop()
+	reloaded, failed := New(*a.o)
+	must(t, failed)
+	a.Server, a.db = reloaded, reloaded.probe.db
+	expect(c.peer, both...)
+	must(t, a.Upkeep(ctx, dbstate.LetMembersIn))
+	must(t, frozen.Signal(syscall.SIGCONT))
+	refused(b)
+	answering(1)
+	locked(c, "")
+
+	t.Log("it is let in as an asynchronous replica")
+	followed := make(chan error, 1)
+	go func() { followed <- b.Follow(ctx, fromB, false) }()
+	b.await("it no longer acknowledges", func() bool { return !b.look().Acknowledges })
+	expect(c.peer, c.peer)
+	a.await("it follows", func() bool { a.look(); return len(followed) > 0 })
+	must(t, <-followed)
+	locked(a, "")
+
+	t.Log("without a standby in the ledger, both acknowledge")
+	expect(database.Peer{}, both...)
+	a.await("all are let in", func() bool { return !slices.Contains(a.look().Due, dbstate.LetMembersIn) })
+	must(t, b.Follow(ctx, fromB, true))
+	answering(2)
+	_, err := a.CommitHeartbeat(ctx, database.Heartbeat{Data: "shop", Number: 1})
+	must(t, err)
+	must(t, a.Pair(ctx, b.peer))
+	expect(b.peer, both...)
+	refused(c)
+
+	t.Log("a former primary keeps no lock")
+	must(t, a.Close(ctx, true))
+	_, err = b.Complete(ctx)
+	must(t, err)
+	must(t, b.Open(ctx, false))
+	must(t, a.Follow(ctx, b.peer, true))
+	locked(a, "")
+}
