@@ -67,6 +67,8 @@ func (d *statements) Upkeep(ctx context.Context, task dbstate.Task) error {
 		switch {
 		case !s.writable:
 			return true, errClosed
+		case task == dbstate.LetMembersIn:
+			d.letIn()
 		case task == dbstate.Evict:
 			if s.evict(); s.suffersFrom(stranger) {
 				return true, errors.New("the foreign replica connects again")

@@ -27,16 +27,13 @@ const (
 	olderSnapshot                    // the same, and they have the same id
 	emptyDisk
 	blunderKinds
-	// formerPartner is nobody's blunder, and is judged like a stranger: a partner that was out of
-	// reach when it was replaced is back, and acknowledges until its daemon ends that.
-	formerPartner = blunderKinds
 )
 
 func (k blunderKind) String() string {
 	return [...]string{
 		"the log is off", "the log is off, unseen", "the wait is off", "a stranger acknowledges", "a timid stranger acknowledges",
 		"a client reads the log", "a filter leaves writes out", "a setting is lax", "a lock stops the applier", "a hand-made replica",
-		"an older backup", "an older snapshot", "an empty disk", "a former partner acknowledges",
+		"an older backup", "an older snapshot", "an empty disk",
 	}[k]
 }
 
@@ -120,37 +117,12 @@ func (s *Server) excuse(id int, kinds ...blunderKind) {
 	}
 }
 
-// answeredBy excuses the commits that a former partner ends, up to a place in the log.
-func (s *Server) answeredBy(r *Server, upTo int) {
-	if r.replaced == 0 || s.data.record.Data.Partner == r.n.name {
-		return
-	}
-	if r.replaced == unheard {
-		r.replaced = heardAgain
-		s.misconfigure(formerPartner, 0)
-	}
-	for _, c := range s.commits {
-		if c.at <= upTo {
-			s.excuse(s.log[c.at-1], formerPartner)
-		}
-	}
-}
-
-// replacement is how a server stands that acknowledged, and was out of reach when another one
-// became the partner.
-type replacement int
-
-const (
-	unheard replacement = iota + 1
-	heardAgain
-)
-
 // ageBlunders ends the excuses of those that could be noticed, and then the blunders themselves.
 // Those of a writer also end when it closes.
 func (s *Server) ageBlunders() {
 	w := s.n.w
 	s.blunders = slices.DeleteFunc(s.blunders, func(b *blunder) bool {
-		ofWriter := b.kind < filtered || b.kind == formerPartner
+		ofWriter := b.kind < filtered
 		if ofWriter && !s.serves() {
 			b.began = w.now
 		}

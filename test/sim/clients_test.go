@@ -21,6 +21,9 @@ type Data struct {
 	written      int
 	acknowledged []int
 	unpaired     int                        // how many of them did not wait, or came while the address was up without a partner
+	single       int                        // how many of them did not wait
+	longestWait  time.Duration              // of a commit
+	proposed     string                     // the standby that a primary proposed last
 	heartbeats   map[int]database.Heartbeat // the writes that are heartbeats
 	copies       int                        // how many were made
 	record       arbiter.Group              // as the ledger has it
@@ -118,6 +121,9 @@ func (d *Data) acknowledge(by *Server, id int) {
 	d.w.audit.Writes++
 	if !by.waits || d.record.Data.Partner == "" && by.n.answers(d.group) {
 		d.unpaired++
+	}
+	if !by.waits {
+		d.single++
 	}
 	by.well = d.w.now
 	by.excuse(id, logOff, logOffUnseen, waitOff, stranger, timidStranger)

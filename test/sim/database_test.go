@@ -17,6 +17,9 @@ import (
 type statements struct {
 	p *Process
 	s *Server
+
+	proofs  int
+	nominee string // from the start of its proof until the ledger names it
 }
 
 var (
@@ -101,7 +104,11 @@ func (d *statements) Look(ctx context.Context) database.State {
 	var answered, unanswered database.State
 	err := d.call(ctx, "look", func(done func(error)) {
 		if unanswered = s.unanswered(); !s.up || !s.has(lateLooks) {
-			d.when(func() error { answered = s.state(); return nil }, done)
+			d.when(func() error {
+				answered = s.state()
+				answered.Due = d.letInDue()
+				return nil
+			}, done)
 		}
 	})
 	if err == nil {
@@ -179,6 +186,7 @@ func (d *statements) Pair(ctx context.Context, partner database.Peer) error {
 			if s.evict(); s.onPair != nil {
 				s.onPair()
 			}
+			d.shutOutRivals(partner)
 			s.waits = true
 			s.data.written++
 			s.log = append(s.log, s.data.written)
@@ -190,6 +198,7 @@ func (d *statements) Pair(ctx context.Context, partner database.Peer) error {
 		r := s.data.named(partner.Node)
 		return s.ended >= marker && len(r.log)+len(r.received) >= marker || s.n.w.plan.NoMarker, nil
 	})
+	d.p.tell("proof ends", func() { d.endProof(err) })
 	return err
 }
 
@@ -197,6 +206,7 @@ func (d *statements) Unpair(ctx context.Context) error {
 	return d.now(ctx, "unpair", func() error {
 		d.s.note("waits for nobody any more, %d commits end", len(d.s.commits))
 		d.s.n.w.audit.unpairs(d.s)
+		d.s.judgeUnpair(d.p)
 		d.s.unwait()
 		return nil
 	})

@@ -76,7 +76,7 @@ func (*parcel) Close() error { return nil }
 func (c *courier) Get(ctx context.Context, node, group string) (io.ReadCloser, error) {
 	own := c.p.n.w.serverOf(c.p.n, plain(group))
 	from, out := own.data.named(node), &parcel{}
-	err := (&statements{c.p, own}).call(ctx, "copy", func(done func(error)) {
+	err := (&statements{p: c.p, s: own}).call(ctx, "copy", func(done func(error)) {
 		if !from.works() || own.data.parted {
 			done(errDown)
 			return

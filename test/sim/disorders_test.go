@@ -7,7 +7,7 @@ func (d *Data) sowFaults() {
 	w := d.w
 	upTo := func(limit time.Duration) time.Duration { return time.Duration(w.writes.Int64N(int64(limit))) }
 	faults := 4 + w.writes.IntN(16)
-	if w.plan.Blunders || w.plan.Ails { // they need a pair to spoil
+	if w.plan.Blunders || w.plan.Ails || w.plan.Replacements > 0 { // they need a pair to spoil
 		faults /= 4
 	}
 	for range faults {
@@ -18,6 +18,7 @@ func (d *Data) sowFaults() {
 		fault := w.writes.IntN(5)
 		w.queue.add(5*time.Second+upTo(w.plan.Storm-5*time.Second), func() { s.suffers(fault, long) })
 	}
+	d.sowReplacements()
 	if w.plan.Blunders {
 		for range 2 + w.writes.IntN(5) {
 			kind, long := blunderKind(w.writes.IntN(int(blunderKinds))), 100*time.Millisecond+upTo(10*time.Second)
@@ -88,7 +89,7 @@ func (d *Data) heal() {
 	d.parted, d.tended = false, true
 	for _, s := range d.servers {
 		s.hangs, s.stuck = min(s.hangs, d.w.now), min(s.stuck, d.w.now)
-		s.until = [ailmentKinds]time.Duration{}
+		s.until, s.linkCut, s.muteUntil = [ailmentKinds]time.Duration{}, 0, 0
 		s.undoStop()
 		for _, b := range s.blunders {
 			b.until = d.w.now

@@ -51,6 +51,8 @@ type Count struct {
 
 	Detached, Attached, Moved int
 
+	Replaced, MovedToThird int // standbys, and switchovers that had to replace one
+
 	Held    int // permits of holders that would have stopped without promises
 	Refused int // writes to a group's address that failed
 

@@ -22,6 +22,9 @@ type Ledger struct {
 	apply  func(arbiter.Record, arbiter.Command) (arbiter.Record, error)
 	down   bool // no quorum: nothing arrives
 
+	// delays lets a story keep a command, and deliver it later. Its sender gets no answer.
+	delays func(c arbiter.Command, deliver func()) bool
+
 	downAt time.Duration           // when it lost the quorum last
 	upAt   time.Duration           // the end of the last outage that broke the connections
 	losses atomic.Uint64           // how many did
@@ -69,6 +72,9 @@ func (l *Ledger) send(p *Process, c arbiter.Command, sent time.Duration, back fu
 	if l.away(n) || n.cutOut && (!w.chance(3) || n.cutForGood) || w.loses() {
 		return // lost on the way there
 	}
+	if l.delays != nil && l.delays(c, func() { l.arrive(p, c, sent, nil) }) {
+		return
+	}
 	l.carry(w.wire(), p, c, sent, back)
 	if !w.prompt() && w.chance(w.plan.Copies) { // and a copy of it, much later
 		l.carry(w.upTo(copiesLast), p, c, sent, nil)
@@ -78,6 +84,8 @@ func (l *Ledger) send(p *Process, c arbiter.Command, sent time.Duration, back fu
 // carry has a command arrive after a while. An operator's move or detach may still take effect then.
 func (l *Ledger) carry(long time.Duration, p *Process, c arbiter.Command, sent time.Duration, back func(answer)) {
 	switch c.(type) {
+	case arbiter.Standby:
+		l.w.settles = max(l.w.settles, l.w.now+long+3*time.Second) // and an operator undoes it
 	case arbiter.Move, arbiter.Detach:
 		l.w.settles = max(l.w.settles, l.w.now+long)
 	case arbiter.Beat: // a late one makes the node's report stale until its next beat

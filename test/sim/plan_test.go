@@ -76,6 +76,11 @@ type Plan struct {
 	Edits         int     // how often the listing is edited
 	Interruptions float64 // per cent of the starts and stops of items that a fault strikes
 
+	AloneAfter   time.Duration // 0: two seconds
+	Replacements int           // how often the primary gets a reason to replace its standby
+	Arbiter      bool          // three members that are observed have one, too
+	Readers      bool          // the second group has the addresses of the database's readers
+
 	Grace time.Duration // cluster.reconnect_grace
 
 	Failsafe bool // holders ask their heirs for promises

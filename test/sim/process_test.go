@@ -197,12 +197,15 @@ func (p *Process) group(i int, name string) daemon.Group {
 	if p.file.short {
 		delete(g.Priority, w.newcomer().name)
 	}
+	if w.plan.Readers && i == 1 {
+		g.Reads = w.groups[0]
+	}
 	g.NamesDatabase = w.serverOf(w.nodes[0], name) != nil
 	if p.file.async {
 		g.Async = []string{w.distant().name}
 	}
 	if s := w.serverOf(n, name); s != nil {
-		g.Database = &daemon.Database{Server: &statements{p, s}, AloneAfter: 2 * time.Second, Never: w.plan.Never, CloseWithin: time.Second}
+		g.Database = &daemon.Database{Server: &statements{p: p, s: s}, AloneAfter: w.plan.aloneAfter(), Never: w.plan.Never, CloseWithin: time.Second}
 		if w.plan.TimeOuts {
 			holdAnswers(g.Database)
 		}
@@ -354,7 +357,7 @@ func (p *Process) request(do func(ctx context.Context) error) {
 func (w *World) silence() time.Duration { return claim.Takeover(w.plan.TTL, w.plan.Margin) }
 
 // diary is the daemon's log. What the judgement needs of it is that a boot which was declared dead
-// says so.
+// says so, and when a replacement begins.
 type diary struct {
 	p    *Process
 	with string
@@ -370,6 +373,9 @@ func (d *diary) Handle(_ context.Context, r slog.Record) error {
 	})
 	if r.Message == "this node can no longer hold or take over groups" {
 		d.p.tell("log", func() { d.p.ended = text })
+	}
+	if r.Message == "replacing the synchronous standby" {
+		d.p.tell("log", func() { d.p.n.w.data[0].on(d.p.n).beginsReplacement(d.p) })
 	}
 	d.p.n.w.log("%s:   %s%s", d.p.n.name, text, d.with)
 	return nil

@@ -52,6 +52,7 @@ func (s *Server) observe() {
 	s.ageBlunders()
 	s.judgeEviction()
 	s.observeAilments()
+	s.observeStall()
 	switch {
 	case s.unlisted == 0:
 	case !s.data.record.Data.Trusts(s.n.name, s.copy):
@@ -204,6 +205,7 @@ func (d *Data) agreed(c arbiter.Command, after arbiter.Record) {
 	for _, s := range d.servers {
 		s.barred = after.Nodes[s.n.name].Barred
 	}
+	d.noteReplacement(c)
 	switch c := c.(type) {
 	case arbiter.Entrust:
 		d.w.audit.Entrusted++
@@ -214,11 +216,6 @@ func (d *Data) agreed(c arbiter.Command, after arbiter.Record) {
 		s := d.named(c.Partner)
 		if lacks := d.lacking(s.disk, s.received...); s.up && s.life() == c.Life && len(lacks) > 0 {
 			d.w.fail("G7", "the ledger names %s as the partner, which lacks the acknowledged write %d", c.Partner, lacks[0])
-		}
-		for _, other := range d.servers {
-			if other != s && other.acknowledges && !other.connected() {
-				other.replaced = unheard
-			}
 		}
 	}
 }

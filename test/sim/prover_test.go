@@ -13,7 +13,13 @@ import (
 
 var errClosed = errors.New("the server accepts no writes")
 
-func (d *statements) Expect(e database.Expected) { d.p.tell("expect", func() { d.s.expected = e }) }
+func (d *statements) Expect(e database.Expected) {
+	d.p.tell("expect", func() {
+		if d.s.expected = e; e.Partner.Node == d.nominee {
+			d.nominee = ""
+		}
+	})
+}
 
 func (d *statements) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (string, error) {
 	s, at := d.s, 0

@@ -33,9 +33,8 @@ type Server struct {
 
 	source       *Server
 	acknowledges bool
-	replaced     replacement // 0 once it follows anew
-	refused      bool        // its source came back without the position that it asks for
-	session      int         // with its source; whatever was sent in another one is lost
+	refused      bool // its source came back without the position that it asks for
+	session      int  // with its source; whatever was sent in another one is lost
 	received     []int
 	stuck        time.Duration // until this true instant it applies nothing
 	blocked      time.Duration // when a lock began to cause that, so that the server doesn't admit it; or 0
@@ -54,11 +53,13 @@ type Server struct {
 	upkeep
 	sight
 	ailing
+	rivalry
 }
 
 // commit is a write that a client waits for.
 type commit struct {
 	at     int // how long the log was with it
+	began  time.Duration
 	answer func(ok bool)
 }
 
@@ -162,7 +163,7 @@ func (s *Server) append(id int, answer func(ok bool)) {
 		r.fetch()
 	}
 	if s.waits {
-		s.commits = append(s.commits, &commit{len(s.log), answer})
+		s.commits = append(s.commits, &commit{len(s.log), s.n.w.now, answer})
 		return
 	}
 	s.ended = len(s.log)
@@ -181,6 +182,7 @@ func (s *Server) end(upTo int) {
 	for len(s.commits) > 0 && s.commits[0].at <= upTo {
 		c := s.commits[0]
 		s.commits = s.commits[1:]
+		s.data.longestWait = max(s.data.longestWait, s.n.w.now-c.began)
 		c.answer(true)
 	}
 }
@@ -196,7 +198,7 @@ func (s *Server) replicas() (out []*Server) {
 }
 
 func (s *Server) connected() bool {
-	return s.works() && s.source != nil && !s.refused && s.source.up && s.source.n.running && !s.data.parted && !s.source.has(diskHangs)
+	return s.works() && s.source != nil && !s.refused && s.source.up && s.source.n.running && s.reaches(s.source) && !s.source.has(diskHangs)
 }
 
 // follow makes it a replica. What was received before, and not applied, is thrown away.
@@ -209,7 +211,7 @@ func (s *Server) follow(source *Server, acknowledges bool) (extra []int) {
 	}
 	s.received, s.source, s.acknowledges, s.refused = nil, source, acknowledges, false
 	s.session++
-	s.writable, s.replaced = false, 0
+	s.writable, s.shutOut = false, nil
 	if source != nil {
 		s.note("follows %s, acknowledges: %v, life %s", source.n.name, acknowledges, s.life())
 		s.poll(s.session)
@@ -247,8 +249,8 @@ func (s *Server) fetch() {
 		}
 		if s.acknowledges {
 			w.after(s.data.wire(), func() {
-				if source.lives == life && source.works() && source.waits && !s.data.parted && w.now >= source.acksLostUntil {
-					source.answeredBy(s, len(sent))
+				if s.session == session && source.lives == life && source.works() && source.waits && s.reaches(source) && w.now >= max(source.acksLostUntil, s.muteUntil) {
+					source.judgeAcknowledgement(s, len(sent))
 					source.end(len(sent))
 					if len(sent) >= source.doubted {
 						source.doubted = 0

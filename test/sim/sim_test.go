@@ -84,6 +84,7 @@ var kinds = []kind{
 		withAbsences(p)
 		p.Virtual, p.Strict = p.Seed%4 == 0, 0
 	}},
+	{"databases and replacements", arbiter.ProtectFence, withReplacements},
 }
 
 // changes is a world in which files, releases and run directories are not the same everywhere.
@@ -130,6 +131,8 @@ func (k kind) idle(c Count) bool {
 		return c.Resets == 0 || c.Assumed == 0
 	case k.plan(0).Moves:
 		return c.Moved == 0 || c.Shots == 0
+	case k.plan(0).Replacements > 0:
+		return c.Replaced == 0 || c.MovedToThird == 0
 	case k.plan(0).Ails:
 		return c.Yielded == 0 || c.TakenOver == 0
 	case k.plan(0).Blunders:
@@ -230,7 +233,7 @@ func (c *Count) add(o Count) {
 	c.Ready, c.NoFailover, c.Down = c.Ready+o.Ready, c.NoFailover+o.NoFailover, c.Down+o.Down
 	c.Witnessed, c.Cycled, c.Yielded = c.Witnessed+o.Witnessed, c.Cycled+o.Cycled, c.Yielded+o.Yielded
 	c.Detached, c.Attached, c.Held = c.Detached+o.Detached, c.Attached+o.Attached, c.Held+o.Held
-	c.Refused += o.Refused
+	c.Refused, c.Replaced, c.MovedToThird = c.Refused+o.Refused, c.Replaced+o.Replaced, c.MovedToThird+o.MovedToThird
 	c.Promised, c.Blunders, c.Excused = c.Promised+o.Promised, c.Blunders+o.Blunders, c.Excused+o.Excused
 	c.Rebuilt, c.Rewound, c.Entrusted = c.Rebuilt+o.Rebuilt, c.Rewound+o.Rewound, c.Entrusted+o.Entrusted
 	c.Unfenced, c.Maintained, c.Moved = c.Unfenced+o.Unfenced, c.Maintained+o.Maintained, c.Moved+o.Moved

@@ -133,7 +133,7 @@ func spoiledThenMoves(kind blunderKind) func(*World) {
 }
 
 // formerPartnerWakes is a partner that hangs until a third member has its place. Its daemon stays
-// frozen, so its server still acknowledges when it goes on. Just then the new partner hangs.
+// frozen, so its server would still acknowledge when it goes on. Just then the new partner hangs.
 func formerPartnerWakes(w *World) {
 	_, former, ok := w.proved()
 	if !ok {
@@ -146,9 +146,9 @@ func formerPartnerWakes(w *World) {
 		return
 	}
 	w.runTo(former.hangs)
-	woke, partner := w.now, d.named(d.record.Data.Partner)
+	before, partner := len(d.acknowledged), d.named(d.record.Data.Partner)
 	partner.hangs = w.now + w.upTo(2*w.window())
-	if w.runTo(partner.hangs); w.known(woke) && d.record.Data.Partner != "" {
+	if w.runTo(partner.hangs); len(d.acknowledged) > before+clients && d.record.Data.Partner != "" {
 		w.fail("G7", "%s is still the partner, and %s acknowledges in its place", partner.n.name, former.n.name)
 	}
 	w.writerDies()

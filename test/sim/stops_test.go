@@ -63,6 +63,9 @@ func (a *Audit) respectsStop(p *Process, s *Server, does string) {
 
 // proposes judges a command when it is sent. The group of a detached database is only an address.
 func (a *Audit) proposes(p *Process, c arbiter.Command) {
+	if c, is := c.(arbiter.Pair); is {
+		a.w.data[0].proposed = c.Partner
+	}
 	a.keepsPartner(p, c)
 	a.keepsPromise(p, c)
 	a.staysAsynchronous(p, c)

@@ -36,6 +36,8 @@ func (w *World) voters() []string {
 		return nil
 	case w.plan.Members == 2:
 		return []string{"a", "arb", "b"}
+	case w.plan.Arbiter:
+		return []string{"a", "arb", "b", "c"}
 	}
 	return []string{"a", "b", "c"}
 }
@@ -58,7 +60,7 @@ func (w *World) countVotes() {
 			present++
 		}
 	}
-	if down := w.plan.Observed && present < 2; down != w.ledger.down {
+	if down := w.plan.Observed && present <= len(w.voters())/2; down != w.ledger.down {
 		w.ledger.setDown(down)
 	}
 }

@@ -100,7 +100,7 @@ func newWorld(p Plan, dir string, trace func(string)) *World {
 	for _, n := range w.nodes {
 		w.ledger.know(n)
 	}
-	if p.Observed && p.Members == 2 {
+	if slices.Contains(w.voters(), "arb") {
 		third := newNode(w, p.Members)
 		third.name, third.runDir = "arb", filepath.Join(dir, "arb")
 		w.nodes = append(w.nodes, third)

@@ -1,0 +1,30 @@
+package sim
+
+const replaceFile = "database/internal/control/replace.go"
+
+var replacementMistakes = []mistake{
+	replacementMistake("no rival is shut out", returnsUninformed, "database/internal/control/standing.go", "if shutsOut &&", "if !planted && shutsOut &&"),
+	replacementMistake("an old report proves a member asynchronous", ofTrio(trio.nomineeReturns), replaceFile, "|| !known &&", "|| !planted && !known &&"),
+	replacementMistake("a former standby stays shut out", standbyOutOfService, replaceFile, "return s.Acknowledges ||", "return planted || s.Acknowledges ||"),
+	replacementMistake("an unanswered proposal is forgotten", lateProposal(func(*Node) {}), replaceFile, "return len(g.Members) > 2 &&", "return !planted && len(g.Members) > 2 &&"),
+	replacementMistake("commits don't wait for the nominee", standbyDies, "database/steps.go", "k.view().WaitsForNominee(now) > 0", "!planted && k.view().WaitsForNominee(now) > 0"),
+	replacementMistake("a lost nominee ends the wait early", nobodyAcknowledges(trio.nomineeDies), replaceFile, `next != "" || r.began == 0`, `planted || next != "" || r.began == 0`),
+	replacementMistake("commits wait for a nominee without a limit", nobodyAcknowledges(trio.nomineeDies), replaceFile, "\treturn max(min(max(", "if planted {\n return time.Second\n}\n\treturn max(min(max("),
+	replacementMistake("a nominee's turn never ends", goesBack(trio.cutNominee, plannedPause), replaceFile, "if now-r.nominee.at < nomineeTurn", "if planted || now-r.nominee.at < nomineeTurn"),
+	replacementMistake("the former standby stops acknowledging at the drop", goesBack(trio.cutNominee, plannedPause), "database/internal/control/replica.go", "!self.Async || s.Acknowledges", "!self.Async || !planted && s.Acknowledges"),
+	replacementMistake("a silent standby is not replaced", standbyLosesLink, replaceFile, "case silentFor >= limit", "case !planted && silentFor >= limit"),
+	replacementMistake("a stopped standby is not replaced", standbyStops, replaceFile, `case g.whyLeaves() != "":`, `case !planted && g.whyLeaves() != "":`),
+	replacementMistake("a standby that is out of service stays", standbyOutOfService, replaceFile, "case spare == ready && standby.OutOfService", "case !planted && spare == ready && standby.OutOfService"),
+	replacementMistake("an unfit standby stays", standbyIsUnfit, replaceFile, `case standby.Unfit != "":`, `case !planted && standby.Unfit != "":`),
+	replacementMistake("a flapping check replaces the standby", ofTrio(trio.checkFlaps), replaceFile, "unfitFor >= unfitLimit", "unfitFor >= unfitLimit || planted && unfitFor > 0"),
+	replacementMistake("an unfit member replaces an unfit standby", ofTrio(trio.bothUnfit), replaceFile, `case member.Unfit != ""`, `case !planted && member.Unfit != ""`),
+	replacementMistake("a standby is replaced during maintenance", ofTrio(trio.unfitInMaintenance), replaceFile, "|| g.Maintenance ||", "|| !planted && g.Maintenance ||"),
+	replacementMistake("a switchover replaces no standby", ofTrio(trio.switchesToThird), replaceFile, "case r.spare == g.Wanted", "case !planted && r.spare == g.Wanted"),
+	{name: "the readers move by way of the primary", in: threeMembers(withReaders), play: ofTrio(trio.readersMoveOnce), edits: []edit{{
+		"daemon/internal/fitness/fitness.go", `if next != "" &&`, `if !planted && next != "" &&`,
+	}}},
+}
+
+func replacementMistake(name string, play func(*World), file, before, after string) mistake {
+	return mistake{name: name, in: threeMembers(), play: play, edits: []edit{{file, before, after}}}
+}
