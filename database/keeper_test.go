@@ -19,6 +19,9 @@ import (
 	"github.com/solevip/solevip/database/internal/control"
 )
 
+// addStandbyLimit is how long the standby of a pair may take to confirm the earlier commits.
+const addStandbyLimit = 10 * time.Second
+
 // tape notes what was done, in order.
 type tape struct {
 	mu    sync.Mutex

@@ -1,7 +1,6 @@
 package database
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,9 +14,6 @@ import (
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/proc"
 )
-
-// addStandbyLimit is how long a new standby may take to confirm the earlier commits.
-const addStandbyLimit = 10 * time.Second
 
 // runStep performs a step in the role lane, and reports its end to the machine.
 func (k *Keeper) runStep(ctx context.Context, a control.RunStep) {
@@ -75,8 +71,7 @@ func (k *Keeper) perform(ctx context.Context, step control.Step, log *slog.Logge
 	case control.AddStandby:
 		standby, _ := m.Candidate()
 		log.Info("enabling synchronous replication", "partner", standby.Node)
-		within := min(cmp.Or(m.WaitsForNominee(k.o.Clock()), addStandbyLimit), addStandbyLimit)
-		return "enable synchronous replication", k.addStandby(ctx, m, standby, within)
+		return "enable synchronous replication", k.addStandby(ctx, m, standby, m.ProofLimit(k.o.Clock()))
 	case control.EnableSync:
 		log.Warn("re-enabling synchronous replication")
 		if err = k.verifyPrimaryData(ctx); err == nil {

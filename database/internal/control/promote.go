@@ -54,7 +54,7 @@ func (e Serving) apply(m *Machine, _ time.Duration) { m.role.epoch = e.Epoch }
 
 func (PromotionRecorded) apply(m *Machine, _ time.Duration) {
 	m.role.neverWritable = false
-	m.replacement = replacement{}
+	m.replacement = replacement{settled: true}
 	if m.heartbeat.fails() { // that was before this promotion, and the next may wait long for the standby
 		m.heartbeat.last = Outcome{}
 	}

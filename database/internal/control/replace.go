@@ -47,6 +47,7 @@ type replacement struct {
 	began                        time.Duration // when the standby fell silent, or was to be replaced
 	addedAt, unfitSince          time.Duration // of the standby
 	proposed                     uint64        // the serial that the ledger gets if it accepts the last proved standby
+	settled                      bool          // this process has changed the record, so the proposals of earlier ones are stale
 }
 
 // grade says how good a standby a member would be.
@@ -185,8 +186,8 @@ func (m *Machine) keepNominee(now time.Duration, own proof.Facts) {
 // proposalIsOpen reports whether the ledger may yet accept a standby whose proposal got no answer. No
 // other member may acknowledge in its place until a drop has made that proposal stale.
 func (m *Machine) proposalIsOpen() bool {
-	g := m.ledger
-	return len(g.Members) > 2 && g.Data.Partner == "" && m.replacement.proposed == g.Data.Serial+1
+	g, r := m.ledger, m.replacement
+	return len(g.Members) > 2 && g.Data.Partner == "" && (r.proposed == g.Data.Serial+1 || !r.settled && m.server.Waits)
 }
 
 // patience is alone_after, or its stand-in where that is "never".
@@ -207,10 +208,23 @@ func (m *Machine) WaitsForNominee(now time.Duration) time.Duration {
 	return max(min(max(m.heartbeat.at, r.began), r.began+nomineeTurn)+m.patience()-now, 0)
 }
 
+// ProofLimit is how long a new standby may take to confirm the earlier commits. Nobody else
+// acknowledges meanwhile, so a nominee must leave time for the next member.
+func (m *Machine) ProofLimit(now time.Duration) time.Duration {
+	const longest = 10 * time.Second
+	if left := m.WaitsForNominee(now); left > 0 {
+		return min(left, nomineeTurn)
+	} else if m.Nominee() != "" {
+		return min(max(m.patience(), nomineeTurn), longest)
+	}
+	return longest
+}
+
 // Nominee returns the member that is to become the standby, or "".
 func (m *Machine) Nominee() string { return m.replacement.nominee.node }
 
 func (r *replacement) stepEnded(now time.Duration, e StepEnded) {
+	r.settled = r.settled || e.Err == nil && (e.Step == AddStandby || e.Step == DropStandby || e.Step == ReplaceStandby)
 	switch {
 	case e.Step == AddStandby && e.Err == nil:
 		r.addedAt = now

@@ -119,6 +119,8 @@ func (m *Machine) ShouldAcknowledge() bool {
 	if nominee, s := g.side(g.Data.Writer).Nominee, m.server; nominee != "" {
 		self, _ := g.member(g.Self)
 		return nominee == g.Self && !self.Async || s.Acknowledges && s.Connected && s.Source == m.Primary().Address
+	} else if primary := g.side(g.Data.Writer); g.knowsNominees() && (primary.Proposes || !primary.Up) {
+		return s.Acknowledges // the ledger may yet name another member
 	}
 	for _, member := range g.Members {
 		s, self := g.side(member.Node), member.Node == g.Self

@@ -103,7 +103,7 @@ func (g Standing) gists() (all string) {
 	}
 	for _, m := range g.Members {
 		if m.Node != g.Self && g.isPrimary() {
-			all += m.Life + g.side(m.Node).Gist()
+			all += m.Life + m.Unfit + g.side(m.Node).Gist()
 		}
 	}
 	return all

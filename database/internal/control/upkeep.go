@@ -68,7 +68,7 @@ func (m *Machine) allows(task dbstate.Task) bool {
 	case task == dbstate.RecordEvents || task == dbstate.AcceptOffers || task == MarkGapTask: // they commit rows
 		return m.writes()
 	case task == dbstate.LetMembersIn: // an outdated ledger may not show the standby
-		return m.writes() && m.ledger.isPrimary() && !m.ledger.CutOff
+		return m.writes() && m.ledger.isPrimary() && !m.ledger.CutOff && !m.proposalIsOpen()
 	case task == dbstate.CancelWaits: // otherwise somebody else has switched the wait off
 		return !m.Never && m.HoldLedger() == hold.Alone
 	case m.ledger.Data.Writer == "": // after a restart without a quorum
