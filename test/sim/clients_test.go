@@ -23,6 +23,7 @@ type Data struct {
 	unpaired     int                        // how many of them did not wait, or came while the address was up without a partner
 	single       int                        // how many of them did not wait
 	longestWait  time.Duration              // of a commit
+	proving      string                     // the standby whose proof began last
 	proposed     string                     // the standby that a primary proposed last
 	heartbeats   map[int]database.Heartbeat // the writes that are heartbeats
 	copies       int                        // how many were made

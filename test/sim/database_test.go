@@ -24,6 +24,7 @@ type statements struct {
 
 var (
 	errDown     = errors.New("can't connect to the server")
+	errShutOut  = errors.New("the account is locked")
 	errStuck    = errors.New("what was received is not applied")
 	errNoMarker = errors.New("the partner can't confirm a write")
 )
@@ -298,17 +299,32 @@ func (d *statements) Kill(ctx context.Context) error {
 	})
 }
 
+// Follow needs no login to stop acknowledging. It waits a while for a primary that has shut it out.
 func (d *statements) Follow(ctx context.Context, writer database.Peer, partner bool) error {
-	s := d.s
-	return d.now(ctx, "follow "+writer.Node, func() error {
-		i := slices.IndexFunc(s.data.servers, func(o *Server) bool { return o.n.name == writer.Node })
-		source := s.data.servers[i]
-		if !source.up || s.data.parted {
+	s, source, tries := d.s, d.s.data.named(writer.Node), 0
+	try := func() error {
+		if s.acknowledges && !partner && !s.reaches(source) {
+			s.acknowledges = false
+		}
+		switch {
+		case source.up && slices.Contains(source.shutOut, s):
+			return errShutOut
+		case !source.up || !s.reaches(source):
 			return errDown
 		}
 		if extra := s.follow(source, partner); extra != nil {
 			return &database.Extra{Positions: fmt.Sprint(common(extra, source.log)), Detail: "writes"}
 		}
 		return nil
-	})
+	}
+	for ; ; tries++ {
+		if err := d.now(ctx, "follow "+writer.Node, try); !errors.Is(err, errShutOut) || tries == 50 {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
 }

@@ -37,6 +37,10 @@ var (
 	standbyIsUnfit      = replacedAfter(plannedPause, func(t trio) { t.check(t.former.n, "g1", false); t.undisturbed(t.primary, 14*time.Second) })
 	standbyLosesDaemon  = replacedAfter(plannedPause, func(t trio) { t.former.n.kill("daemon killed"); t.undisturbed(t.primary, 14*time.Second) })
 
+	lateWithoutFormer    = lateProposal(func(t trio) { t.former.n.kill("daemon killed"); t.restartDaemon() })
+	lateWithMissedChecks = lateProposal(func(t trio) { t.after(time.Second, func() { t.primary.contract(lateLooks, 4*time.Second) }) })
+	lateWithAsyncFormer  = lateProposal(func(t trio) { t.after(time.Second, t.restartDaemon) })
+
 	returnsWithoutDaemon = formerReturns(func(t trio) { t.former.n.kill("daemon killed") })
 	returnsUninformed    = formerReturns(func(t trio) { t.cutFromLedger(t.former.n, inbound, time.Minute) })
 )
@@ -61,9 +65,12 @@ var replacementStories = []story{
 	{"the former standby returns without its daemon", threeMembers(), returnsWithoutDaemon},
 	{"the former standby returns with a stale ledger", threeMembers(), returnsUninformed},
 	{"a failed nominee returns, and never reported that it acknowledges", threeMembers(), ofTrio(trio.nomineeReturns)},
-	{"the proposal of the nominee arrives late", threeMembers(), lateProposal(func(*Node) {})},
-	{"the proposal of the nominee outlasts a reload", threeMembers(), lateProposal((*Node).reload)},
-	{"the proposal of the nominee outlasts the daemon", threeMembers(), lateProposal(func(n *Node) { n.kill("daemon killed"); n.start() })},
+	{"the proposal of the nominee arrives late", threeMembers(), lateProposal(func(trio) {})},
+	{"the proposal of the nominee outlasts a reload", threeMembers(), lateProposal(func(t trio) { t.primary.n.reload() })},
+	{"the proposal of the nominee outlasts the daemon", threeMembers(), lateProposal(trio.restartDaemon)},
+	{"the proposal of the nominee is late, and the daemon restarts a second later", threeMembers(), lateWithAsyncFormer},
+	{"the proposal of the nominee outlasts two daemons", threeMembers(), lateWithoutFormer},
+	{"the proposal of the nominee is late, and the primary misses checks", threeMembers(), lateWithMissedChecks},
 	{"the readers move once", threeMembers(withReaders), ofTrio(trio.readersMoveOnce)},
 }
 
@@ -95,8 +102,10 @@ func (t trio) nomineeDies()   { t.third.n.halt("machine crashes") }
 func (t trio) dropped() bool  { return t.d.record.Data.Partner == "" }
 
 // reach stops right after the event that makes a condition true.
-func (t trio) reach(what string, is func() bool) bool {
-	for end := t.now + 10*time.Second; t.Found == "" && !is() && t.act(); {
+func (t trio) reach(what string, is func() bool) bool { return t.awaitsEvent(what, tolerance, is) }
+
+func (t trio) awaitsEvent(what string, limit time.Duration, is func() bool) bool {
+	for end := t.now + limit; t.Found == "" && !is() && t.act(); {
 		if t.now > end {
 			t.fail("liveness", "it does not happen that %s", what)
 		}
@@ -246,28 +255,37 @@ func (t trio) nomineeReturns() {
 	}
 }
 
-// lateProposal delays the command that names the nominee, whose link then fails. The command arrives
-// once a commit has ended without the nominee, and must be stale by then.
-func lateProposal(meanwhile func(primary *Node)) func(*World) {
+// lateProposal delays the command that names the nominee, whose link then fails. Drops are lost for a
+// while. The command arrives once a commit has ended without the nominee, and must be stale by then.
+func lateProposal(meanwhile func(trio)) func(*World) {
 	return ofTrio(func(t trio) {
 		var arrive func()
+		dropsReturn := t.now + 4*time.Second
 		t.ledger.delays = func(c arbiter.Command, deliver func()) bool {
-			if _, is := c.(arbiter.Pair); is {
-				arrive, t.ledger.delays = deliver, nil
+			if _, is := c.(arbiter.Pair); is && arrive == nil {
+				arrive = deliver
+				return true
 			}
-			return arrive != nil
+			_, drops := c.(arbiter.Alone)
+			return drops && arrive != nil && t.now < dropsReturn
 		}
 		if t.retireStandby(); !t.reach("the nominee is proposed", func() bool { return arrive != nil }) {
 			return
 		}
 		t.cutNominee()
-		meanwhile(t.primary.n)
-		t.runTo(t.now + 10*time.Millisecond)
-		if before := len(t.d.acknowledged); t.reach("a commit ends", func() bool { return len(t.d.acknowledged) > before }) {
+		t.setOutOfService(t.former.n, false)
+		before := len(t.d.acknowledged) + clients
+		meanwhile(t)
+		if t.awaitsEvent("a commit ends", recovery, func() bool { return len(t.d.acknowledged) > before }) {
 			arrive()
 			t.recovers()
 		}
 	})
+}
+
+func (t trio) restartDaemon() {
+	t.primary.n.kill("daemon killed")
+	t.primary.n.start()
 }
 
 func withReaders(p *Plan) { p.Groups, p.Readers = 2, true }
@@ -290,7 +308,7 @@ var replacementSteps = []struct {
 	{"the nominee is reported", func(t trio) bool { return t.primary.reported().Nominee != "" }},
 	{"the standby is dropped", trio.dropped},
 	{"the nominee acknowledges", func(t trio) bool { return t.third.acknowledges }},
-	{"the former standby is shut out", func(t trio) bool { return len(t.primary.shutOut) > 0 }},
+	{"the proof has begun", func(t trio) bool { return t.d.proving == t.third.n.name }},
 	{"the nominee is proposed", func(t trio) bool { return t.d.proposed == t.third.n.name }},
 	{"the nominee is named", func(t trio) bool { return t.d.record.Data.Partner == t.third.n.name }},
 	{"the former standby is asynchronous", func(t trio) bool { return !t.former.acknowledges }},

@@ -44,7 +44,7 @@ func (d *statements) rivals() (out []*Server) {
 
 // shutOutRivals begins the proof of a nominee.
 func (d *statements) shutOutRivals(nominee database.Peer) {
-	d.nominee, d.proofs = nominee.Node, d.proofs+1
+	d.nominee, d.s.data.proving, d.proofs = nominee.Node, nominee.Node, d.proofs+1
 	for _, r := range d.rivals() {
 		if !slices.Contains(d.s.shutOut, r) {
 			d.s.note("shuts %s out", r.n.name)
