@@ -67,7 +67,7 @@ func Asynchronous(group, node, standby string) Cause {
 		Remedy: "to see the state of each server", Command: problem.Solevip("db", "status", group),
 	}
 	if standby != "" {
-		p.Remedy, p.Command = "only the synchronous standby can be promoted", problem.Solevip("switchover", group, "--to", standby)
+		p.Remedy, p.Command = "to make "+node+" the synchronous standby, and then the primary", problem.Solevip("switchover", group, "--to", node)
 	}
 	return Cause{Problem: p}
 }
