@@ -59,10 +59,9 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 	if err := errors.Join(re.unlockAccounts(ctx, true), re.host.LetIn(ctx, c.Session, true)); err != nil {
 		return err
 	}
-	if !standby && f.replica != nil { // the primary may refuse the login until then
-		if err := c.setAcknowledging(ctx, f, false); err != nil {
-			return err
-		}
+	// The primary may refuse the login until this server has stopped acknowledging.
+	if err := c.setAcknowledging(ctx, f, standby && f.set["rpl_semi_sync_slave_enabled"] == "ON"); err != nil {
+		return err
 	}
 	there, err := re.db.logIn(ctx, c, primary)
 	if err != nil {

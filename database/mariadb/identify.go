@@ -127,16 +127,13 @@ func (rs *replicaSet) identify(ctx context.Context, members []database.Peer) err
 		return err
 	}
 	defer c.Close()
-	f, err := c.facts(ctx)
-	if err != nil {
+	f, err1 := c.facts(ctx)
+	hosts, err2 := c.replicaHosts(ctx)
+	if err := cmp.Or(err1, err2); err != nil {
 		return err
 	}
 	if f.process != before.process || f.clients() != before.clients() {
 		return errors.New("replicas connected or disconnected while the members were queried")
-	}
-	hosts, err := c.replicaHosts(ctx)
-	if err != nil {
-		return err
 	}
 	steady := slices.DeleteFunc(f.readers(), func(r reader) bool { return !slices.Contains(before.readers(), r) })
 	for _, r := range reports {

@@ -52,12 +52,9 @@ func (c *session) releaseFirst(ctx context.Context, there *session, standby data
 	if _, err := c.acknowledgesAlone(ctx, there, standby); err != nil && !(errors.Is(err, errOthersAcknowledge) && c.db.host.Replacing()) {
 		return false, err
 	}
-	r, err := there.replica(ctx)
-	if err != nil {
-		return true, err
-	}
-	if received, err := parsePosition(r["gtid_io_pos"]); err != nil || !received.reaches(written) {
-		return false, err
+	r, failed := there.replica(ctx)
+	if received, err := parsePosition(r["gtid_io_pos"]); failed != nil || err != nil || !received.reaches(written) {
+		return failed != nil, cmp.Or(failed, err)
 	}
 	first := f.firstWaiting()
 	if !overdue(first) {

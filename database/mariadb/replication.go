@@ -39,8 +39,7 @@ func (db *connections) admitMembers(ctx context.Context) {
 	if len(members) == 0 {
 		return
 	}
-	err := db.withSession(ctx, func(c *session) error { return c.admit(ctx, members) })
-	if err != nil && !errors.Is(err, database.ErrNotSetUp) {
+	if err := db.withSession(ctx, func(c *session) error { return c.admit(ctx, members) }); err != nil && !errors.Is(err, database.ErrNotSetUp) {
 		db.o.Log.Info("per-member replication accounts not created; the members use "+mysqlbase.Account, "err", err)
 	}
 }

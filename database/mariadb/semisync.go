@@ -17,12 +17,7 @@ import (
 // enableSync commits a marker, and waits until the standby reports it as received. The standby then
 // has all earlier commits. Enabling semi-sync alone proves nothing about commits that were in
 // transit.
-func (re *replication) enableSync(ctx context.Context, standby database.Peer) error {
-	c, err := re.db.session(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func (re *replication) enableSync(ctx context.Context, c *session, standby database.Peer) error {
 	there, err := re.db.remote(ctx, c, standby)
 	if err != nil {
 		return err

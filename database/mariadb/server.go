@@ -154,7 +154,9 @@ func (s *Server) Follow(ctx context.Context, primary database.Peer, standby bool
 
 // Pair implements [database.Server].
 func (s *Server) Pair(ctx context.Context, standby database.Peer) error {
-	return s.host.Pair(ctx, standby, s.replication.enableSync)
+	return s.replication.db.withSession(ctx, func(c *session) error {
+		return s.host.Pair(standby, func() error { return s.replication.enableSync(ctx, c, standby) })
+	})
 }
 
 // Unpair implements [database.Server].

@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,11 +52,8 @@ func (r *replication) evictForeign(ctx context.Context, c session, f facts) erro
 	_ = r.replicas.queryAll(brief) // a member that doesn't answer can't vouch for a connection
 	return r.evicting.Do(ctx, func() error {
 		who, err := r.replicas.list(ctx, c)
-		if err != nil {
-			return err
-		}
-		if !slices.Equal(queried, r.replicas.entitled()) { // the next standby was not queried
-			return errors.New("the synchronous standby changed during the eviction")
+		if err != nil || !slices.Equal(queried, r.replicas.entitled()) { // the next standby was not queried
+			return cmp.Or(err, errors.New("the synchronous standby changed during the eviction"))
 		}
 		return r.disconnect(ctx, c, f, who.foreign)
 	})
@@ -80,19 +78,20 @@ func (r *replication) disconnect(ctx context.Context, c session, f facts, foreig
 	return nil
 }
 
-// shutOut keeps the standby's rivals from acknowledging.
-func (r *replication) shutOut(ctx context.Context, c session) error {
+// shutOut keeps the standby's rivals from acknowledging, and returns the sessions that it has killed.
+// The server lists those until the next acknowledgement arrives, for up to a second.
+func (r *replication) shutOut(ctx context.Context, c session) (killed []string, err error) {
 	if _, rivals := r.host.Rivals(); len(rivals) == 0 {
-		return nil
+		return nil, nil
 	}
-	readers, err1 := r.host.ShutOut(ctx, c.Session, func(m database.Peer) string { return r.replicas.identityOf(m).host })
-	acks, err2 := c.acknowledgers(ctx)
+	readers, unlocked := r.host.ShutOut(ctx, c.Session, func(m database.Peer) string { return r.replicas.identityOf(m).host })
+	acks, err := c.acknowledgers(ctx)
 	for _, a := range acks {
-		if err2 == nil && slices.Contains(readers, a.session) {
-			err2 = c.End(ctx, a.session)
+		if err == nil && slices.Contains(readers, a.session) {
+			killed, err = append(killed, a.session), c.Kill(ctx, a.session)
 		}
 	}
-	return errors.Join(err1, err2)
+	return killed, errors.Join(unlocked, err)
 }
 
 // displace connects with a replica's UUID for a moment.

@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,7 +31,8 @@ func (r *replication) enableSync(ctx context.Context, standby database.Peer) err
 func (r *replication) synchronize(ctx context.Context, c, there session, f facts, standby database.Peer) error {
 	var approach poll.Approach
 	_, rivals := r.host.Rivals() // a former standby acknowledges until this one is near
-	err := mysqlbase.Until(ctx, func() (bool, error) {
+	var killed []string
+	err := mysqlbase.Until(ctx, func() (_ bool, err error) {
 		if done, err := r.acknowledgesAlone(ctx, c, there, f, standby, rivals...); err != nil {
 			return done, err
 		}
@@ -41,7 +43,8 @@ func (r *replication) synchronize(ctx context.Context, c, there session, f facts
 		if !approach.Close(time.Since(began)) {
 			return false, errors.New("replication is still far behind")
 		}
-		return true, r.shutOut(ctx, c)
+		killed, err = r.shutOut(ctx, c)
+		return true, err
 	})
 	if err != nil {
 		return err
@@ -49,7 +52,7 @@ func (r *replication) synchronize(ctx context.Context, c, there session, f facts
 	if err := r.db.setSemiSync(ctx, true); err != nil {
 		return err
 	}
-	if err := r.commitMarker(ctx); err != nil {
+	if err := cmp.Or(r.commitMarker(ctx), c.AwaitGone(ctx, killed...)); err != nil {
 		return fmt.Errorf("test write for synchronous replication: %w", err)
 	}
 	return mysqlbase.Until(ctx, func() (bool, error) {

@@ -148,7 +148,7 @@ func (s *Server) Follow(ctx context.Context, primary database.Peer, standby bool
 
 // Pair implements [database.Server].
 func (s *Server) Pair(ctx context.Context, standby database.Peer) error {
-	return s.host.Pair(ctx, standby, s.replication.enableSync)
+	return s.host.Pair(standby, func() error { return s.replication.enableSync(ctx, standby) })
 }
 
 // Unpair implements [database.Server].

@@ -15,7 +15,7 @@ func TestFormerStandby(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	never := options{third: true, alone: "never", answer: patience}
-	playOn(t, 0, onAll, builtIn{}, scenario{name: "75 former standby returns without its daemon", o: never, befall: formerStandbyReturns})
+	playOn(t, 0, withBinaryLog, builtIn{}, scenario{name: "75 former standby returns without its daemon", o: never, befall: formerStandbyReturns})
 }
 
 // formerStandbyReturns lets a server that is still set up to acknowledge reach the primary, while the
@@ -25,6 +25,7 @@ func formerStandbyReturns(b *bed, _, _ string) {
 	b.signalServer(former, syscall.SIGSTOP)
 	b.must(b.SignalDaemon(former, syscall.SIGSTOP))
 	b.await(next+" is the standby", func() bool { return b.standing(primary).Partner == next })
+	b.recreatesLockedAccount(primary)
 	b.heartbeats(primary, 2)
 	b.must(b.Cut(lab.Between(primary, next)...))
 	time.Sleep(time.Second) // what was acknowledged before the cut arrives
@@ -33,4 +34,17 @@ func formerStandbyReturns(b *bed, _, _ string) {
 	b.must(b.Heal())
 	b.must(b.SignalDaemon(former, syscall.SIGCONT))
 	b.roles()
+}
+
+// recreatesLockedAccount has the primary create the account again, as it does for a new password.
+func (b *bed) recreatesLockedAccount(primary string) {
+	b.t.Helper()
+	const locked = "SELECT CONCAT(QUOTE(user), '@', QUOTE(host)) FROM mysql.user WHERE max_updates > 0 AND repl_slave_priv = 'Y'"
+	account, err := b.do(primary, locked)
+	b.must(err)
+	b.insist(primary, []string{"SET sql_log_bin = 0", "REVOKE REPLICATION SLAVE ON *.* FROM " + account})
+	b.await(account+" is created again", func() bool {
+		is, _ := b.do(primary, locked)
+		return is == account
+	})
 }

@@ -141,8 +141,13 @@ func (c *Session) End(ctx context.Context, id string) error {
 	if err := c.Kill(ctx, id); err != nil {
 		return err
 	}
+	return c.AwaitGone(ctx, id)
+}
+
+// AwaitGone waits until the server lists none of these sessions.
+func (c *Session) AwaitGone(ctx context.Context, ids ...string) error {
 	return Until(ctx, func() (bool, error) {
-		row, err := c.Row(ctx, "SELECT id FROM information_schema.processlist WHERE id = "+id)
-		return err != nil || row == nil, err
+		all, err := c.Rows(ctx, "SHOW PROCESSLIST")
+		return !slices.ContainsFunc(all, func(s map[string]string) bool { return slices.Contains(ids, s["id"]) }), err
 	})
 }

@@ -66,9 +66,9 @@ func (r *roster) Rivals() (standby database.Peer, rivals []database.Peer) {
 }
 
 // Pair runs a nominee's proof, which must call [Host.ShutOut] if there are rivals.
-func (r *roster) Pair(ctx context.Context, nominee database.Peer, prove func(context.Context, database.Peer) error) error {
+func (r *roster) Pair(nominee database.Peer, prove func() error) error {
 	r.nominee.Store(&nominee)
-	if err := prove(ctx, nominee); err != nil || nominee == r.Expected().Partner {
+	if err := prove(); err != nil || nominee == r.Expected().Partner {
 		r.nominee.Store(nil)
 		return err
 	}
@@ -92,10 +92,7 @@ func (h *Host) ShutOut(ctx context.Context, c *Session, seen func(database.Peer)
 	var statements []string
 	locked, spared := map[netip.Addr]bool{}, addresses(standby)
 	for _, m := range rivals {
-		for _, at := range addresses(m) {
-			if locked[at] || slices.Contains(spared, at) {
-				continue
-			}
+		for _, at := range slices.DeleteFunc(slices.Compact(addresses(m)), func(at netip.Addr) bool { return slices.Contains(spared, at) }) {
 			locked[at] = true
 			lock := fmt.Sprintf(lockWith, tagOf(m))
 			if open := who(Account, at.String()); tabled != "" { // an account without privileges hides the one for all hosts
