@@ -29,6 +29,11 @@ func (s *site) protectDatabase() {
 	}
 	s.t.Log(s.run(nspawn.Client, steps.Try))
 	s.expectOneMove(before)
+	if s.lab.ThreeMembers { // each device was tested from only one of the other members
+		s.await("all fence devices count as verified", func() error {
+			return s.onAll(s.nodes, "! solevip status | grep fence-device-unverified")
+		})
+	}
 }
 
 // firstSteps are the README's steps, or those of docs/install.md for three members, with other flags

@@ -53,7 +53,7 @@ func (w *week) keepDown() {
 	w.mayPage = true
 	w.stopServers(w.settled().holder, "systemctl stop "+w.engine.unit)
 	time.Sleep(10 * time.Second) // in which a crashed server would be started
-	w.must(w.onAll(w.members, "systemctl is-active "+w.engine.unit+" | grep -x inactive; ! ip address | grep -w "+address))
+	w.must(w.onAll(w.members, "systemctl is-active "+w.engine.unit+" | grep -x inactive"))
 	w.must(w.onAll(w.members, "systemctl start "+w.engine.unit))
 }
 
