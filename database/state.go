@@ -55,7 +55,7 @@ type State struct {
 	// set while the server is down.
 	FullDisk string
 	// Backup names a session on a replica whose lock lets the applier work, but would have to be
-	// ended for a promotion.
+	// ended for a promotion. On a primary, the lock prevents shutting a former standby out.
 	Backup string
 	// Process is set while it isn't up.
 	Process Process

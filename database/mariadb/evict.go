@@ -176,7 +176,11 @@ func (rs *replicaSet) addressOf(ctx context.Context, suspects []reader) netip.Ad
 // acknowledges. Any other is let in again.
 func (re *replication) keepOut(ctx context.Context, c *session, f facts, one reader, members []acknowledger, unplaced bool) (was bool, err error) {
 	var lockouts []lockout
-	if shared := re.replicas.isShared(one.login, members, unplaced); c.mayLockOut(f, one) && (!shared || len(members) > 0) {
+	e, from := re.host.Expected(), mysqlbase.Resolve(ctx, one.host)
+	isThird := func(m database.Peer) bool { return m != e.Partner && slices.Contains(from, m.Address.Addr().Unmap()) }
+	if len(e.MayAcknowledge) > 0 && one.user == memberAccount && slices.ContainsFunc(e.Members, isThird) {
+		_, err = re.host.ShutOut(ctx, c.Session, re.replicas.hostOf) // that lock ends with the member's report
+	} else if shared := re.replicas.isShared(one.login, members, unplaced); c.mayLockOut(f, one) && (!shared || len(members) > 0) {
 		lockouts, err = c.lockOut(ctx, one.login, shared)
 	}
 	if err == nil {

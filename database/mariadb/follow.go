@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
@@ -212,7 +213,7 @@ func (c *session) startReplica(ctx context.Context, primary database.Peer, l mys
 // of a connected receiver. A new replica needn't wait for a heartbeat, because the source names a
 // file only after it has accepted the position.
 func (c *session) receives(ctx context.Context, fileSuffices bool) error {
-	before := ""
+	before, began := "", time.Now()
 	return mysqlbase.Until(ctx, func() (bool, error) {
 		r, err1 := c.replica(ctx)
 		beats, err2 := c.Row(ctx, "SELECT variable_value AS n FROM information_schema.global_status WHERE variable_name = 'Slave_received_heartbeats'")
@@ -229,7 +230,7 @@ func (c *session) receives(ctx context.Context, fileSuffices bool) error {
 			}
 		}
 		if r["slave_io_running"] != "Yes" {
-			return false, fmt.Errorf("the replica isn't connected to the primary: %s", text)
+			return mysqlbase.StaysLocked(r["last_io_errno"], began), fmt.Errorf("the replica isn't connected to the primary: %s", text)
 		}
 		now := beats["n"] + " " + r["gtid_io_pos"]
 		if before == "" {

@@ -99,10 +99,12 @@ func (rs *replicaSet) awaitedStandby(f facts) (database.Peer, bool) {
 	return database.Peer{}, false
 }
 
-// loadLockouts reads the lockouts that are in force. An administrator may have undone some.
+// loadLockouts reads the lockouts that are in force. An administrator may have undone some, and
+// [mysqlbase.Host.ShutOut] may have taken some over.
 func (rs *replicaSet) loadLockouts(ctx context.Context, c *session) error {
 	rows, err := c.Rows(ctx, `SELECT b.user, b.host, made, shared FROM solevip.barred b JOIN mysql.global_priv p
-		ON BINARY p.user = BINARY b.user AND BINARY p.host = BINARY LOWER(b.host) WHERE JSON_VALUE(priv, '$.account_locked') IN ('1', 'true') ORDER BY 1, 2`)
+		ON BINARY p.user = BINARY b.user AND BINARY p.host = BINARY LOWER(b.host) WHERE JSON_VALUE(priv, '$.account_locked') IN ('1', 'true')
+		AND COALESCE(JSON_VALUE(priv, '$.max_updates'), 0) < ? ORDER BY 1, 2`, mysqlbase.LeastTag)
 	if err != nil && !mysqlbase.Missing(err) {
 		return err
 	}

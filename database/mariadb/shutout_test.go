@@ -120,9 +120,16 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 	answering(2)
 	_, err := a.CommitHeartbeat(ctx, database.Heartbeat{Data: "shop", Number: 1})
 	must(t, err)
-	must(t, a.Pair(ctx, b.peer))
+	must(t, a.probe.db.withSession(ctx, func(backup *session) error {
+		must(t, backup.Exec(ctx, "BACKUP STAGE START")) // a backup spends nearly all its time there
+		must(t, a.Pair(ctx, b.peer))
+		return backup.Exec(ctx, "BACKUP STAGE END")
+	}))
 	expect(b.peer, both...)
 	refused(c)
+	if err := c.Follow(ctx, fromC, true); err == nil || ctx.Err() != nil {
+		t.Fatalf("a member that is shut out must give up by itself: %v", err)
+	}
 
 	t.Log("a former primary keeps no lock")
 	must(t, a.Close(ctx, true))

@@ -2,7 +2,6 @@ package mysql
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"os"
 	"slices"
@@ -47,6 +46,9 @@ func (i *installer) endSemiSync(ctx context.Context) error {
 		return err
 	}
 	return i.db.with(ctx, func(c session, f facts) error {
+		if err := i.host.LetIn(ctx, c.Session, true); err != nil {
+			return err
+		}
 		off := []string{"SET GLOBAL rpl_semi_sync_replica_enabled = OFF"}
 		if f.replica != nil && f.replica["replica_sql_running"] == "Yes" {
 			// A receiver says whether it acknowledges when it connects.
@@ -55,7 +57,7 @@ func (i *installer) endSemiSync(ctx context.Context) error {
 			}
 			off = []string{"STOP REPLICA IO_THREAD FOR CHANNEL ''", off[0], "START REPLICA IO_THREAD FOR CHANNEL ''"}
 		}
-		return errors.Join(i.host.LetIn(ctx, c.Session, true), c.DoUninterrupted(ctx, append(off, "SET GLOBAL rpl_semi_sync_source_timeout = DEFAULT")...))
+		return c.DoUninterrupted(ctx, append(off, "SET GLOBAL rpl_semi_sync_source_timeout = DEFAULT")...)
 	})
 }
 

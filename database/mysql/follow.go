@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
@@ -123,6 +124,7 @@ func (r *replication) startReplica(ctx context.Context, c session, f facts, stan
 	if err := c.Exec(ctx, "START REPLICA FOR CHANNEL ''"); err != nil {
 		return err
 	}
+	began := time.Now()
 	return mysqlbase.Until(ctx, func() (bool, error) {
 		status, _, err := c.replica(ctx)
 		switch {
@@ -136,7 +138,7 @@ func (r *replication) startReplica(ctx context.Context, c session, f facts, stan
 				return true, err
 			}
 		}
-		return status["replica_io_running"] == "No", fmt.Errorf("the replica isn't connected to the primary: %s", status["last_io_error"])
+		return status["replica_io_running"] == "No" || mysqlbase.StaysLocked(status["last_io_errno"], began), fmt.Errorf("the replica isn't connected to the primary: %s", status["last_io_error"])
 	})
 }
 

@@ -165,7 +165,7 @@ func (p *probe) readFacts(ctx context.Context, was, f facts) (facts, error) {
 		return f, err
 	}
 	f.failure.addTo(f.replica)
-	if f.isReplica() {
+	if f.isReplica() || len(p.host.Expected().MayAcknowledge) > 0 {
 		if f.backup, err = p.host.Backup(ctx, conn, backupRuns); err != nil {
 			return f, err
 		}

@@ -86,6 +86,17 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 	answering(1)
 	locked(c, "")
 
+	t.Log("a backup is reported, and doesn't hinder a proof while the account is locked")
+	a.probe.replicas.learn(b.peer, identity{"frozen", "127.0.0.2"})
+	must(t, a.db.with(ctx, func(backup session, _ facts) error {
+		must(t, backup.Exec(ctx, "LOCK INSTANCE FOR BACKUP"))
+		if s := a.look(); s.Backup == "" {
+			t.Errorf("%+v", s)
+		}
+		must(t, a.Pair(ctx, c.peer))
+		return backup.Exec(ctx, "UNLOCK INSTANCE")
+	}))
+
 	t.Log("it is let in as an asynchronous replica")
 	followed := make(chan error, 1)
 	go func() { followed <- b.Follow(ctx, fromB, false) }()
@@ -105,6 +116,9 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 	must(t, a.Pair(ctx, b.peer))
 	expect(b.peer, both...)
 	refused(c)
+	if err := c.Follow(ctx, fromC, true); err == nil || ctx.Err() != nil {
+		t.Fatalf("a member that is shut out must give up by itself: %v", err)
+	}
 
 	t.Log("a former primary keeps no lock")
 	must(t, a.Close(ctx, true))

@@ -142,6 +142,7 @@ func (m *Machine) whyReplace(now time.Duration, verdict proof.Verdict, silentFor
 	case silentFor >= limit || verdict.Level == proof.Silent && s.Reports && !s.Up:
 		return standby.Node + " has stopped acknowledging commits"
 	case handsOver && !standby.OutOfService || !m.stall.commitsEnd(now) && m.Heartbeats: // the standby may be needed at once
+	case m.server.Backup != "": // the standby could not be shut out
 	case r.spare == g.Wanted:
 		return "a switchover to " + g.Wanted + " was requested"
 	case spare == ready && standby.OutOfService || unfitFor >= unfitLimit:
@@ -253,5 +254,5 @@ func (g Standing) knowsNominees() bool {
 func (g Standing) mayAcknowledge(member Member) bool {
 	s := g.side(member.Node)
 	known := s.Fresh && s.Up && s.Serial == g.Data.Serial && g.side(g.Self).Nominee != member.Node
-	return s.Acknowledges || s.Volunteers || !known && !member.Async
+	return s.Acknowledges || s.Volunteers || !known && !(member.Async && s.Up)
 }

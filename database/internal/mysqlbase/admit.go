@@ -61,7 +61,7 @@ func (h *Host) compareAccounts(ctx context.Context, c *Session) (m mismatch, err
 	}
 	m.locks = map[string]string{}
 	for _, r := range rows {
-		if tag, _ := strconv.Atoi(r["max_updates"]); tag >= leastTag {
+		if tag, _ := strconv.Atoi(r["max_updates"]); tag >= LeastTag {
 			m.locks[r["host"]] = fmt.Sprintf(lockWith, r["max_updates"])
 		}
 		ours := r["user"] == h.kind.Member && r["mark"] != ""

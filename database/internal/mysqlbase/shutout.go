@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
@@ -20,7 +21,7 @@ import (
 // identifies the member, so a new daemon or a copy of the data knows which locks are solevip's. The
 // tag is a limit on updates: both servers store one, and these accounts update nothing.
 const (
-	leastTag = 1 << 30
+	LeastTag = 1 << 30 // a smaller limit is no tag
 	lockWith = " WITH MAX_UPDATES_PER_HOUR %s ACCOUNT LOCK"
 
 	errLockedMariaDB, errLockedMySQL = 4151, 3118
@@ -30,7 +31,7 @@ const (
 )
 
 func tagOf(m database.Peer) string {
-	return fmt.Sprint(leastTag + crc32.ChecksumIEEE([]byte(m.Node))%leastTag)
+	return fmt.Sprint(LeastTag + crc32.ChecksumIEEE([]byte(m.Node))%LeastTag)
 }
 
 // roster knows which members may acknowledge.
@@ -95,21 +96,42 @@ func (h *Host) ShutOut(ctx context.Context, c *Session, seen func(database.Peer)
 		for _, at := range slices.DeleteFunc(slices.Compact(addresses(m)), func(at netip.Addr) bool { return slices.Contains(spared, at) }) {
 			locked[at] = true
 			lock := fmt.Sprintf(lockWith, tagOf(m))
-			if open := who(Account, at.String()); tabled != "" { // an account without privileges hides the one for all hosts
+			if open := who(Account, at.String()); tabled != "" && !c.isLocked(ctx, open, m) { // an account without privileges hides the one for all hosts
 				statements = append(statements, "CREATE USER IF NOT EXISTS "+open+" IDENTIFIED BY "+Quote(tabled)+lock, "ALTER USER "+open+lock)
 			}
-			statements = append(statements, "ALTER USER IF EXISTS "+who(h.kind.Member, at.String())+lock)
+			if own := who(h.kind.Member, at.String()); !c.isLocked(ctx, own, m) {
+				statements = append(statements, "ALTER USER IF EXISTS "+own+lock)
+			}
 		}
 	}
 	if err := c.Discreetly(ctx, func() error { return c.Do(ctx, statements...) }); err != nil {
 		return nil, fmt.Errorf("lock the other members' replication accounts: %w", err)
 	}
+	return h.endLogins(ctx, c, func(s map[string]string) bool {
+		return slices.ContainsFunc(Resolve(ctx, HostOf(s)), func(at netip.Addr) bool { return locked[at] })
+	})
+}
+
+// isLocked saves a statement that a backup's lock would block. After an error it reports false.
+func (c *Session) isLocked(ctx context.Context, account string, m database.Peer) bool {
+	row, _ := c.Row(ctx, "SHOW CREATE USER "+account)
+	return strings.Contains(fmt.Sprint(row), " ACCOUNT LOCK") && strings.Contains(fmt.Sprint(row), tagOf(m))
+}
+
+// endLogins gives a login in progress a moment to show its user: it may have passed the lock already.
+func (h *Host) endLogins(ctx context.Context, c *Session, isRival func(map[string]string) bool) (readers []string, err error) {
+	const nobody = "unauthenticated user"
 	sessions, err := c.Rows(ctx, "SHOW PROCESSLIST")
+	if first := sessions; slices.ContainsFunc(first, func(s map[string]string) bool { return s["user"] == nobody && isRival(s) }) && poll.Sleep(ctx, 50*time.Millisecond) {
+		sessions, err = c.Rows(ctx, "SHOW PROCESSLIST")
+		sessions = slices.DeleteFunc(sessions, func(s map[string]string) bool {
+			return !slices.ContainsFunc(first, func(was map[string]string) bool { return was["id"] == s["id"] })
+		})
+	}
 	for _, s := range sessions {
 		switch {
-		case err != nil || s["user"] != Account && s["user"] != h.kind.Member || s["db"] == daemonSchema:
-		case !slices.ContainsFunc(Resolve(ctx, HostOf(s)), func(at netip.Addr) bool { return locked[at] }):
-		case strings.HasPrefix(s["command"], "Binlog Dump"):
+		case err != nil || !slices.Contains([]string{Account, h.kind.Member, nobody}, s["user"]) || s["db"] == daemonSchema || !isRival(s):
+		case strings.HasPrefix(s["command"], "Binlog Dump") && s["state"] != "starting": // by then the server counts it
 			readers = append(readers, s["id"])
 		default:
 			err = c.End(ctx, s["id"])
@@ -131,7 +153,7 @@ func (h *Host) LetIn(ctx context.Context, c *Session, all bool) error {
 	h.accepting.Lock()
 	defer h.accepting.Unlock()
 	_, rivals := h.Rivals()
-	locked, err := c.Rows(ctx, "SELECT user, host, repl_slave_priv, max_updates FROM mysql.user WHERE user IN (?, ?) AND max_updates >= ? ORDER BY user", h.kind.Member, Account, leastTag)
+	locked, err := c.Rows(ctx, "SELECT user, host, repl_slave_priv, max_updates FROM mysql.user WHERE user IN (?, ?) AND max_updates >= ? ORDER BY user", h.kind.Member, Account, LeastTag)
 	var statements []string
 	for _, a := range locked {
 		switch name := who(a["user"], a["host"]); {
@@ -149,4 +171,9 @@ func (h *Host) LetIn(ctx context.Context, c *Session, all bool) error {
 		h.settled.Store(fmt.Sprint(h.Find(), rivals))
 	}
 	return err
+}
+
+// StaysLocked reports whether a receiver, with its last error, has waited too long to be let in.
+func StaysLocked(errno string, since time.Time) bool {
+	return (errno == fmt.Sprint(errLockedMariaDB) || errno == fmt.Sprint(errLockedMySQL)) && time.Since(since) > knockTime
 }
