@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
 )
 
 // withReplacements is a world in which standbys are often replaced, and less else goes wrong.
@@ -42,6 +43,9 @@ func (d *Data) sowReplacements() {
 		w.queue.add(w.between(6*time.Second, w.plan.Storm-5*time.Second), func() {
 			if t, ok := d.trio(); ok {
 				t.provoke(w.upTo(min(10*time.Second, w.plan.Storm-w.now)))
+				if w.chance(25) {
+					t.delayProposal()
+				}
 				if w.chance(60) {
 					t.interruptAtDrop(w.now + 3*time.Second)
 				}
@@ -74,6 +78,21 @@ func (t trio) provoke(long time.Duration) {
 	}
 }
 
+// delayProposal has the next command that names a standby arrive late, perhaps after another fault.
+func (t trio) delayProposal() {
+	t.ledger.delays = func(c arbiter.Command, deliver func()) bool {
+		if _, is := c.(arbiter.Pair); !is || t.now > t.plan.Storm-5*time.Second {
+			return false
+		}
+		long := t.upTo(5 * time.Second)
+		t.ledger.delays = nil
+		t.stir(long + retried)
+		t.after(long, deliver)
+		t.after(t.upTo(long), func() { t.interruptAtDrop(0) })
+		return true
+	}
+}
+
 // interruptAtDrop has a fault strike one of the three soon after the ledger has dropped the standby.
 func (t trio) interruptAtDrop(latest time.Duration) {
 	if t.d.record.Data.Partner != "" {
@@ -89,6 +108,7 @@ func (t trio) interruptAtDrop(latest time.Duration) {
 		func() { t.third.cutLink(long) },
 		func() { t.third.mute(long) },
 		func() { t.cut(s.n, t.rng.IntN(3), long) },
+		func() { t.outage(long) },
 		func() { t.freeze(s.n, long) },
 		func() { s.n.kill("daemon killed"); t.after(long/3, s.n.start) },
 	}

@@ -37,9 +37,9 @@ var (
 	standbyIsUnfit      = replacedAfter(plannedPause, func(t trio) { t.check(t.former.n, "g1", false); t.undisturbed(t.primary, 14*time.Second) })
 	standbyLosesDaemon  = replacedAfter(plannedPause, func(t trio) { t.former.n.kill("daemon killed"); t.undisturbed(t.primary, 14*time.Second) })
 
-	lateWithoutFormer    = lateProposal(func(t trio) { t.former.n.kill("daemon killed"); t.restartDaemon() })
-	lateWithMissedChecks = lateProposal(func(t trio) { t.after(time.Second, func() { t.primary.contract(lateLooks, 4*time.Second) }) })
-	lateWithAsyncFormer  = lateProposal(func(t trio) { t.after(time.Second, t.restartDaemon) })
+	lateWithoutFormer    = lateProposal(trio.retireStandby, func(t trio) { t.former.n.kill("daemon killed"); t.restartDaemon() })
+	lateWithMissedChecks = lateProposal(trio.cutStandby, func(t trio) { t.after(time.Second, func() { t.primary.contract(lateLooks, 6*time.Second) }) })
+	lateWithAsyncFormer  = lateProposal(trio.cutStandby, func(t trio) { t.after(time.Second, t.restartDaemon) })
 
 	returnsWithoutDaemon = formerReturns(func(t trio) { t.former.n.kill("daemon killed") })
 	returnsUninformed    = formerReturns(func(t trio) { t.cutFromLedger(t.former.n, inbound, time.Minute) })
@@ -65,9 +65,9 @@ var replacementStories = []story{
 	{"the former standby returns without its daemon", threeMembers(), returnsWithoutDaemon},
 	{"the former standby returns with a stale ledger", threeMembers(), returnsUninformed},
 	{"a failed nominee returns, and never reported that it acknowledges", threeMembers(), ofTrio(trio.nomineeReturns)},
-	{"the proposal of the nominee arrives late", threeMembers(), lateProposal(func(trio) {})},
-	{"the proposal of the nominee outlasts a reload", threeMembers(), lateProposal(func(t trio) { t.primary.n.reload() })},
-	{"the proposal of the nominee outlasts the daemon", threeMembers(), lateProposal(trio.restartDaemon)},
+	{"the proposal of the nominee arrives late", threeMembers(), lateProposal(trio.retireStandby, func(trio) {})},
+	{"the proposal of the nominee outlasts a reload", threeMembers(), lateProposal(trio.retireStandby, func(t trio) { t.primary.n.reload() })},
+	{"the proposal of the nominee outlasts the daemon", threeMembers(), lateProposal(trio.retireStandby, trio.restartDaemon)},
 	{"the proposal of the nominee is late, and the daemon restarts a second later", threeMembers(), lateWithAsyncFormer},
 	{"the proposal of the nominee outlasts two daemons", threeMembers(), lateWithoutFormer},
 	{"the proposal of the nominee is late, and the primary misses checks", threeMembers(), lateWithMissedChecks},
@@ -257,10 +257,10 @@ func (t trio) nomineeReturns() {
 
 // lateProposal delays the command that names the nominee, whose link then fails. Drops are lost for a
 // while. The command arrives once a commit has ended without the nominee, and must be stale by then.
-func lateProposal(meanwhile func(trio)) func(*World) {
+func lateProposal(cause, meanwhile func(trio)) func(*World) {
 	return ofTrio(func(t trio) {
 		var arrive func()
-		dropsReturn := t.now + 4*time.Second
+		dropsReturn := t.now + 8*time.Second
 		t.ledger.delays = func(c arbiter.Command, deliver func()) bool {
 			if _, is := c.(arbiter.Pair); is && arrive == nil {
 				arrive = deliver
@@ -269,11 +269,12 @@ func lateProposal(meanwhile func(trio)) func(*World) {
 			_, drops := c.(arbiter.Alone)
 			return drops && arrive != nil && t.now < dropsReturn
 		}
-		if t.retireStandby(); !t.reach("the nominee is proposed", func() bool { return arrive != nil }) {
+		if cause(t); !t.reach("the nominee is proposed", func() bool { return arrive != nil }) {
 			return
 		}
 		t.cutNominee()
 		t.setOutOfService(t.former.n, false)
+		t.former.linkCut = 0
 		before := len(t.d.acknowledged) + clients
 		meanwhile(t)
 		if t.awaitsEvent("a commit ends", recovery, func() bool { return len(t.d.acknowledged) > before }) {
