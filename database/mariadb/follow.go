@@ -230,12 +230,10 @@ func (c *session) receives(ctx context.Context, fileSuffices bool) error {
 			}
 		}
 		if r["slave_io_running"] != "Yes" {
-			return mysqlbase.StaysLocked(r["last_io_errno"], began), fmt.Errorf("the replica isn't connected to the primary: %s", text)
+			return !r.receives() && text != "" || mysqlbase.StaysLocked(r["last_io_errno"], began), fmt.Errorf("the replica isn't connected to the primary: %s", text)
 		}
 		now := beats["n"] + " " + r["gtid_io_pos"]
-		if before == "" {
-			before = now
-		}
+		before = cmp.Or(before, now)
 		return now != before || fileSuffices && r["master_log_file"] != "", nil
 	})
 }

@@ -65,11 +65,10 @@ func (re *replication) enableSync(ctx context.Context, c *session, standby datab
 	if err := there.awaitReceived(ctx, marker); err != nil {
 		return fmt.Errorf("standby %s hasn't received the test write: %w", standby.Node, err)
 	}
-	if _, err := c.acknowledgesAlone(ctx, there, standby); err != nil {
-		return err
+	if _, err = c.acknowledgesAlone(ctx, there, standby); err == nil {
+		re.replicas.setStandby(&standby)
 	}
-	re.replicas.setStandby(&standby)
-	return nil
+	return err
 }
 
 // awaitNear returns when the standby has nearly all of the primary's log.

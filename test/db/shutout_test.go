@@ -28,9 +28,13 @@ func formerStandbyReturns(b *bed, _, _ string) {
 	b.recreatesLockedAccount(primary)
 	b.heartbeats(primary, 2)
 	b.must(b.Cut(lab.Between(primary, next)...))
-	time.Sleep(time.Second) // what was acknowledged before the cut arrives
+	time.Sleep(2 * time.Second) // what was acknowledged before the cut arrives
+	committed := b.lastHeartbeat(primary)
 	b.signalServer(former, syscall.SIGCONT)
 	b.still(4*time.Second, "by the former standby, with the new one cut off")
+	if is := b.lastHeartbeat(primary); is != committed { // the hold hides that only from clients of the VIP
+		b.t.Errorf("heartbeats were acknowledged, from %d to %d", committed, is)
+	}
 	b.must(b.Heal())
 	b.must(b.SignalDaemon(former, syscall.SIGCONT))
 	b.roles()

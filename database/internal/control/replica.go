@@ -3,6 +3,7 @@ package control
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/internal/db/dbstate"
@@ -122,7 +123,9 @@ func (m *Machine) ShouldAcknowledge() bool {
 	} else if primary := g.side(g.Data.Writer); g.knowsNominees() && (primary.Proposes || !primary.Up) {
 		return s.Acknowledges // the ledger may yet name another member
 	}
-	for _, member := range g.Members {
+	// The previous primary comes first, because a switchover waits for it.
+	previous := slices.DeleteFunc(slices.Clone(g.Members), func(o Member) bool { return o.Node != g.Data.Former || !g.Data.Clean || !g.knowsNominees() })
+	for _, member := range append(previous, g.Members...) {
 		s, self := g.side(member.Node), member.Node == g.Self
 		if self {
 			s.Trusted = g.Data.Trusts(g.Self, m.server.Copy)

@@ -122,15 +122,14 @@ func (c *Session) isLocked(ctx context.Context, account string, m database.Peer)
 func (h *Host) endLogins(ctx context.Context, c *Session, isRival func(map[string]string) bool) (readers []string, err error) {
 	const nobody = "unauthenticated user"
 	sessions, err := c.Rows(ctx, "SHOW PROCESSLIST")
-	if first := sessions; slices.ContainsFunc(first, func(s map[string]string) bool { return s["user"] == nobody && isRival(s) }) && poll.Sleep(ctx, 50*time.Millisecond) {
+	first := sessions
+	if slices.ContainsFunc(first, func(s map[string]string) bool { return s["user"] == nobody && isRival(s) }) && poll.Sleep(ctx, 50*time.Millisecond) {
 		sessions, err = c.Rows(ctx, "SHOW PROCESSLIST")
-		sessions = slices.DeleteFunc(sessions, func(s map[string]string) bool {
-			return !slices.ContainsFunc(first, func(was map[string]string) bool { return was["id"] == s["id"] })
-		})
 	}
 	for _, s := range sessions {
 		switch {
 		case err != nil || !slices.Contains([]string{Account, h.kind.Member, nobody}, s["user"]) || s["db"] == daemonSchema || !isRival(s):
+		case !slices.ContainsFunc(first, func(was map[string]string) bool { return was["id"] == s["id"] }): // it meets the lock
 		case strings.HasPrefix(s["command"], "Binlog Dump") && s["state"] != "starting": // by then the server counts it
 			readers = append(readers, s["id"])
 		default:
