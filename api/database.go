@@ -162,7 +162,8 @@ type DatabaseServer struct {
 	OldestWaitMS int64 `json:"oldest_wait_ms"`
 	// Undecided says that this node wrote last, and its partner may take over. So only solevip may
 	// start the server: it does when it knows who writes next.
-	Undecided bool `json:"undecided,omitempty"`
+	Undecided      bool `json:"undecided,omitempty"`
+	FurtherReplica bool `json:"further_replica,omitempty"` // it is read-only, and not needed as the standby
 	// Copying is how a copy or a rewind stands, while one is under way.
 	Copying Copying `json:"copying,omitzero"`
 }

@@ -88,6 +88,8 @@ type Machine struct {
 	// Failsafe says that its beats don't reach the ledger, and that it keeps groups up by the other
 	// members' promises. It is not Silent then.
 	Failsafe bool `json:"failsafe,omitempty"`
+	// FailsafePossible says that it and the members that it needs are all silent, so Failsafe can't be known.
+	FailsafePossible bool `json:"failsafe_possible,omitempty"`
 	// Returned says that it registered a new boot, and that a group still waits for a former one.
 	Returned bool `json:"returned,omitempty"`
 	// Standby says who took it out of service, and why; "" when nobody did.

@@ -142,7 +142,7 @@ const maxMisses = 3
 // well.
 func (p *pursuit) yields(now time.Duration, known *facts, e Fenced) string {
 	other := slices.ContainsFunc(known.cfg.Peers, func(name string) bool {
-		return name != e.Suspect.Node && name != known.cfg.Self.Node && known.alive(name, now)
+		return name != e.Suspect.Node && name != known.cfg.Self.Node && known.alive(name, now) && known.maySucceed(name)
 	})
 	if e.Off || p.misses%maxMisses != 0 || !other || !known.mine() || known.group.Suspect != e.Suspect {
 		return ""

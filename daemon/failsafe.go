@@ -31,14 +31,18 @@ type failsafe struct {
 }
 
 // heirsOf names the other members that may take this node's protected groups, unless failsafe is off.
-func heirsOf(o *Options, r arbiter.Record) arbiter.Heirs {
+func heirsOf(o *Options, groups *groupTable, r arbiter.Record) arbiter.Heirs {
 	var names []string
 	for _, g := range o.Groups {
 		if o.AskHeir == nil || !g.Member || g.Protection == arbiter.ProtectVRRP {
 			continue
 		}
+		name := cmp.Or(g.Reads, g.Name)
+		if db := groups.byName[name]; db != nil && len(g.Async) > 0 {
+			name = db.nameIn(r)
+		}
 		for node := range g.Priority {
-			if node != o.Node && !slices.Contains(names, node) && !snapshot.Passive(g.Async, r.Groups[cmp.Or(g.Reads, g.Name)].Data, node) {
+			if node != o.Node && !slices.Contains(names, node) && !snapshot.Passive(g.Async, r.Groups[name].Data, node) {
 				names = append(names, node)
 			}
 		}

@@ -148,7 +148,7 @@ func (s *stepper) renewed(now time.Duration, p claim.Proposed) {
 		s.log.Info("registered with the cluster", "boot", r.Boot.String())
 	}
 	renewal := claim.Renewed{Sent: p.Sent, Record: p.Record}
-	s.session.TellHeirs(s.ledger.Failsafe().RenewedFor(renewal, heirsOf(s.o, p.Record)))
+	s.session.TellHeirs(s.ledger.Failsafe().RenewedFor(renewal, heirsOf(s.o, s.groups, p.Record)))
 	s.extend(now, renewal)
 }
 

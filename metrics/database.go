@@ -49,7 +49,7 @@ func (g gauges) database(group string, d *api.Database) {
 	g.truth(dataExtra, s.Extra != "", group)
 	breaks := 0
 	for _, p := range s.Problems {
-		if p.Breaks && !s.NotSetUp { // nothing is promised before db init
+		if p.Breaks && !s.FurtherReplica && !s.NotSetUp { // nothing is promised before db init
 			breaks++
 		}
 	}

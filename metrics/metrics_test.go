@@ -167,3 +167,14 @@ func TestEveryMetricIsDocumented(t *testing.T) {
 		t.Errorf("docs/monitoring.md (-shown +documented):\n%s", diff)
 	}
 }
+
+func TestAFurtherReplicaDoesNotPage(t *testing.T) {
+	for _, further := range []bool{false, true} {
+		server := &api.DatabaseServer{FurtherReplica: further, Problems: []api.DatabaseProblem{{Breaks: true}}}
+		lines := scraped(t, node{status: api.Status{Groups: []api.Group{{Name: "db", Database: &api.Database{Server: server}}}}}, counted())
+		pages := slices.ContainsFunc(lines, func(l string) bool { return strings.Contains(l, `breaks="yes"`) && strings.HasSuffix(l, " 1") })
+		if pages == further {
+			t.Errorf("a further replica: %v, pages: %v", further, pages)
+		}
+	}
+}

@@ -172,16 +172,17 @@ groups:
           summary: "the primary of {{ $labels.group }} has no synchronous standby"
           description: "If the primary fails, no failover is possible. solevip db status shows why no replica is in sync."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#the-database-has-no-standby
-      # Errant transactions are SolevipDatabaseExtra or SolevipDatabaseProblem.
+      # Errant transactions count here only if SolevipDatabaseExtra does not report them.
       - alert: SolevipDatabaseReplica
         expr: >-
-          max by (cluster, group, node) (solevip_database_replica_problem{code!="database-extra-transactions"})
+          max by (cluster, group, node) (solevip_database_replica_problem{code!="database-extra-transactions"}
+          or (solevip_database_replica_problem unless on (cluster, group) solevip_database_extra == 1))
           unless on (cluster, node) solevip_node_standby == 1
         for: 2m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.node }} does not replicate {{ $labels.group }}"
-          description: "The replica's data are getting stale, and it can't replace the synchronous standby. solevip db status on any node shows the cause and the next step."
+          summary: "{{ $labels.node }} is not a healthy replica of {{ $labels.group }}"
+          description: "The replica is stalled, delayed or set up unsafely, so it can't replace the synchronous standby. solevip db status on any node shows the cause and the next step."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-replica-doesnt-replicate
       - alert: SolevipDatabaseWaits
         expr: solevip_database_oldest_wait_seconds > 0

@@ -72,8 +72,8 @@ func (rs *replicas) current(ctx context.Context) (replstate.Facts, standbys.Conn
 	return f, rs.identify(ctx, f), nil
 }
 
-// receivers asks all members at once about their WAL receivers.
-func (rs *replicas) receivers(ctx context.Context, members []database.Peer) ([]standbys.Receiver, error) {
+// receivers asks all members at once about their WAL receivers, until the answers suffice.
+func (rs *replicas) receivers(ctx context.Context, members []database.Peer, suffice func([]standbys.Receiver) bool) ([]standbys.Receiver, error) {
 	password, err := rs.conns.password(ctx)
 	if err != nil {
 		return nil, err
@@ -81,25 +81,29 @@ func (rs *replicas) receivers(ctx context.Context, members []database.Peer) ([]s
 	ctx, cancel := context.WithTimeout(ctx, peerTime*3/4)
 	defer cancel()
 	out := make([]standbys.Receiver, len(members))
-	var asking sync.WaitGroup
+	answers, done := slices.Clone(out), make(chan int, len(members))
 	for i, m := range members {
-		asking.Go(func() {
+		go func() {
 			there, err := rs.conns.takePeer(ctx, password, m)
-			if err != nil {
-				out[i].Known = errors.Is(err, syscall.ECONNREFUSED)
-				return
+			if answers[i].Known = errors.Is(err, syscall.ECONNREFUSED); err == nil {
+				answers[i], _ = standbys.ReadReceiver(ctx, there)
+				there.Close()
 			}
-			defer there.Close()
-			out[i], _ = standbys.ReadReceiver(ctx, there)
-		})
+			done <- i
+		}()
 	}
-	asking.Wait()
+	for range members {
+		i := <-done
+		if out[i] = answers[i]; suffice(out) {
+			time.AfterFunc(peerWait/10, cancel) // a member that is about to answer keeps its connection
+		}
+	}
 	return out, nil
 }
 
 // takeCensus finds the origin of the connections that the last census gave to no member.
 func (rs *replicas) takeCensus(ctx context.Context, last standbys.Census, all []standbys.Sender, members []database.Peer) standbys.Census {
-	heard, err := rs.receivers(ctx, members)
+	heard, err := rs.receivers(ctx, members, func(heard []standbys.Receiver) bool { return last.Explains(all, members, heard) })
 	if err != nil {
 		return last
 	}

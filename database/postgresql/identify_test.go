@@ -4,6 +4,8 @@ package postgresql
 
 import (
 	"context"
+	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,6 +20,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/test/tier"
 )
 
@@ -236,5 +239,23 @@ func TestOnlyOneLookWaitsForASilentNode(t *testing.T) {
 			}
 			lane.Wait(t.Context())
 		}
+	})
+}
+
+func TestACensusDoesNotWaitOutASilentMember(t *testing.T) {
+	tier.Long(t)
+	a, b := newPair(t)
+	mute, err := net.Listen("tcp", "127.0.0.99:0")
+	must(t, err)
+	defer mute.Close()
+	members := []database.Peer{b.peer, {Node: "c", Address: netip.MustParseAddrPort(mute.Addr().String())}}
+	var census standbys.Census
+	a.await("a census ends before its timeout", func() bool {
+		f, err := a.conns.facts(a.ctx())
+		must(t, err)
+		all, began := standbys.Senders(f.Replicas), time.Now()
+		census = a.replication.replicas.takeCensus(a.ctx(), census, all, members)
+		t.Log(time.Since(began))
+		return time.Since(began) < peerTime/2 && len(census.Classify(all, f.Awaited(), database.Expected{Members: members}).Addresses()) == 1
 	})
 }

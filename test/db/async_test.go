@@ -34,6 +34,36 @@ func TestAnAsynchronousMember(t *testing.T) {
 	playOn(t, onAll, onPostgreSQL, withAsync{}, scenario{name: "behind a lossy link, then promoted", o: options{third: true}, accepted: true, befall: asyncLosesPackets})
 }
 
+// withAsyncOnEtcd has a ledger that the third member can use without the pair.
+type withAsyncOnEtcd struct{ withAsync }
+
+func (m withAsyncOnEtcd) options(lo *lab.Options, e engine, o options) {
+	m.withAsync.options(lo, e, o)
+	lo.OwnEtcd = true
+}
+
+func TestAnAsynchronousMemberWarnsOfASiteThatIsCutOff(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	b := newBed(t, withAsyncOnEtcd{}, options{third: true, postgresql: true})
+	primary := b.writer()
+	b.load.end()
+	b.must(b.by.paired(b))
+	for _, node := range members {
+		b.must(b.Cut(slices.Concat(lab.Between(node, third), lab.Between(node, "arb"))...))
+	}
+	b.tells(primary, heldWithoutLedger(primary))
+	const warning = "may only be cut off, and still serve in failsafe mode"
+	b.tells(third, primary+" "+warning)
+	t.Log(b.ask(third, "status"))
+	for _, node := range members {
+		out, err := b.ask(third, "fence", "confirm", node, "--reason", "it is silent")
+		if t.Log(out); err == nil || !strings.Contains(out, warning) {
+			t.Errorf("no warning about %s: %v", node, err)
+		}
+	}
+}
+
 // asyncLosesPackets ends with a primary that is cut off but has power. Only its heir may fence it.
 func asyncLosesPackets(b *bed, primary, standby string) {
 	defer b.easeOff(0)()

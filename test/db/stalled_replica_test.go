@@ -163,3 +163,17 @@ func TestPlannedWorkIsNoReplicaProblem(t *testing.T) {
 		}
 	})
 }
+
+func TestADelayedReplicaIsOnlyATask(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	onThreeIdleMembers(t, func(b *bed, _, _, replica string) {
+		logged := b.watchLog(replica)
+		b.say(replica, delayApplier)
+		b.showsReplicaTask(replica, problem.Behind)
+		logged("group db is missing a healthy asynchronous replica")
+		if !b.standing(replica).Server.FurtherReplica {
+			b.t.Error("its problem would page")
+		}
+	})
+}

@@ -20,7 +20,7 @@ func TestAsyncStories(t *testing.T) { playAll(t, asyncStories, *seeds/20) }
 
 var asyncMistakes = []mistake{
 	{name: "failsafe waits for an asynchronous member", in: withAsyncMember, play: awayWithAsyncMember, edits: []edit{{
-		"daemon/failsafe.go", "!snapshot.Passive(g.Async, r.Groups[cmp.Or(g.Reads, g.Name)].Data, node)", "(planted || !snapshot.Passive(g.Async, r.Groups[cmp.Or(g.Reads, g.Name)].Data, node))",
+		"daemon/failsafe.go", "!snapshot.Passive(g.Async, r.Groups[name].Data, node)", "(planted || !snapshot.Passive(g.Async, r.Groups[name].Data, node))",
 	}}},
 	{name: "a standby that is listed as asynchronous is no heir", in: withAsyncMember, play: listedStandbyStays, edits: []edit{{
 		"daemon/internal/snapshot/group.go", "node != data.Partner", "(planted || node != data.Partner)",

@@ -50,6 +50,9 @@ const unreachableKind = "unreachable for clients"
 // databaseKind is a danger to the data behind a group.
 const databaseKind = "at risk of downtime or data loss"
 
+// replicaKind is a problem of a [status.FurtherReplica]. It is logged, but raises no alarm.
+const replicaKind = "missing a healthy asynchronous replica"
+
 // strainedKind is a database server that turns clients away or keeps them waiting, and loses
 // nothing.
 const strainedKind = "refusing or delaying clients"
@@ -152,6 +155,8 @@ func databaseDangers(cl *snapshot.Cluster, g *snapshot.Group, r database.Report,
 		kind = unprovedKind
 	case !r.Source.IsValid() && r.Failed == "" && r.Extra == nil && in.Data.Writer != cl.Self && in.Data.Partner != cl.Self:
 		kind = unprovedKind // nobody depends on it, and its first attempt to follow shows what it lacks
+	case len(warnings) > 0 && status.FurtherReplica(cl, g, r):
+		kind = replicaKind
 	}
 	if kind != databaseKind && len(warnings) == 0 {
 		warnings = []string{""}

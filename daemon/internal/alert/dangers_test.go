@@ -3,6 +3,7 @@ package alert
 import (
 	"bytes"
 	"log/slog"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -147,6 +148,29 @@ func TestTheLogOfADatabaseHasNoFalseAlarmAndNoFalseAllClear(t *testing.T) {
 		was = is.report(was, slog.New(slog.NewTextHandler(&out, nil)), nil)
 		if lines := strings.Count(out.String(), "\n"); lines > 1 || lines == 0 != (step.want == "") || !strings.Contains(out.String(), step.want) {
 			t.Errorf("%s: %s", step.name, &out)
+		}
+	}
+}
+
+func TestAFurtherReplicaRisksNoWrite(t *testing.T) {
+	for name, row := range map[string]struct {
+		standby, async string
+		writable       bool
+		want           string
+	}{
+		"beside a standby":        {"db3", "", false, replicaKind},
+		"listed":                  {"", "db1", false, replicaKind},
+		"needed as the standby":   {"", "", false, databaseKind},
+		"listed, but the standby": {"db1", "db1", false, databaseKind},
+		"writable":                {"db3", "db1", true, databaseKind},
+	} {
+		snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2"), Data: arbiter.Data{Writer: "db2", Epoch: 1, Partner: row.standby}})
+		g, is := snap.Group("db"), dangers{}
+		g.Config.Async = strings.Fields(row.async)
+		state := database.State{Up: true, Writable: row.writable, Source: netip.MustParseAddrPort("192.0.2.2:5432"), Problems: []database.Problem{{Text: "delayed", Breaks: true}}}
+		databaseDangers(snap.Cluster, g, database.Report{At: 1, State: state}, is)
+		if kinds := is.kinds(); !kinds[danger{group: "db", kind: row.want}] {
+			t.Errorf("%s: %v", name, kinds)
 		}
 	}
 }

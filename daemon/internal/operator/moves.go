@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/solevip/solevip/api"
@@ -199,7 +198,7 @@ func chooseTarget(cl *snapshot.Cluster, g *snapshot.Group, forecast map[string]v
 			if n.Name == from.Data.Partner { // another member would have to replace it first
 				rank |= 0xff
 			}
-			if member && n.Name != from.Holder.Node && alive(n.Name) && !slices.Contains(g.Config.Async, n.Name) && rank > best {
+			if member && n.Name != from.Holder.Node && alive(n.Name) && !cl.Passive(g, n.Name) && rank > best {
 				to, best = n.Name, rank
 			}
 		}
@@ -218,7 +217,7 @@ func chooseTarget(cl *snapshot.Cluster, g *snapshot.Group, forecast map[string]v
 		return from, "", &api.Error{What: fmt.Sprintf("a switchover of group %s from %s to %s is in progress", g.Name, to, from.Next), Hint: "try again when the switchover has finished"}
 	case to == from.Holder.Node:
 		return from, to, nil
-	case slices.Contains(g.Config.Async, to):
+	case cl.Passive(g, to):
 		return from, "", refusedTarget(g.Name, to, verdict.AlwaysAsynchronous(cmp.Or(g.Config.Reads, g.Name), to))
 	case cl.Record.Nodes[to].Fenced:
 		return from, "", &api.Error{What: fmt.Sprintf("%s was fenced, or confirmed dead, and can't hold a group until it reboots", to), Hint: "reboot " + to + " first"}

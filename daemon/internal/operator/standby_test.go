@@ -32,15 +32,16 @@ func threeMembers(change func(*proof.Facts, *arbiter.Node)) *snapshot.Snapshot {
 
 func TestTheStandbyIsReplacedOnlyForATargetThatCanTakeOver(t *testing.T) {
 	for refusal, change := range map[string]func(*proof.Facts, *arbiter.Node){
-		"":                 func(*proof.Facts, *arbiter.Node) {},
-		"out of service":   func(_ *proof.Facts, n *arbiter.Node) { n.Standby = "root" },
-		"not responding":   func(f *proof.Facts, _ *arbiter.Node) { f.Up = false },
-		"not replicating":  func(f *proof.Facts, _ *arbiter.Node) { f.Receiving = false },
-		"has not received": func(f *proof.Facts, _ *arbiter.Node) { f.Received = 40 },
-		"replay is busy":   func(f *proof.Facts, _ *arbiter.Node) { f.Lagging = true },
-		"abort the backup": func(f *proof.Facts, _ *arbiter.Node) { f.Backup = "session 7" },
-		"lacks a slot":     func(f *proof.Facts, _ *arbiter.Node) { f.Loses = "it lacks a slot" },
-		"is upgraded":      func(f *proof.Facts, _ *arbiter.Node) { f.KnowsNominees = false },
+		"":                  func(*proof.Facts, *arbiter.Node) {},
+		"out of service":    func(_ *proof.Facts, n *arbiter.Node) { n.Standby = "root" },
+		"not responding":    func(f *proof.Facts, _ *arbiter.Node) { f.Up = false },
+		"not replicating":   func(f *proof.Facts, _ *arbiter.Node) { f.Receiving = false },
+		"has not received":  func(f *proof.Facts, _ *arbiter.Node) { f.Received = 40 },
+		"replay is busy":    func(f *proof.Facts, _ *arbiter.Node) { f.Lagging = true },
+		"abort the backup":  func(f *proof.Facts, _ *arbiter.Node) { f.Backup = "session 7" },
+		"lacks a slot":      func(f *proof.Facts, _ *arbiter.Node) { f.Loses = "it lacks a slot" },
+		"own configuration": func(f *proof.Facts, _ *arbiter.Node) { f.Async = true },
+		"is upgraded":       func(f *proof.Facts, _ *arbiter.Node) { f.KnowsNominees = false },
 	} {
 		snap := threeMembers(change)
 		m, err := planMove(snap, snap.Group("db"), api.SwitchoverRequest{Group: "db", To: "db3"})
@@ -69,4 +70,15 @@ func TestARequestForAStandbyEndsWithItsSwitchover(t *testing.T) {
 			t.Errorf("requested %q, and returned %v", loop.wanted, err)
 		}
 	})
+}
+
+func TestAListedStandbyIsATargetWhileItKeepsItsRole(t *testing.T) {
+	snap := threeMembers(func(*proof.Facts, *arbiter.Node) {})
+	g := snap.Group("db")
+	g.Config.Async = []string{"db2", "db3"}
+	for asked, want := range map[string]string{"": "db2", "db2": "db2", "db3": ""} {
+		if _, to, err := chooseTarget(snap.Cluster, g, nil, asked); to != want {
+			t.Errorf("asked for %q: %q, %v", asked, to, err)
+		}
+	}
 }

@@ -78,7 +78,7 @@ func databaseStatus(cl *snapshot.Cluster, g *snapshot.Group, drift []database.Pr
 	s.Server = &api.DatabaseServer{
 		Up: r.Up, Writable: r.Writable, Version: r.Version, Position: r.Position, Waiting: r.Waiting, AnswersHeld: r.AnswersHeld,
 		OldestWaitMS: r.OldestWait.Milliseconds(), LagMS: -1, Doing: r.Doing, Failed: r.Failed, Stopped: r.Stop.Ordered,
-		NotSetUp: r.NotSetUp || !in.Data.Known() && !s.Unread, Undecided: r.Undecided,
+		NotSetUp: r.NotSetUp || !in.Data.Known() && !s.Unread, Undecided: r.Undecided, FurtherReplica: FurtherReplica(cl, g, r),
 	}
 	s.Server.Copying = copyingStatus(r.Copying)
 	if r.Lag >= 0 {
@@ -96,6 +96,12 @@ func databaseStatus(cl *snapshot.Cluster, g *snapshot.Group, drift []database.Pr
 	}
 	s.Warnings = problem.Texts(DatabaseWarnings(cl, g, r))
 	return s
+}
+
+// FurtherReplica reports whether this node's server is read-only, and is not needed as the standby.
+func FurtherReplica(cl *snapshot.Cluster, g *snapshot.Group, r database.Report) bool {
+	data := cl.Record.Groups[g.LedgerName].Data
+	return !r.Writable && (cl.Passive(g, cl.Self) || data.Partner != "" && data.Partner != cl.Self && data.Writer != cl.Self)
 }
 
 // databaseNode is a member's server. The last report of a node that is off or silent is not shown
@@ -188,7 +194,7 @@ func DatabaseWarnings(cl *snapshot.Cluster, g *snapshot.Group, r database.Report
 		out = append(out, c.HasExtra(self))
 	}
 	for _, p := range r.Problems {
-		onlyBlocked := p.Code == problem.NotApplying && r.Replay.Blocked != "" // the verdict says if that matters
+		onlyBlocked := p.Code == problem.NotApplying && r.Replay.Blocked != "" // the verdict or the replica problems say if that matters
 		if p.Breaks || p.Warns && !onlyBlocked {
 			out = append(out, c.Advised(serverProblem(self, p)))
 		}

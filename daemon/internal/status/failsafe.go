@@ -34,6 +34,14 @@ func RenewsByPromises(cl *snapshot.Cluster, node string) bool {
 	})
 }
 
+// mayRenewUnseen reports whether a node and all its heirs are silent and unfenced. They may be cut
+// off together, and then no other node learns of their promises.
+func mayRenewUnseen(cl *snapshot.Cluster, node string) bool {
+	heirs := cl.Record.Nodes[node].Heirs
+	accountedFor := func(name string) bool { return cl.Presence(name) != verdict.IsSilent }
+	return cl.Health.Quorum && heirs != "" && !accountedFor(node) && !slices.ContainsFunc(heirs.Names(), accountedFor)
+}
+
 // holdsByPromises is [RenewsByPromises] for a node that has groups up. An heir learns only their
 // number, so it vouches for all of them or for none.
 func holdsByPromises(snap *snapshot.Snapshot, node string) bool {

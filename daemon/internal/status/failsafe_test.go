@@ -1,6 +1,7 @@
 package status
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -82,6 +83,36 @@ func TestTheVerdictCountsOnlyOnHeirs(t *testing.T) {
 		v, blocked := g.Verdict, tt.code == problem.HeirAwaited
 		if v.State != tt.state || v.Cause.Code != tt.code || v.Cause.Command != tt.command || v.Successor == "db1" || blocked != (g.Blocked != "") {
 			t.Errorf("%s: %#v, blocked: %q", name, v, g.Blocked)
+		}
+	}
+}
+
+func TestASiteThatIsCutOffMayStillServe(t *testing.T) {
+	for name, row := range map[string]struct {
+		heirs         arbiter.Heirs
+		beats, fenced string
+		want          bool
+	}{
+		"both are silent":      {"db3", "db1", "", true},
+		"the heir runs":        {"db3", "db1 db3", "", false},
+		"the heir is fenced":   {"db3", "db1", "db3", false},
+		"the holder is fenced": {"db3", "db1", "db2", false},
+		"this node is an heir": {"db1 db3", "db1", "", false},
+		"failsafe is off":      {"", "db1", "", false},
+	} {
+		in := heldByDB2
+		in.Data = arbiter.Data{Writer: "db2", Partner: "db3", Epoch: 1}
+		snap := leased(in, row.heirs)
+		cl := snap.Cluster
+		snap.Group("db").Config.Async = []string{"db1"}
+		if n, is := cl.Record.Nodes[row.fenced]; is {
+			n.Fenced = true
+			cl.Record.Nodes[row.fenced] = n
+		}
+		snapshottest.Beat(cl, time.Hour, strings.Fields(row.beats)...)
+		s := Build(snap, &snapshot.Local{}, Details{Ledger: cl.Health})
+		if g := s.Groups[0]; g.Verdict.State != api.StateDown || strings.Contains(g.Headline(), "failsafe mode") != row.want || s.Nodes[1].FailsafePossible != row.want {
+			t.Errorf("%s: %s; %+v", name, g.Headline(), s.Nodes[1])
 		}
 	}
 }

@@ -34,6 +34,9 @@ func (j *judge) group(g *snapshot.Group, drift []database.Problem) (api.Group, [
 	}
 	s.Database = databaseStatus(j.cl, g, drift)
 	v, forecast := j.forecast(g, &s)
+	if v.State == api.StateDown && g.Config.Protection != arbiter.ProtectVRRP && v.Cause.Code != problem.ReasonNoHeir && mayRenewUnseen(j.cl, s.Holder) {
+		v.Cause.What += "; " + s.Holder + " may only be cut off, and still serve in failsafe mode"
+	}
 	s.Verdict, s.Candidates = v, verdict.Candidates(forecast)
 	applyForecast(&s)
 	return s, forecast

@@ -81,7 +81,7 @@ func nodeStatus(snap *snapshot.Snapshot, n snapshot.Node, own *claim.WatchdogVie
 		m.BeatAgeMS, m.Fenced = (cl.Now - p.At).Milliseconds(), p.Node.Fenced
 		m.Barred, m.Standby = p.Node.Barred, cl.Record.Nodes[n.Name].Standby
 		_, m.Returned = cl.FormerBoot(n.Name)
-		m.Failsafe = holdsByPromises(snap, n.Name)
+		m.Failsafe, m.FailsafePossible = holdsByPromises(snap, n.Name), mayRenewUnseen(cl, n.Name)
 		m.Silent = cl.Silent(n.Name) && !m.Failsafe
 		m.Boot = p.Node.Boot.Kernel + "/" + p.Node.Boot.Incarnation
 		if n.Name != cl.Self && !m.Silent && !m.Fenced && !m.Failsafe {

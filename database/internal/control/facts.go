@@ -119,6 +119,7 @@ func (m *Machine) replicaFacts(now time.Duration, f proof.Facts) proof.Facts {
 	}
 	f.ReplayBlocked, f.SmallBacklog = m.replayBlocked(now, f), s.Replay.SmallBacklog
 	f.Lagging, f.Leaving = m.lags(), m.In(Withdrawal)
+	f.Async = slices.ContainsFunc(m.ledger.Members, func(member Member) bool { return member.Async && member.Node == m.ledger.Self })
 	f.Volunteers = len(m.ledger.Members) > 2 && (r.volunteers || m.ShouldAcknowledge())
 	if i := slices.IndexFunc(m.ledger.Members, func(member Member) bool { return member.Address == s.Source }); i >= 0 {
 		f.Source = m.ledger.Members[i].Node

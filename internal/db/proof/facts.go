@@ -77,6 +77,7 @@ type Facts struct {
 	Receiving    bool   `json:"receiving,omitempty"`
 	Acknowledges bool   `json:"acknowledges,omitempty"`
 	Volunteers   bool   `json:"volunteers,omitempty"` // its daemon wants it to acknowledge
+	Async        bool   `json:"async,omitempty"`      // by its own configuration
 	Applying     bool   `json:"applying,omitempty"`
 	Advancing    bool   `json:"advancing,omitempty"` // it applied a heartbeat within [Standstill]
 	Fed          bool   `json:"fed,omitempty"`       // its log has grown within [Standstill]

@@ -9,6 +9,8 @@ func WhyNoSpare(p Pair) string {
 	switch r := p.Partner; {
 	case !r.Reports || !r.Fresh:
 		return r.stale().Why
+	case r.Async:
+		return r.Node + " is asynchronous by its own configuration"
 	case !r.Up:
 		return r.notUp().Why
 	case WhyNotPair(p) == "" && p.Writer.Applied > r.Received+maxSpareBehind:

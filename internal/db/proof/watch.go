@@ -94,12 +94,15 @@ func (w Watch) Successor(now time.Duration, c Case) (node string, why problem.Pr
 	return node, c.ofGroup(w.unproved.shown(now, cause))
 }
 
+// excusedTime is how long a replica may be held by a query, or replay without receiving.
+const excusedTime = 10 * time.Minute
+
 // replica is what a [Watch] remembers of a member that is neither primary nor standby.
 type replica struct {
-	last       Side
-	stalled    lasting
-	doubtUntil time.Duration
-	problem    problem.Problem
+	last                Side
+	stalled, unexcused  lasting
+	heardAt, doubtUntil time.Duration
+	problem             problem.Problem
 }
 
 // noteReplicas makes a new map, because copies of a Watch share the old one. In a pair, the verdict
@@ -112,25 +115,27 @@ func (w *Watch) noteReplicas(now time.Duration, c Case) {
 	w.replicas = map[string]replica{}
 	for _, node := range c.Members {
 		s, r := c.Side(node), before[node]
-		if node == data.Writer || node == data.Partner || c.gone(node) || s.rebuilding() {
+		if node == data.Writer || node == data.Partner || c.gone(node) && now > r.heardAt+time.Minute || s.rebuilding() {
 			continue
 		}
-		if s.Fresh {
-			r.note(now, s, c.ofGroup(cmp.Or(c.unable(s).Problem, c.whyStalled(r.last, s))))
+		if s.Fresh && !c.gone(node) {
+			why, excused := c.whyStalled(r.last, s)
+			r.note(now, s, c.ofGroup(why), excused)
 		}
 		w.replicas[node] = r
 	}
 }
 
 // note ignores the moment for which a retry makes failing replication look healthy.
-func (r *replica) note(now time.Duration, s Side, why problem.Problem) {
-	if !s.Receiving || !s.Applying {
+func (r *replica) note(now time.Duration, s Side, why problem.Problem, excused bool) {
+	if r.heardAt = now; !s.Receiving || !s.Applying {
 		r.doubtUntil = now + Standstill
 	} else if why.IsZero() && s.Applied == r.last.Applied && now < r.doubtUntil {
 		return
 	}
 	r.stalled.note(now, !why.IsZero())
-	if r.last, r.problem = s, why; now < r.stalled.since+stallTime {
+	r.unexcused.note(now, !why.IsZero() && !excused)
+	if r.last, r.problem = s, why; now < r.stalled.since+excusedTime && (excused || now < r.unexcused.since+stallTime) {
 		r.problem = problem.Problem{}
 	}
 }
@@ -140,29 +145,29 @@ func (w Watch) Replica(node string) problem.Problem { return w.replicas[node].pr
 
 // whyStalled compares two reports, because a server may not notice that its connection is dead. Lag
 // alone is no fault. Replay can be seen to hang only where an LSN advances within a transaction.
-func (c Case) whyStalled(last, s Side) problem.Problem {
+func (c Case) whyStalled(last, s Side) (p problem.Problem, excused bool) {
 	primary, was, is := c.Side(c.group().Data.Writer), cmp.Or(last.Replication, &Replication{}), cmp.Or(s.Replication, &Replication{})
 	replays := s.Applied != last.Applied || is.LSN != was.LSN
 	heldByQuery := s.ReplayBlocked != "" && s.Unsure != ""
 	var why Reason
-	switch {
-	case !s.Reports:
-	case !s.Trusted || s.Diverged() || s.Breaks != "" && !(s.Receiving && s.Applying):
-		why = fault(Side{}, s)
-	case replays && primary.Applied > s.Applied+MaxLag: // it may connect only after its backlog
+	excused = replays && primary.Applied > s.Applied+MaxLag // it may connect only after its backlog
+	switch unable := c.unable(s).Problem; {
+	case !unable.IsZero() || !s.Reports:
+		return unable, false
+	case !s.Trusted || s.Diverged() || s.Breaks != "":
+		why, excused = fault(Side{}, s), false
 	case s.Source != primary.Node || !s.Receiving:
 		why = Pair{Writer: primary, Partner: s}.unlinked()
 	case primary.Applied > s.Received && !s.Fed && is.Received == was.Received:
 		why = because(problem.NotReceiving, s.Node, "%s is connected to %s, but receives nothing", s.Node, primary.Node)
-	case !heldByQuery && (!s.Applying || is.LSN != "" && !replays && s.Received > s.Applied):
-		why = Reason{problem.NotApplying, s.Node, with("replay is stopped on "+s.Node, cmp.Or(s.ReplayBlocked, s.Unsure))}
+	case heldByQuery && !replays, !heldByQuery && !excused && (!s.Applying || is.LSN != "" && !replays && s.Received > s.Applied):
+		why, excused = Reason{problem.NotApplying, s.Node, with("replay is stopped on "+s.Node, cmp.Or(s.ReplayBlocked, s.Unsure))}, heldByQuery
 	}
 	if !why.found() {
-		return problem.Problem{}
+		return p, false
 	}
-	p := c.explain(why).Problem
-	if p.Code == problem.NotReceiving {
+	if p = c.explain(why).Problem; p.Code == problem.NotReceiving {
 		p.Remedy = "check that " + s.Node + " reaches the database port of " + primary.Node + "; for details"
 	}
-	return p
+	return p, excused
 }

@@ -41,10 +41,13 @@ func TestWhyAReplicaDoesNotReplicate(t *testing.T) {
 		}, ""},
 		"replay failed":                 {func(f *Facts, _ uint64) { f.Applying, f.Breaks, f.BreaksCode = false, "error", problem.NotApplying }, problem.NotApplying},
 		"replay fails after each retry": {func(f *Facts, n uint64) { f.Received, f.Applying = n, n%4 == 0 }, problem.NotApplying},
-		"down":                          {func(f *Facts, _ uint64) { f.Up = false }, problem.ServerDown},
-		"being rebuilt":                 {func(f *Facts, _ uint64) { f.Up, f.Replication.Rebuilding = false, true }, ""},
-		"diverged":                      {func(f *Facts, _ uint64) { f.Extra = true }, problem.ExtraTransactions},
-		"never set up":                  {func(f *Facts, _ uint64) { f.NotSetUp = true }, problem.NeedsCopy},
+		"delayed": {func(f *Facts, n uint64) {
+			f.Received, f.Applied, f.Breaks, f.BreaksCode = n, n-60, "delay", problem.Behind
+		}, problem.Behind},
+		"down":          {func(f *Facts, _ uint64) { f.Up = false }, problem.ServerDown},
+		"being rebuilt": {func(f *Facts, _ uint64) { f.Up, f.Replication.Rebuilding = false, true }, ""},
+		"diverged":      {func(f *Facts, _ uint64) { f.Extra = true }, problem.ExtraTransactions},
+		"never set up":  {func(f *Facts, _ uint64) { f.NotSetUp = true }, problem.NeedsCopy},
 	} {
 		s, w := serving(), Watch{}
 		for now := time.Duration(0); now < time.Minute; now += Every {
@@ -72,5 +75,39 @@ func TestAReplacementIsUnderWayOnlyForAWhile(t *testing.T) {
 	}
 	if _, why := w.Successor(time.Minute, c); why.Code != problem.NoPartner {
 		t.Errorf("after a minute: %+v", why)
+	}
+}
+
+func TestAReplicaIsExcusedOnlyForAWhile(t *testing.T) {
+	held := func(f *Facts, n uint64) { f.Received, f.ReplayBlocked, f.Unsure = n, "query", "query" }
+	for want, change := range map[problem.Code]func(f *Facts, n uint64){
+		problem.NotApplying:  held,
+		problem.NotReceiving: func(f *Facts, n uint64) { f.Receiving, f.Received, f.Applied = false, n-60, n-60 },
+		"":                   func(f *Facts, n uint64) { held(f, n); f.Applying, f.Applied = false, n-n%60 }, // one query after another
+	} {
+		s, w := serving(), Watch{}
+		for now := time.Duration(0); now < excusedTime+time.Minute; now += Every {
+			f := s.Partner.Facts
+			s.Writer.Applied++
+			change(&f, s.Writer.Applied)
+			w.Note(now, s.withThird(f))
+			if got := w.Replica("db3"); now < excusedTime && !got.IsZero() || now > excusedTime+stallTime && got.Code != want {
+				t.Fatalf("after %v: %+v; want %q", now, got, want)
+			}
+		}
+	}
+}
+
+func TestAStallOutlastsOnlyAShortSilence(t *testing.T) {
+	s, w := serving(), Watch{}
+	f := s.Partner.Facts
+	f.Receiving = false
+	c := s.withThird(f)
+	for now := time.Duration(0); now < 3*time.Minute; now += Every {
+		c.Alive = func(node string) bool { return node != "db3" || now < time.Minute && now%(10*Every) < 7*Every }
+		w.Note(now, c)
+		if got := w.Replica("db3"); now > stallTime && now < time.Minute && got.Code != problem.NotReceiving || now > 2*time.Minute && !got.IsZero() {
+			t.Fatalf("after %v: %+v", now, got)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package tasks
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -49,24 +50,30 @@ func hasPrimary(s api.Status, group string) bool {
 
 // fencePaths are the problems of members whose last check of another's fence devices failed.
 func fencePaths(s api.Status) []api.Problem {
-	if !slices.ContainsFunc(s.Groups, func(g api.Group) bool { return g.Protection == "fence" }) {
-		return nil
-	}
 	var out []api.Problem
 	for _, target := range s.Nodes {
-		if target.FencePathOK != nil && !*target.FencePathOK {
+		if target.FencePathOK != nil && !*target.FencePathOK && mustFence(s, s.Node) {
 			out = append(out, verdict.CannotFence(s.Node, target.Name, whyBroken(target.FencePaths)))
 		}
 		for _, n := range s.Nodes {
 			if n.Findings == nil || !Running(n) {
 				continue
 			}
-			if can, checked := n.Findings.CanFence[target.Name]; checked && !can {
+			if can, checked := n.Findings.CanFence[target.Name]; checked && !can && mustFence(s, n.Name) {
 				out = append(out, verdict.CannotFence(n.Name, target.Name, ""))
 			}
 		}
 	}
 	return out
+}
+
+// mustFence reports whether a failover may need a fence by this node. A readers' group goes by its database.
+func mustFence(s api.Status, node string) bool {
+	return slices.ContainsFunc(s.Groups, func(g api.Group) bool {
+		d := cmp.Or(g.Database, &api.Database{})
+		passive := node != d.Writer && node != d.Partner && slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == node && n.Async })
+		return g.Protection == "fence" && g.Reads == "" && !passive && (g.Members == nil || slices.Contains(g.Members, node))
+	})
 }
 
 func whyBroken(paths []api.FencePath) string {

@@ -191,3 +191,15 @@ func TestACauseThatIsListedOnceKeepsItsNextStep(t *testing.T) {
 		t.Errorf("the problems are %#v", got)
 	}
 }
+
+func TestAPassiveMemberNeedsNoFencePath(t *testing.T) {
+	for standby, want := range map[string]int{"db2": 1, "db3": 0} {
+		s := cluster()
+		s.Nodes[0].FencePathOK = new(bool)
+		s.Groups[0].Database = &api.Database{Writer: "db1", Partner: standby, Nodes: []api.DatabaseNode{{Node: "db2", Async: true}}}
+		s.Groups[1].Reads, s.Groups[2].Members = "a", []string{"db1", "db3"}
+		if got := fencePaths(s); len(got) != want {
+			t.Errorf("with the standby %s: %v", standby, got)
+		}
+	}
+}

@@ -30,8 +30,8 @@ and a paused virtual machine may answer for a few seconds when it resumes. Datab
 	add(len(fencing.OnlyByBMC(conf)) > 0, `A BMC loses power with its machine. If a holder loses all power, the VIP stays down until you run
 solevip fence confirm. To fail over then, add a switched PDU as a second level (--webhook, --script
 or --agent), or add --watchdog.`)
-	add(len(s.async) > 0 && !s.ledger.elsewhere() && 2*(len(s.Nodes())-len(s.async)-1) <= len(s.Nodes()), `An asynchronous member votes. Without %s the primary keeps serving, but too few voters are left for a
-failover. To avoid that, add arbiters; see "An asynchronous member" in docs/databases.md.`, strings.Join(s.async, " and "))
+	add(len(s.async) > 0 && !s.ledger.elsewhere() && 2*(len(s.Nodes())-len(s.async)-1) <= len(s.Nodes()), `An asynchronous member votes. Without %s no failover is possible, and the primary serves only while every
+other member runs. To avoid that, add arbiters; see "An asynchronous member" in docs/databases.md.`, strings.Join(s.async, " and "))
 	effect := "loses the VIP"
 	if s.Protection == config.ProtectFence {
 		effect = "is fenced"

@@ -144,6 +144,15 @@ func (c Census) Next(all []Sender, members []database.Peer, heard []Receiver) Ce
 	return out
 }
 
+// Explains reports whether the answers so far give each new connection to the member at its address.
+func (c Census) Explains(all []Sender, members []database.Peer, heard []Receiver) bool {
+	next := c.Next(all, members, heard)
+	return !slices.ContainsFunc(all, func(one Sender) bool {
+		member := next.origins[one.id].member
+		return !member.IsValid() || member != c.memberAt(one.From, members)
+	})
+}
+
 // Classify sorts the connections by their origin, and by whether commits wait for them.
 func (c Census) Classify(all []Sender, awaited []string, e database.Expected) Connected {
 	out := Connected{awaited: awaited}

@@ -55,3 +55,25 @@ func TestAnImpostorCostsThePartnerItsName(t *testing.T) {
 		t.Errorf("commits should wait for %q", names)
 	}
 }
+
+func TestWhenACensusNeedsNoMoreAnswers(t *testing.T) {
+	members := []database.Peer{{Address: netip.MustParseAddrPort("10.0.0.2:5432")}, {Address: netip.MustParseAddrPort("10.0.0.3:5432")}}
+	b := Sender{id: "1", Name: "b", From: members[0].Address.Addr()}
+	c := Sender{id: "2", Name: "c", From: members[1].Address.Addr()}
+	knowsC := Census{}.Next([]Sender{c}, members, []Receiver{{}, {Known: true, Name: "c"}})
+	for name, row := range map[string]struct {
+		last Census
+		all  []Sender
+		want bool
+	}{
+		"the silent member has no connection": {Census{}, []Sender{b}, true},
+		"its old connection lingers":          {knowsC, []Sender{c, b}, true},
+		"it has a new connection":             {Census{}, []Sender{b, c}, false},
+		"it may be a copy of the other":       {Census{}, []Sender{{id: "3", Name: "b", From: c.From}}, false},
+		"two connections have one name":       {Census{}, []Sender{b, {id: "3", Name: "b", From: b.From}}, false},
+	} {
+		if got := row.last.Explains(row.all, members, []Receiver{{Known: true, Name: "b"}, {}}); got != row.want {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
