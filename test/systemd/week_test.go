@@ -70,6 +70,7 @@ func playWeek(t *testing.T, l layout, e engine) {
 		{"off and on, all at once", w.offAndOnAtOnce},
 		{"keep the database down", w.withThreeMembers(w.keepDown)},
 		{"point-in-time recovery", w.withDatabase(w.recoverToPointInTime)},
+		{"power test of each member", w.withThreeMembers(w.shootEach)},
 		{"leaving", w.withThreeMembers(w.leave)},
 	} {
 		if step.do != nil && !t.Run(step.name, func(t *testing.T) { w.play(t, func(*site) { w.do(step.do) }) }) {

@@ -57,6 +57,20 @@ func (w *week) keepDown() {
 	w.must(w.onAll(w.members, "systemctl start "+w.engine.unit))
 }
 
+// shootEach does the trial that init recommends.
+func (w *week) shootEach() {
+	w.mayPage, w.mayFence = true, true
+	for i, target := range w.members {
+		peer := w.members[(i+1)%len(w.members)]
+		w.run(peer, "solevip switchover orders --to "+peer)
+		w.t.Log(w.run(peer, "solevip fence test "+target+" --shoot --yes-i-mean "+target))
+		w.awaitBoot(target)
+		if p := w.settled(); p.holder != peer {
+			w.t.Fatalf("%s is the primary after the test of %s", p.holder, target)
+		}
+	}
+}
+
 func (w *week) leave() {
 	w.mayPage = true
 	w.detach()

@@ -114,6 +114,7 @@ func TestARebuildNamesTheLossOrCallsItUnknown(t *testing.T) {
 		"unknown, because db2 is not repl":      func(c *Cluster, _ *Servers) { c.Database.Server.LagMS = -1 },
 		"old data: may be DELETED":              func(c *Cluster, _ *Servers) { c.Unchecked, c.Record.Version = true, 2 },
 		"not affected":                          func(c *Cluster, _ *Servers) { c.Database.Partner = "db3" },
+		"db3 replaces db2":                      func(c *Cluster, _ *Servers) { c.Database.Partner, c.Database.Spare = "db2", "db3" },
 		"commits on db1 wait":                   func(c *Cluster, s *Servers) { c.Database.Partner, s.NeverAlone = "db2", true },
 		"the backup that /bin/restore restores": func(_ *Cluster, s *Servers) { s.Command = "/bin/restore" },
 		"shop does NOT exist on db1":            func(_ *Cluster, s *Servers) { s.Databases, s.PrimaryDatabases = shop, shop[:0] },

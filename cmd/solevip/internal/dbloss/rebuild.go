@@ -127,6 +127,8 @@ func (c Cluster) failover(s Servers) string {
 		return "not possible until " + d.Writer + " has a synchronous standby again"
 	case d.Partner != c.Self:
 		return "not affected: the synchronous standby is " + d.Partner
+	case d.Spare != "":
+		return d.Spare + " replaces " + c.Self + " as the synchronous standby, and can then take over"
 	}
 	text := c.Self + " is the synchronous standby: don't count on a failover until a standby is in sync again"
 	if s.NeverAlone {
