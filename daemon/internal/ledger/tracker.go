@@ -19,6 +19,7 @@ type Tracker struct {
 	failsafe    *claim.Failsafe
 	undelivered bool           // the machines have not seen the newest record
 	delivered   arbiter.Record // the last one that they saw or skipped
+	electing    bool           // the last check of the health found no leader, and was ignored
 }
 
 // NewTracker returns a tracker that has seen nothing. config has the configuration's fields set.
@@ -77,9 +78,13 @@ func (t *Tracker) Agreed(now, sent time.Duration, c claim.Connection) {
 }
 
 // SetHealth stores the ledger's health. It logs the loss and the return of a quorum, and a new
-// leader.
+// leader. A single check without a leader is no loss: each transfer of the leadership has such a moment.
 func (t *Tracker) SetHealth(is snapshot.Health, log *slog.Logger) {
 	was := t.state.Health
+	t.electing = !t.electing && was.Quorum && was.Leader != "" && !is.Quorum && is.Leader == ""
+	if t.electing {
+		return
+	}
 	t.state.Health = is
 	why := cmp.Or(is.WhyNoQuorum(), "no Raft leader is known")
 	switch {

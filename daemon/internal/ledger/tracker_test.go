@@ -63,3 +63,21 @@ func TestASnapshotKnowsOfAnOutage(t *testing.T) {
 		t.Errorf("a node has %v to reconnect", left)
 	}
 }
+
+func TestABriefElectionIsNoLossOfTheQuorum(t *testing.T) {
+	l := NewTracker(snapshot.Cluster{TTL: 3 * time.Second})
+	led, leaderless, unanswered := snapshot.Health{Quorum: true, Leader: "db1"}, snapshot.Health{}, snapshot.Health{Leader: "db1"}
+	for i, check := range []struct {
+		found  snapshot.Health
+		quorum bool
+	}{
+		{leaderless, false}, {led, true}, {leaderless, true},
+		{led, true}, {leaderless, true}, {leaderless, false}, {leaderless, false},
+		{led, true}, {unanswered, false},
+	} {
+		l.SetHealth(check.found, slog.New(slog.DiscardHandler))
+		if got := l.Snapshot(0).Health.Quorum; got != check.quorum {
+			t.Errorf("check %d: quorum is %t", i, got)
+		}
+	}
+}
