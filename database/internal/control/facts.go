@@ -77,7 +77,6 @@ func (m *Machine) primaryFacts(now time.Duration, f proof.Facts) proof.Facts {
 		f.Unsure = cmp.Or(f.Unsure, arbiter.Brief("the heartbeat write failed: "+h.last.Err.Error()))
 	}
 	f.Tables, f.Spare, f.Nominee = m.server.Tables, m.replacement.spare, m.Nominee()
-	f.Proposes = f.Nominee == "" && m.writes() && m.proposalIsOpen()
 	code, text := m.describeStall(now)
 	f.HindranceCode, f.Hindrance = code, arbiter.Brief(text)
 	// In failsafe mode replies can stay held for long. Commits then end only as clients give up.

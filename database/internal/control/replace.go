@@ -62,7 +62,8 @@ const (
 
 func (m *Machine) grade(now time.Duration, own proof.Facts, member Member) grade {
 	p, r := m.ledger.pair(own, member.Node), m.replacement
-	if member.Node == r.nominee.node && m.ledger.Data.Partner == "" { // it reconnects in order to acknowledge
+	// The nominee reconnects in order to acknowledge, and its failed proof has shut the others out.
+	if failed := r.nominee.node != "" && r.nominee.at == 0; (failed || member.Node == r.nominee.node) && m.ledger.Data.Partner == "" {
 		p.Partner.Receiving = true
 	}
 	switch {
@@ -251,8 +252,9 @@ func (g Standing) knowsNominees() bool {
 
 // mayAcknowledge is false only for a member whose daemon has seen the ledger's last change, and says
 // that its server doesn't acknowledge. Without a daemon, a server reconnects as it was last set up.
+// While the ledger names no standby, any member may volunteer before its report shows that.
 func (g Standing) mayAcknowledge(member Member) bool {
 	s := g.side(member.Node)
-	known := s.Fresh && s.Up && s.Serial == g.Data.Serial && g.side(g.Self).Nominee != member.Node
+	known := g.Data.Partner != "" && s.Fresh && s.Up && s.Serial == g.Data.Serial && g.side(g.Self).Nominee != member.Node
 	return s.Acknowledges || s.Volunteers || !known && !(member.Async && s.Up)
 }

@@ -120,8 +120,6 @@ func (m *Machine) ShouldAcknowledge() bool {
 	if nominee, s := g.side(g.Data.Writer).Nominee, m.server; nominee != "" {
 		self, _ := g.member(g.Self)
 		return nominee == g.Self && !self.Async || s.Acknowledges && s.Connected && s.Source == m.Primary().Address
-	} else if primary := g.side(g.Data.Writer); g.knowsNominees() && (primary.Proposes || !primary.Up) {
-		return s.Acknowledges // the ledger may yet name another member
 	}
 	// The previous primary comes first, because a switchover waits for it.
 	previous := slices.DeleteFunc(slices.Clone(g.Members), func(o Member) bool { return o.Node != g.Data.Former || !g.Data.Clean || !g.knowsNominees() })

@@ -62,9 +62,8 @@ type Facts struct {
 	Sending    bool   `json:"sending,omitempty"`    // the partner is receiving a backlog
 
 	// Spare is a member that could replace the standby now. Nominee is the one that is asked to.
-	Spare    string `json:"spare,omitempty"`
-	Nominee  string `json:"nominee,omitempty"`
-	Proposes bool   `json:"proposes,omitempty"` // there is no nominee, but the ledger may yet accept a standby
+	Spare   string `json:"spare,omitempty"`
+	Nominee string `json:"nominee,omitempty"`
 
 	Tables dbstate.Tables `json:"tables,omitzero"` // each replica compares its own with them
 
