@@ -159,12 +159,12 @@ func (s *Steerer) rank(node string) int {
 	if s.cfg.Peer(node).Distant {
 		return rankDistant
 	}
-	rank := rankIdle
-	for _, g := range s.record().Groups {
+	rank, r := rankIdle, s.record()
+	for name, g := range r.Groups {
 		if g.Holder.Node == node {
 			return rankHolder
 		}
-		if g.Data.Partner == node {
+		if g.Data.Partner == node || g.Data.Known() && r.Nodes[node].WhyUnfit(name) != "" { // that one may be about to stop
 			rank = rankStandby
 		}
 	}
