@@ -140,7 +140,9 @@ func (m *Machine) whyReplace(now time.Duration, verdict proof.Verdict, silentFor
 		return verdict.Why
 	case g.whyLeaves() != "":
 		return g.whyLeaves()
-	case silentFor >= limit || verdict.Level == proof.Silent && s.Reports && !s.Up:
+	case s.Reports && !s.Up && (verdict.Level == proof.Silent || standby.Life == "" && !s.LockedOut): // one missed check is not enough
+		return "the database server of " + standby.Node + " is down"
+	case silentFor >= limit:
 		return standby.Node + " has stopped acknowledging commits"
 	case handsOver && !standby.OutOfService || !m.stall.commitsEnd(now) && m.Heartbeats: // the standby may be needed at once
 	case m.server.Backup != "": // the standby could not be shut out

@@ -43,11 +43,11 @@ func (m *Machine) Status() Status {
 	return r
 }
 
-func (e Replies) apply(m *Machine, now time.Duration) {
+func (e Replies) apply(m *Machine, _ time.Duration) {
 	if m.replacement.spare != "" && m.replies.Owed < replaceAfter && e.Owed >= replaceAfter {
 		m.emit(CheckNow{})
 	}
-	if at := m.replacement.addedAt; len(m.ledger.Members) > 2 && at != 0 && now-at < CheckEvery && (e.Held || m.heartbeat.unacknowledged) {
+	if at := m.replacement.addedAt; len(m.ledger.Members) > 2 && at != 0 && m.server.at-at < CheckEvery && (e.Held || m.heartbeat.unacknowledged) {
 		m.emit(HeartbeatNow{}) // only a later commit confirms those that the driver has released
 	}
 	m.replies = e
