@@ -10,7 +10,9 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
@@ -35,7 +37,11 @@ func (rw *rewinder) reconcile(ctx context.Context, primary database.Peer) error 
 	if err != nil {
 		return err
 	}
-	theirs, err := there.Row(ctx, system)
+	var theirs pgsql.Row
+	poll.Briefly(ctx, peerTime, func() (bool, error) { // the ledger names a primary just before its promotion
+		theirs, err = there.Row(ctx, system)
+		return err != nil || theirs["standby"] == "f", nil
+	})
 	switch {
 	case err != nil:
 		return err
