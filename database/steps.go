@@ -160,7 +160,7 @@ func (k *Keeper) verifyPrimaryData(ctx context.Context) error {
 // by then it must have every commit, and each later one must wait for it.
 func (k *Keeper) addStandby(ctx context.Context, m *control.Machine, standby control.Member, within time.Duration) error {
 	g, proved := m.Standing(), control.StandbyProved{Proof: m.BeginProof(k.o.Clock())}
-	limit, cancel := context.WithTimeout(ctx, within)
+	limit, cancel := k.limitProof(ctx, within, m.Nominee() != "")
 	defer cancel()
 	err := k.o.Server.Pair(limit, Peer(standby.Peer))
 	if err == nil {
@@ -171,6 +171,20 @@ func (k *Keeper) addStandby(ctx context.Context, m *control.Machine, standby con
 		return err
 	}
 	return errors.Join(err, k.dropStandby(ctx, g, false)) // whatever the ledger says by now
+}
+
+// limitProof lets the proof of a nominee outlast its limit for as long as commits don't suffer.
+func (k *Keeper) limitProof(ctx context.Context, within time.Duration, nominee bool) (context.Context, func()) {
+	if !nominee {
+		return context.WithTimeout(ctx, within)
+	}
+	began := k.o.Clock()
+	return cancelWhen(ctx, control.CheckEvery/20, func() error {
+		if now := k.o.Clock(); now-began >= control.LongestProof || now-began >= within && !k.view().CommitsEnd(now) {
+			return context.DeadlineExceeded
+		}
+		return nil
+	})
 }
 
 // follow also finds out whether a rebuild without an operator may remove errant transactions.

@@ -13,7 +13,7 @@ import (
 )
 
 // replaceTime is how long a request waits for the primary to replace its synchronous standby.
-const replaceTime = 10 * time.Second
+const replaceTime = 15 * time.Second
 
 // needsReplacement reports whether a move's target is a replica, while another member is the standby
 // or is becoming it.

@@ -212,17 +212,22 @@ func (m *Machine) WaitsForNominee(now time.Duration) time.Duration {
 	return max(min(max(m.heartbeat.at, r.began), r.began+nomineeTurn)+m.patience()-now, 0)
 }
 
-// ProofLimit is how long a new standby may take to confirm the earlier commits. Nobody else
-// acknowledges meanwhile, so a nominee must leave time for the next member.
+// LongestProof is how long a new standby may take to confirm the earlier commits.
+const LongestProof = 10 * time.Second
+
+// ProofLimit replaces that unless [Machine.CommitsEnd]. Nobody else acknowledges meanwhile, so a
+// nominee must leave time for the next member.
 func (m *Machine) ProofLimit(now time.Duration) time.Duration {
-	const longest = 10 * time.Second
 	if left := m.WaitsForNominee(now); left > 0 {
 		return min(left, nomineeTurn)
 	} else if m.Nominee() != "" {
-		return min(max(m.patience(), nomineeTurn), longest)
+		return min(max(m.patience(), nomineeTurn), LongestProof)
 	}
-	return longest
+	return LongestProof
 }
+
+// CommitsEnd reports whether a commit has ended on this primary a moment ago.
+func (m *Machine) CommitsEnd(now time.Duration) bool { return m.stall.commitsEnd(now) }
 
 // Nominee returns the member that is to become the standby, or "".
 func (m *Machine) Nominee() string { return m.replacement.nominee.node }
