@@ -201,6 +201,7 @@ func (p *player) second() {
 	p.report("unsure", p.m.State().Unsure)
 	p.report("fault", p.m.Fault(p.now))
 	p.step(Decide{RoleLaneFree: p.roleLane == ""})
+	p.report("nominee", p.m.Nominee())
 	p.report("status", p.m.Status().Doing)
 }
 

@@ -93,6 +93,9 @@ func (m *Machine) chooseAsPrimary(now time.Duration, own proof.Facts) (Step, str
 	case !paired && !s.Waits && m.Never && (m.steps.last != EnableSync || unfit != ""): // AddStandby enables it, too
 		return EnableSync, "commits are asynchronous, which the configuration forbids (alone_after: never)"
 	case unfit == "" && (g.Data.Partner != candidate.Node || g.Data.Life != candidate.Life):
+		if !paired && m.Nominee() == "" && g.knowsNominees() { // or it could give way to another volunteer
+			m.replacement.nominee = mention{candidate.Node, now}
+		}
 		return AddStandby, candidate.Node + " is connected and replicating"
 	case replacing && waits:
 		return nothing, m.Nominee() + " is becoming the synchronous standby"
