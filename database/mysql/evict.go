@@ -78,9 +78,9 @@ func (r *replication) disconnect(ctx context.Context, c session, f facts, foreig
 	return nil
 }
 
-// shutOut keeps the standby's rivals from acknowledging, and returns the sessions that it has killed.
+// shutOut keeps the standby's rivals from acknowledging, and returns the sessions that it has interrupted.
 // The server lists those until the next acknowledgement arrives, for up to a second.
-func (r *replication) shutOut(ctx context.Context, c session) (killed []string, err error) {
+func (r *replication) shutOut(ctx context.Context, c session) (interrupted []string, err error) {
 	if _, rivals := r.host.Rivals(); len(rivals) == 0 {
 		return nil, nil
 	}
@@ -88,10 +88,24 @@ func (r *replication) shutOut(ctx context.Context, c session) (killed []string, 
 	acks, err := c.acknowledgers(ctx)
 	for _, a := range acks {
 		if err == nil && slices.Contains(readers, a.session) {
-			killed, err = append(killed, a.session), c.Kill(ctx, a.session)
+			interrupted, err = append(interrupted, a.session), c.Interrupt(ctx, a.session)
 		}
 	}
-	return killed, errors.Join(unlocked, err)
+	return interrupted, errors.Join(unlocked, err)
+}
+
+// awaitDumpsEnd kills only those interrupted dump threads that stay, such as one that writes to a dead
+// replica. KILL closes the socket at once. If an acknowledgement arrives just then, the thread that
+// reads all of them can hang, and later crash the server. An interrupted thread deregisters first.
+func (c session) awaitDumpsEnd(ctx context.Context, interrupted []string) (err error) {
+	brief, cancel := mysqlbase.Soon(ctx, evictTime)
+	defer cancel()
+	for _, id := range interrupted {
+		if mysqlbase.Until(brief, func() (bool, error) { return c.IsGone(ctx, id) }) != nil {
+			err = errors.Join(err, c.End(ctx, id))
+		}
+	}
+	return err
 }
 
 // displace connects with a replica's UUID for a moment.

@@ -31,7 +31,7 @@ func (r *replication) enableSync(ctx context.Context, standby database.Peer) err
 func (r *replication) synchronize(ctx context.Context, c, there session, f facts, standby database.Peer) error {
 	var approach poll.Approach
 	_, rivals := r.host.Rivals() // a former standby acknowledges until this one is near
-	var killed []string
+	var interrupted []string
 	err := mysqlbase.Until(ctx, func() (_ bool, err error) {
 		if done, err := r.acknowledgesAlone(ctx, c, there, f, standby, rivals...); err != nil {
 			return done, err
@@ -43,7 +43,7 @@ func (r *replication) synchronize(ctx context.Context, c, there session, f facts
 		if !approach.Close(time.Since(began)) {
 			return false, errors.New("replication is still far behind")
 		}
-		killed, err = r.shutOut(ctx, c)
+		interrupted, err = r.shutOut(ctx, c)
 		return true, err
 	})
 	if err != nil {
@@ -52,7 +52,7 @@ func (r *replication) synchronize(ctx context.Context, c, there session, f facts
 	if err := r.db.setSemiSync(ctx, true); err != nil {
 		return err
 	}
-	if err := cmp.Or(r.commitMarker(ctx), c.AwaitGone(ctx, killed...)); err != nil {
+	if err := cmp.Or(r.commitMarker(ctx), c.awaitDumpsEnd(ctx, interrupted)); err != nil {
 		return fmt.Errorf("test write for synchronous replication: %w", err)
 	}
 	return mysqlbase.Until(ctx, func() (bool, error) {
@@ -175,7 +175,7 @@ func (r *replication) disableSync(ctx context.Context) error {
 	case <-time.After(wakeAfter):
 	}
 	for _, replica := range connected {
-		_ = c.Exec(ctx, "KILL "+replica.session)
+		_ = c.Interrupt(ctx, replica.session) // not KILL: see [session.awaitDumpsEnd]
 	}
 	return <-done
 }

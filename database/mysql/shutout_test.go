@@ -3,8 +3,10 @@
 package mysql
 
 import (
+	"context"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -127,4 +129,48 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 	must(t, b.Open(ctx, false))
 	must(t, a.Follow(ctx, b.peer, true))
 	locked(a, "")
+}
+
+// The thread that reads acknowledgements logs a read error when KILL closes a socket under it. It can
+// also hang on that socket, and crash the server later.
+func TestNoSocketIsClosedUnderTheAcknowledgementReader(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	a, replicas := newServer(t, ""), []*node{newServer(t, ""), newServer(t, "")}
+	links := []database.Peer{a.linkFrom("127.0.0.2").peer, a.linkFrom("127.0.0.3").peer}
+	ctx, both := a.ctx, []database.Peer{replicas[0].peer, replicas[1].peer}
+	must(t, a.Open(ctx, false))
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	writing, stop := context.WithCancel(ctx)
+	defer stop()
+	defer func() { must(t, a.Unpair(ctx)) }()
+	writer.Go(func() {
+		for n := 1; writing.Err() == nil; n++ {
+			if err := <-a.order(n); err != nil {
+				t.Error(err)
+				return
+			}
+		}
+	})
+	var longest time.Duration
+	for round := range 60 {
+		next, former := round%2, 1-round%2
+		a.Expect(database.Expected{Members: both, MayAcknowledge: both})
+		must(t, replicas[next].Follow(ctx, links[next], true))
+		began := time.Now()
+		must(t, a.Pair(ctx, both[next]))
+		longest = max(longest, time.Since(began))
+		a.Expect(database.Expected{Partner: both[next], Members: both, MayAcknowledge: both[next : next+1]})
+		must(t, replicas[former].db.with(ctx, func(c session, f facts) error { return c.setAcknowledging(ctx, f, false) }))
+		must(t, a.Upkeep(ctx, dbstate.LetMembersIn))
+	}
+	stop()
+	writer.Wait()
+	began := time.Now()
+	must(t, a.Unpair(ctx))
+	t.Logf("the longest proof took %v, and the switch to asynchronous commits %v", longest, time.Since(began))
+	if n := a.get("SELECT COUNT(*) FROM performance_schema.error_log WHERE data LIKE '%MY-001158%'"); n != "0" {
+		t.Errorf("the server logged %s read errors", n)
+	}
 }

@@ -120,6 +120,9 @@ func (c *Session) Kill(ctx context.Context, id string) error {
 	return nil
 }
 
+// Interrupt ends a session's statement. A dump thread then closes its connection itself.
+func (c *Session) Interrupt(ctx context.Context, id string) error { return c.Kill(ctx, "QUERY "+id) }
+
 // HostOf cuts the port off a session's host. The server writes IPv6 without brackets.
 func HostOf(thread map[string]string) string {
 	return cmp.Or(thread["host"][:max(0, strings.LastIndexByte(thread["host"], ':'))], thread["host"])
@@ -141,13 +144,11 @@ func (c *Session) End(ctx context.Context, id string) error {
 	if err := c.Kill(ctx, id); err != nil {
 		return err
 	}
-	return c.AwaitGone(ctx, id)
+	return Until(ctx, func() (bool, error) { return c.IsGone(ctx, id) })
 }
 
-// AwaitGone waits until the server lists none of these sessions.
-func (c *Session) AwaitGone(ctx context.Context, ids ...string) error {
-	return Until(ctx, func() (bool, error) {
-		all, err := c.Rows(ctx, "SHOW PROCESSLIST")
-		return !slices.ContainsFunc(all, func(s map[string]string) bool { return slices.Contains(ids, s["id"]) }), err
-	})
+// IsGone reports whether the server no longer lists a session. A failed query returns true with its error.
+func (c *Session) IsGone(ctx context.Context, id string) (bool, error) {
+	all, err := c.Rows(ctx, "SHOW PROCESSLIST")
+	return !slices.ContainsFunc(all, func(s map[string]string) bool { return s["id"] == id }), err
 }
