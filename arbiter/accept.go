@@ -6,7 +6,7 @@ import (
 )
 
 // Accept is which evidence suffices for a group, as sorted words with commas between; empty is the
-// default: everything but [Expired], [WatchdogAssumed] and [NewBootAnywhere]. It is a text so that groups compare.
+// default: everything but [Expired], [WatchdogAssumed], [StandbyDetached] and [NewBootAnywhere]. It is a text so that groups compare.
 type Accept string
 
 // NewBootAnywhere is a word of an [Accept] alone: a new boot counts as [NewBoot] also where nothing says that it is
@@ -49,14 +49,18 @@ func (a Accept) Takes(e Evidence) bool {
 	return slices.Contains(strings.Split(string(a), ","), string(e))
 }
 
-// In is the policy as a [Take] says it in this ledger: version 1 knows no choice about new boots, and counts each.
+// In is the policy as a [Take] says it in this ledger. Version 1 knows no choice about new boots, and
+// counts each. [StandbyDetached] needs version 5.
 func (a Accept) In(r Record) Accept {
-	if r.AtLeast(withMachines) || a == "" {
+	if r.KnowsUnfenced() || a == "" {
 		return a
 	}
-	kinds := []Evidence{NewBoot}
+	var kinds []Evidence
+	if !r.KnowsMachines() {
+		kinds = append(kinds, NewBoot)
+	}
 	for word := range strings.SplitSeq(string(a), ",") {
-		if e := Evidence(word); e != NewBootAnywhere {
+		if e := Evidence(word); e != StandbyDetached && (e != NewBootAnywhere || r.KnowsMachines()) {
 			kinds = append(kinds, e)
 		}
 	}
@@ -70,7 +74,7 @@ func (r Record) complete(a Accept) bool {
 
 // bothAccept is what two policies accept.
 func (r Record) bothAccept(a, b Accept) Accept {
-	kinds := append(slices.Clone(always), NewBoot, OperatorAttested, WatchdogAssumed)
+	kinds := append(slices.Clone(always), NewBoot, OperatorAttested, WatchdogAssumed, StandbyDetached)
 	if r.AtLeast(withMachines) {
 		kinds = append(kinds, NewBootAnywhere)
 	}

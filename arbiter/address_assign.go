@@ -13,12 +13,18 @@ type Assign struct {
 	// what its former self had taken down.
 	Seen      uint64 `json:"seen"`
 	Addresses string `json:"addresses"`
+	// Protection and Accept replace those of the [Take], from version 5 on. Without a Protection both stay.
+	Protection Protection `json:"protection,omitempty"`
+	Accept     Accept     `json:"accept,omitempty"`
 }
 
 // Actor is the node in whose name the command acts.
 func (c Assign) Actor() string { return c.Boot.Node }
 
 func (c Assign) String() string {
+	if c.Protection != "" {
+		return fmt.Sprintf("assign protection %s to %s by %v epoch %d", c.Protection, c.Group, c.Boot, c.Epoch)
+	}
 	return fmt.Sprintf("assign %s to %s by %v epoch %d", c.Addresses, c.Group, c.Boot, c.Epoch)
 }
 
@@ -35,6 +41,15 @@ func (c Assign) apply(r Record) (Record, error) {
 	}
 	if !g.Suspect.IsZero() && !includes(c.Addresses, g.Addresses) {
 		return r, refuse(Unacceptable, "%v may still have %s up", g.Suspect, g.Addresses)
+	}
+	switch {
+	case c.Protection == "":
+	case !g.Suspect.IsZero():
+		return r, refuse(Unacceptable, "the protection of %s can't change until %v is confirmed stopped", c.Group, g.Suspect)
+	case c.Protection != ProtectLease && c.Protection != ProtectFence || !r.complete(c.Accept):
+		return r, refuse(Unacceptable, "protection %q with accept %q is not valid", c.Protection, c.Accept)
+	default:
+		g.Protection, g.Accept = c.Protection, c.Accept
 	}
 	if err := r.unavailable(c.Group, "", c.Addresses); err != nil {
 		return r, err

@@ -69,8 +69,11 @@ func (r Record) cycleAfter(b Boot) PowerCycle {
 }
 
 // Stranded reports whether nobody holds a group because a former boot of its database's writer is
-// suspected, and the writer's node is back with a new boot.
+// suspected, and the writer's node is back with a new boot. Under [ProtectLease] an heir ends that wait.
 func (r Record) Stranded(g Group) bool {
+	if g.Protection == ProtectLease && r.KnowsUnfenced() {
+		return false
+	}
 	back := r.Nodes[g.Suspect.Node].Boot
 	return g.Holder.IsZero() && !g.Suspect.IsZero() && g.Suspect.Node == g.Data.Writer && back.Kernel != g.Suspect.Kernel && r.Current(back)
 }

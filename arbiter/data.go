@@ -61,6 +61,9 @@ type Data struct {
 	// GivenUp is the last epoch before an operator named the writer. Its heartbeats, and those
 	// before, may be missing from the data that count.
 	GivenUp uint64 `json:"given_up,omitempty"`
+	// Unfenced is the primary that its standby has cleared without evidence that it stopped, from version
+	// 5 on. It stays until the next [Open]: before that, the standby may still acknowledge its commits.
+	Unfenced Boot `json:"unfenced,omitzero"`
 }
 
 // Known reports whether the ledger knows a database behind the group. After a backup was restored it may know of
@@ -114,13 +117,12 @@ func (d Data) mayWrite(group, node, life string) error {
 	return nil
 }
 
-// checkData refuses a take by who may not have the database behind the group. Under a lease nobody would prove that the former
-// holder's server accepts no writes any more: expiry is about addresses.
-func (c Take) checkData(g Group) error {
+// checkData refuses a take by who may not have the database behind the group.
+func (c Take) checkData(r Record, g Group) error {
 	switch {
 	case !g.Data.Known():
 		return nil
-	case c.Protection != ProtectFence && !g.Data.IsDetached():
+	case c.Protection != ProtectFence && !g.Data.IsDetached() && !r.KnowsUnfenced():
 		return refuse(Unacceptable, "%s has a database, and needs protection %s", c.Group, ProtectFence)
 	}
 	return g.writable(c.Group, c.Boot, c.Life)
@@ -139,7 +141,7 @@ func (d Data) restored() Data {
 	if d.Writer == "" {
 		return d
 	}
-	return Data{Former: d.Writer, Serial: d.Serial, Entrusted: d.Entrusted, At: d.At, Ordinary: d.Ordinary, Copies: d.Copies, Distrusts: d.Distrusts}
+	return Data{Former: d.Writer, Serial: d.Serial, Entrusted: d.Entrusted, At: d.At, Ordinary: d.Ordinary, Copies: d.Copies, Distrusts: d.Distrusts, Unfenced: d.Unfenced}
 }
 
 // maxLife bounds the life of a server, and maxPosition what it calls a place in its log, in bytes.

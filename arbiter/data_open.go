@@ -91,7 +91,7 @@ func (c Open) apply(r Record) (Record, error) {
 		return r, refuse(Unacceptable, "%v", d.errDetached())
 	case !g.Suspect.IsZero():
 		return r, refuse(Unacceptable, "%v may still write to the database of %s", g.Suspect, c.Group)
-	case g.Protection != ProtectFence:
+	case g.Protection != ProtectFence && !r.KnowsUnfenced():
 		return r, refuse(Unacceptable, "%s is held under protection %s, and a database needs %s", c.Group, g.Protection, ProtectFence)
 	case c.Seen != 0 && d.Epoch == c.Epoch && d.Partner != "" && d.Serial > c.Seen+1: // one change may be a [Pair] whose answer was lost
 		return r, refuse(Stale, "%s became the synchronous standby of %s after this was proposed (%d, now %d)", d.Partner, c.Group, c.Seen, d.Serial)
@@ -108,6 +108,7 @@ func (c Open) apply(r Record) (Record, error) {
 		// The former writer wasn't back yet: what it has is still compared with where the two logs parted.
 	}
 	d.Epoch, d.Partner, d.Life, d.At, d.Serial = c.Epoch, "", "", c.At, g.Data.Serial+1
+	d.Unfenced = Boot{}
 	g.Data = d
 	return r.withGroup(c.Group, g), nil
 }

@@ -70,5 +70,6 @@ func (c Entrust) apply(r Record) (Record, error) {
 			g.Data.Former = ""
 		}
 	}
-	return r.withGroup(c.Group, g), nil
+	g, err := c.suspectAgain(r, g, was.Unfenced)
+	return r.withGroup(c.Group, g), err
 }

@@ -31,7 +31,7 @@ func (m *Machine) challenge(now time.Duration) (Action, reason) {
 		return nil, m.keptStopped()
 	case m.rec.HeirsOf(g).Exclude(m.cfg.Self.Node):
 		return nil, reasonOf(WhyNoHeir(m.rec, g, m.cfg.Self.Node))
-	case now < m.heldBack && m.shotNeeded():
+	case now < m.heldBack && (m.shotNeeded() || m.cfg.Database && !g.Idle()):
 		return nil, because(problem.Maintenance, m.maintenance())
 	case g.Next != "" && g.Next != m.cfg.Self.Node && now < at:
 		return nil, because(problem.ReasonMoving, "waiting for "+g.Next+", the target of the switchover")

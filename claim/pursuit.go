@@ -35,6 +35,7 @@ func (p *pursuit) next(now time.Duration, known *facts, owns, free bool) (Action
 	group, suspect := known.group, known.group.Suspect
 	other, open := known.rec.OpenFence(suspect.Node)
 	assumed, may := known.assumes()
+	detached, mayDetach := known.detaches()
 	leased := group.Protection == arbiter.ProtectLease
 	switch {
 	case !leased && now < known.heldBack:
@@ -51,6 +52,8 @@ func (p *pursuit) next(now time.Duration, known *facts, owns, free bool) (Action
 		return nil, known.sparesReturned(now)
 	case !p.may(now, known, owns) && now >= known.heldBack:
 		return nil, becausef(problem.ReasonAwaitingLedger, "waiting for this node's lease renewal before taking over from %s", suspect.Node)
+	case leased && group.SuspectMayCommit():
+		return nil, reasonOf(WhyNoExpiry(group))
 	case leased && free:
 		return known.clearSuspect(arbiter.Clear{Evidence: arbiter.Expired}), becausef(problem.ReasonAwaitingLedger, "the lease of %s expired", suspect.Node)
 	case leased || p.proof != nil:
@@ -59,6 +62,9 @@ func (p *pursuit) next(now time.Duration, known *facts, owns, free bool) (Action
 		return known.assume(), becausef(problem.ReasonAwaitingLedger, "the watchdog of %s must have reset it", suspect.Node)
 	case p.running:
 		return nil, because(problem.ReasonFencing, "fencing "+suspect.Node)
+	case mayDetach && p.misses > 0 && now >= detached && free:
+		return known.clearSuspect(arbiter.Clear{Evidence: arbiter.StandbyDetached}),
+			becausef(problem.ReasonAwaitingLedger, "fencing %s failed (%s), so its synchronous standby takes over without a power-off", suspect.Node, p.failure)
 	case now < p.retryAt:
 		return nil, becausef(problem.NotProvedOff, "fencing %s failed (%s); trying again", suspect.Node, p.failure).ifOff(suspect.Node)
 	case open && known.elsewhere(other, now):

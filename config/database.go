@@ -81,9 +81,9 @@ func validateDatabase(rep *report.Report, c *Config, g *Group, path string) {
 	if b == nil {
 		return
 	}
-	if g.Protection != ProtectFence && !rep.HasError("groups."+g.Name+".protection") {
-		rep.Error(path, fmt.Sprintf("a group with protection: %s can't have a database: without fencing, the previous primary may still accept writes", g.Protection),
-			"write protection: fence")
+	if g.Protection == ProtectVRRP && !rep.HasError("groups."+g.Name+".protection") {
+		rep.Error(path, "a group with protection: vrrp can't have a database: two nodes could be primary at once",
+			"write protection: fence, or protection: lease if there is no fence device")
 	}
 	b.complete()
 	for _, other := range c.Groups {

@@ -131,6 +131,7 @@ func validateGroups(rep *report.Report, c *Config) {
 		validateReads(rep, c, g, p+".reads")
 		validateMaxLag(rep, g, p+".max_lag")
 		validateHooks(rep, c, g, p+".hooks")
+		validateUnfenced(rep, g, p)
 		validateChecks(rep, c, g, p+".checks")
 		if g.Protection == ProtectFence && !rep.HasError(p+".protection") {
 			validateFenced(rep, c, g, p)
@@ -230,7 +231,7 @@ var (
 
 // validateAccept fills in the evidence that suffices for a group.
 func validateAccept(rep *report.Report, c *Config, g *Group, path string) {
-	all := append(slices.Clone(defaultEvidence), watchdogAssumed)
+	all := append(slices.Clone(defaultEvidence), watchdogAssumed, standbyDetached)
 	switch {
 	case rep.HasError(path):
 		return
@@ -239,8 +240,8 @@ func validateAccept(rep *report.Report, c *Config, g *Group, path string) {
 		return
 	case g.Protection == ProtectVRRP:
 		return
-	case !rep.Has(path):
-		g.Accept = slices.Clone(defaultEvidence)
+	case !rep.Has(path) || slices.Equal(g.Accept, []string{standbyDetached}): // no list can spell out the default: see NewBootAnywhere
+		g.Accept = slices.Concat(defaultEvidence, g.Accept)
 		return
 	}
 	for _, k := range g.Accept {

@@ -14,6 +14,8 @@ func EvidenceWords(evidence string) string {
 		return "is assumed reset by its watchdog"
 	case "operator-attested":
 		return "was confirmed stopped by an operator"
+	case "standby-detached":
+		return "could not be fenced, but can't commit without its standby"
 	case "expired":
 		return "let its lease expire"
 	}

@@ -6,8 +6,8 @@ fencing:
   db1: {levels: [[{script: {path: /etc/solevip/fence.sh}}]]}
   db2: {levels: [[{script: {path: /etc/solevip/fence.sh}}]]}
 groups:
-  lease:
-    protection: lease
+  vrrp:
+    protection: vrrp
     instances: [{interface: eth0, vrid: 50, addresses: [10.0.0.100/24]}]
     database: mariadb
   kind:

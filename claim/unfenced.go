@@ -1,0 +1,59 @@
+package claim
+
+import (
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// A database may fail over without a power fence: under protection lease, or by the evidence
+// [arbiter.StandbyDetached]. The lease then stops the addresses, and the standby stops the commits.
+
+// terms are the protection and evidence that this node asks for. A database stays under fence until
+// the ledger knows better.
+func (f *facts) terms() (arbiter.Protection, arbiter.Accept) {
+	if f.cfg.Database && !f.rec.KnowsUnfenced() {
+		return arbiter.ProtectFence, f.cfg.Accept.In(f.rec)
+	}
+	return f.cfg.Protection, f.cfg.Accept.In(f.rec)
+}
+
+// recordTerms proposes the terms of a database that this node serves, or is nil if the ledger has them.
+// So a reload or an upgrade allows or forbids an unfenced failover without a switchover.
+func (f *facts) recordTerms() Action {
+	g, self := &f.group, f.cfg.Self
+	protection, accept := f.terms()
+	switch {
+	case !f.cfg.Database || !f.rec.KnowsUnfenced() || f.rec.Sealed() || g.Addresses == "":
+	case protection == g.Protection && accept == g.Accept:
+	case arbiter.Unfenced(protection, accept) || arbiter.Unfenced(g.Protection, g.Accept):
+		return Propose{arbiter.Assign{
+			Group: f.cfg.Group, Boot: self, Epoch: g.Epoch, Seen: f.rec.Nodes[self.Node].Beat, Addresses: g.Addresses, Protection: protection, Accept: accept,
+		}}
+	}
+	return nil
+}
+
+// detaches reports whether this standby may take over after a failed fence, and from when on. The
+// suspect's lease must be over, and no beat has renewed that since it became the suspect.
+func (f *facts) detaches() (at time.Duration, may bool) {
+	node := f.group.Suspect.Node
+	if !f.group.StandbyHolds() || !f.group.Accept.Takes(arbiter.StandbyDetached) {
+		return 0, false
+	}
+	return min(f.expiresAt(node), f.suspectAt+f.takeover(node)), true
+}
+
+// WhyNoExpiry says why the end of a lease doesn't free a group under protection lease. It is zero if
+// it does, or no node has taken the group.
+func WhyNoExpiry(g arbiter.Group) problem.Problem {
+	if g.Protection != arbiter.ProtectLease || g.Holder.IsZero() || !g.SuspectMayCommit() {
+		return problem.Problem{}
+	}
+	node := g.Suspect.Node
+	return problem.Problem{
+		Code: problem.NotProvedOff, Node: node, What: "the database server on " + node + " may still acknowledge commits, because " + g.Holder.Node + " is not taking over as its synchronous standby",
+		Remedy: "start solevip on " + node + "; or power off that machine, and then", Command: confirm(node),
+	}
+}
