@@ -76,16 +76,17 @@ test-all: ## run every test, which takes hours, or those of one PART (root)
 
 # Each scenario is followed by one more crash. The table that test/README.md explains goes to bin/databases.md.
 # "make test-db DB=postgresql PROFILE=production SCENARIO='power cut'" plays a part of them.
-PROFILE   ?= plain production $(if $(SCENARIO),,large)
+PROFILE   ?= plain lease production $(if $(SCENARIO),,large)
 MEGABYTES ?= 5000
 PLAY_plain      = -parallel 3 -args -db.all
+PLAY_lease      = -parallel 3 -args -db.all -db.protection=lease
 PLAY_production = -parallel 2 -args -db.all -db.production
 PLAY_large      = -run TestLarge -args -db.megabytes=$(MEGABYTES)
-test-db: setup ## play all scenarios of a database under load: plain, in production, and with 5 GB (root)
+test-db: setup ## play all scenarios of a database under load: plain, without fencing, in production, and with 5 GB (root)
 	@test/setup-mysql.sh
 	@rm -f bin/databases.md; mkdir -p bin
 	code=0; $(foreach profile,$(PROFILE),SOLEVIP_TIER=all SOLEVIP_FIGURES=$(CURDIR)/bin/databases.md $(GO) test ./test/db -count 1 -timeout 6h \
-		$(or $(PLAY_$(profile)),$(error PROFILE is plain, production or large)) -db.kind="$(DB)" -db.scenario="$(SCENARIO)" || code=1;) \
+		$(or $(PLAY_$(profile)),$(error PROFILE is plain, lease, production or large)) -db.kind="$(DB)" -db.scenario="$(SCENARIO)" || code=1;) \
 		cat bin/databases.md; exit $$code
 
 KERNELS ?= bookworm trixie

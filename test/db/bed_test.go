@@ -41,6 +41,8 @@ type bed struct {
 	answer   time.Duration // how long clients wait for an answer
 	never    bool          // commits wait for a partner as long as it takes
 	measured bool          // see options
+	// protection is the one in the file now.
+	protection protection
 	*lab.Lab
 	// servers are the members of this bed.
 	servers []string
@@ -74,6 +76,8 @@ type manager interface {
 type options struct {
 	alone  string        // alone_after
 	answer time.Duration // how long clients wait for an answer: 5 s unless given
+	// protection is for a scenario that needs a certain one. Otherwise -db.protection chooses, or it is fence.
+	protection protection
 	// postgresql or mysql is the kind of server, rather than mariadb.
 	postgresql, mysql bool
 	third             bool  // db3 is a member, too
@@ -152,6 +156,7 @@ func newBed(t testing.TB, by manager, o options) *bed {
 	lo := lab.Options{Program: lab.Solevip, TTL: ttl, OwnDirs: []string{private}, Init: []string{private + "/server", "boot"},
 		Binary: solevip, Third: o.third, RealServers: true}
 	by.options(&lo, e, o)
+	o.protection = protect(t, &lo, o)
 	if o.production && lo.Program != lab.Solevip {
 		tier.Skip(t, tier.Inapplicable, "the production profile is for solevip")
 	}
@@ -171,7 +176,7 @@ func newBed(t testing.TB, by manager, o options) *bed {
 		t.Fatal(seed.err)
 	}
 	lo.Name, lo.Dir, lo.Switch = "d"+unique(), dir+"/lab", []string{solevipLab}
-	b := &bed{t: t, engine: e, by: by, size: o.size, measured: o.measured, never: o.alone == "never", answer: max(o.answer, 5*time.Second), from: now()}
+	b := &bed{t: t, engine: e, by: by, protection: o.protection, size: o.size, measured: o.measured, never: o.alone == "never", answer: max(o.answer, 5*time.Second), from: now()}
 	var err error
 	if b.Lab, err = lab.Create(t.Context(), lo); err != nil {
 		t.Fatal(err)
@@ -236,6 +241,9 @@ func (b *bed) close() {
 	}
 	if b.load != nil {
 		b.load.end()
+	}
+	if b.protection == underLease {
+		b.nobodyWasFenced()
 	}
 	if b.judge != nil {
 		if err := b.judge.Stop(); err != nil {
@@ -410,8 +418,8 @@ func (b *bed) judged(node string) verdict {
 	b.mu.Unlock()
 	have, to := b.rows(node), now()
 	out := outage(acks, b.from, to)
-	v := verdict{name: b.t.Name(), by: b.by.String(), note: b.note, acked: len(acks), lost: len(have.lost(acks)), vanished: len(have.vanished(read)),
-		twice: len(have.twice()), both: bothOpen(sights), outage: out.Length(), stages: staged(out, b.steps(out, node, sights))}
+	v := verdict{name: b.t.Name(), by: b.managedBy(), note: b.note, acked: len(acks), lost: len(have.lost(acks)), vanished: len(have.vanished(read)),
+		twice: len(have.twice()), both: b.protection.twoPrimaries(sights), outage: out.Length(), stages: staged(out, b.steps(out, node, sights))}
 	for _, a := range have.lost(acks) {
 		b.t.Logf("lost: row %d, acknowledged by %s %v after the fault", a.id, a.server, a.got.Sub(b.from).Round(time.Millisecond))
 		break

@@ -109,16 +109,17 @@ func TestUpgrade(t *testing.T) {
 		need.Missing(t, "needs commit %s; run git fetch --unshallow", released)
 	}
 	t.Parallel()
-	playOn(t, onAll, onMariaDB, fromRelease{}, scenario{name: "upgrade by reload, the writer last", befall: func(b *bed, writer, partner string) {
+	fenced := options{protection: underFence}
+	playOn(t, onAll, onMariaDB, fromRelease{}, scenario{name: "upgrade by reload, the writer last", o: fenced, befall: func(b *bed, writer, partner string) {
 		b.upgrade(writer, partner, "arb", partner, writer)
 		b.failsOver(writer, partner)
 	}})
-	playOn(t, onAll, 0, fromRelease{}, scenario{name: "dry runs before the reload", accepted: true, befall: lossWithOlderDaemons})
-	playOn(t, onAll, 0, fromRelease{}, scenario{name: "failover halfway through an upgrade", befall: func(b *bed, writer, partner string) {
+	playOn(t, onAll, 0, fromRelease{}, scenario{name: "dry runs before the reload", o: fenced, accepted: true, befall: lossWithOlderDaemons})
+	playOn(t, onAll, 0, fromRelease{}, scenario{name: "failover halfway through an upgrade", o: fenced, befall: func(b *bed, writer, partner string) {
 		b.reloadUpgraded(writer, partner, "arb", partner)
 		b.failsOver(writer, partner)
 	}})
-	playOn(t, onAll, 0, fromRelease{}, scenario{name: "upgrade by reload, the writer first", befall: func(b *bed, writer, partner string) {
+	playOn(t, onAll, 0, fromRelease{}, scenario{name: "upgrade by reload, the writer first", o: fenced, befall: func(b *bed, writer, partner string) {
 		b.upgrade(writer, partner, writer, partner, "arb")
 		b.failsOver(writer, partner)
 	}})

@@ -76,6 +76,8 @@ func parts() []suite {
 	for _, kind := range dbkind.Names() {
 		all = append(all, part("db-"+kind, "all failure scenarios with "+kind, mysql,
 			step{packages: db, flags: "-parallel=3 -db.all -db.kind=" + kind}))
+		all = append(all, part("lease-"+kind, "db-"+kind+" under protection lease, without a fence device", mysql,
+			step{packages: db, flags: "-parallel=3 -db.all -db.protection=lease -db.kind=" + kind}))
 	}
 	oldest := []string{"SOLEVIP_MYSQL=" + filepath.Join(cache, "solevip/mysql-8.0")}
 	const everyMySQLScenario = "-parallel=3 -db.all -db.kind=mysql"
