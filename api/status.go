@@ -146,6 +146,9 @@ type Group struct {
 	Role       string `json:"role"`       // of this node: holder, backup, claiming, fault, arbiter
 	Holder     string `json:"holder"`     // node; "" when nobody holds it or, under vrrp, when unknown
 	Epoch      uint64 `json:"epoch"`
+	// InForce is a database's protection by the ledger: "fence", "fence+standby-detached" or "lease".
+	// It differs from Protection, which is this node's file, while an upgrade or a change is rolled out.
+	InForce string `json:"protection_in_force,omitempty"`
 	// Since is when Holder or Suspect last changed: RFC 3339, by the wall clock of the node that changed it; "" when unknown.
 	Since      string `json:"since,omitempty"`
 	Suspect    string `json:"suspect"`     // node that may still have the addresses up

@@ -13,7 +13,7 @@ func (a SwitchoverAnswer) Cost() string {
 		return fmt.Sprintf("%s was fenced (powered off) during the switchover, because %s", a.From, why)
 	case "watchdog-assumed":
 		return fmt.Sprintf("%s was reset by its watchdog during the switchover, because %s", a.From, why)
-	case "expired":
+	case "expired", "standby-detached":
 		return fmt.Sprintf("the service may still run on %s, because %s", a.From, why)
 	}
 	if a.Unclean == "" {

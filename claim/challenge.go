@@ -79,6 +79,8 @@ func (m *Machine) whyNot(now time.Duration) reason {
 		return m.withTrouble(m.whyNoData())
 	case m.spared(now).given():
 		return m.withTrouble(m.spared(now))
+	case m.suspectedBefore() && m.rec.AwaitsHeir(m.from):
+		return because(problem.ReasonFormerBoot, self+" has rebooted; waiting for another member to confirm that its previous lease has expired").ifFormerOff(self)
 	case m.suspectedBefore():
 		return m.withTrouble(becausef(problem.ReasonFormerBoot, "%s has rebooted; as a precaution it must be fenced before the VIP comes up, because a second copy of that virtual machine could still be running", self).then(m.orElse(), confirm(self)))
 	case m.from.Suspect.Node == self:

@@ -65,6 +65,8 @@ func (p *pursuit) next(now time.Duration, known *facts, owns, free bool) (Action
 	case mayDetach && p.misses > 0 && now >= detached && free:
 		return known.clearSuspect(arbiter.Clear{Evidence: arbiter.StandbyDetached}),
 			becausef(problem.ReasonAwaitingLedger, "fencing %s failed (%s), so its synchronous standby takes over without a power-off", suspect.Node, p.failure)
+	case mayDetach && p.misses > 0 && now >= detached:
+		return nil, awaitingLedger
 	case now < p.retryAt:
 		return nil, becausef(problem.NotProvedOff, "fencing %s failed (%s); trying again", suspect.Node, p.failure).ifOff(suspect.Node)
 	case open && known.elsewhere(other, now):

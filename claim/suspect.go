@@ -109,6 +109,9 @@ func (f *facts) shotNeeded() bool {
 // maintenance says who holds shots back.
 func (f *facts) maintenance() string {
 	p := f.rec.Maintenance
+	if f.cfg.Database && !f.shotNeeded() {
+		return fmt.Sprintf("maintenance by %s (%s) suspends the failover", p.Operator, p.Reason)
+	}
 	return fmt.Sprintf("maintenance by %s (%s) suspends fencing", p.Operator, p.Reason)
 }
 

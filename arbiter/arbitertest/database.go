@@ -105,3 +105,25 @@ func (c *Commands) servers(r arbiter.Record) string {
 	}
 	return arbiter.Servers(all)
 }
+
+// unfenced has a standby clear a primary that still runs, and an operator then choose another node.
+func unfenced(t *testing.T, ledgers map[string]Ledger) {
+	w := newTwin(t, ledgers)
+	a, b := Boot("a"), Boot("b")
+	for _, node := range Nodes {
+		w.must(arbiter.Register{Boot: Boot(node), Seen: w.record.Nodes[node].Beat, Knows: arbiter.Version, Nodes: Nodes})
+	}
+	accept := arbiter.AcceptOf(arbiter.Released, arbiter.PowerOffVerified, arbiter.StandbyDetached)
+	w.must(arbiter.Entrust{Node: "c", Group: "db", To: "a", Operator: "ops", Reason: "db init"})
+	w.must(arbiter.Take{Group: "db", Boot: a, Protection: arbiter.ProtectLease, Addresses: "10.0.0.1", Life: "a1"})
+	w.must(arbiter.Open{Group: "db", Boot: a, Epoch: 1, Life: "a1"})
+	w.must(arbiter.Beat{Boot: b, Seen: w.record.Nodes["b"].Beat, Servers: arbiter.Servers(map[string]arbiter.Served{"db": {Life: "b1"}})})
+	w.must(arbiter.Pair{Group: "db", Boot: a, Epoch: 1, Partner: "b", Life: "b1", Seen: w.record.Groups["db"].Data.Serial})
+	w.must(arbiter.Assign{Group: "db", Boot: a, Epoch: 1, Seen: w.record.Nodes["a"].Beat, Addresses: "10.0.0.1", Protection: arbiter.ProtectFence, Accept: accept})
+	w.must(arbiter.Take{Group: "db", Boot: b, Protection: arbiter.ProtectFence, Accept: accept, Addresses: "10.0.0.1", Life: "b1", Seen: arbiter.See(w.record, "db")})
+	detached := arbiter.Clear{Group: "db", Boot: b, Epoch: 2, Suspect: a, Evidence: arbiter.StandbyDetached}
+	w.must(detached)
+	w.must(arbiter.Entrust{Node: "c", Group: "db", Epoch: 2, To: "b", Operator: "ops", Reason: "lost"})
+	w.refused(arbiter.Unacceptable, detached)
+	w.read()
+}

@@ -44,7 +44,7 @@ func newDBStatus() *cobra.Command {
 			if g.Database == nil {
 				continue
 			}
-			known[g.Name] = databaseJSON{g.Database, g.Candidates}
+			known[g.Name] = databaseJSON{g.Database, g.Candidates, g.InForce}
 			if !g.Paired() {
 				result = api.ExitNotHeld
 			}
@@ -75,6 +75,7 @@ func newDBStatus() *cobra.Command {
 type databaseJSON struct {
 	*api.Database
 	Candidates []api.Candidate `json:"candidates,omitempty"`
+	InForce    string          `json:"protection_in_force,omitempty"`
 }
 
 // printDatabase writes the verdict, the members, this node's server, and the problems.
@@ -85,6 +86,9 @@ func printDatabase(w io.Writer, s api.Status, g api.Group) {
 		return
 	}
 	printMembers(w, g)
+	if g.InForce != "" {
+		fmt.Fprintf(w, "  protection: %s\n", problem.ProtectionWords(g.InForce))
+	}
 	if d.Named {
 		fmt.Fprintf(w, "  %s was chosen as the primary by an operator (%s)\n", d.Writer, d.Entrusted)
 	}

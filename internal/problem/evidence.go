@@ -21,3 +21,12 @@ func EvidenceWords(evidence string) string {
 	}
 	return "is confirmed stopped (" + evidence + ")"
 }
+
+// ProtectionWords says what a failover does to a database's primary under the protection in force.
+func ProtectionWords(inForce string) string {
+	return inForce + map[string]string{
+		"fence":                  " (a lost primary is powered off first)",
+		"fence+standby-detached": " (a lost primary is powered off first; if that fails, the standby takes over anyway)",
+		"lease":                  " (a lost primary is not powered off, but can't commit without its standby)",
+	}[inForce]
+}

@@ -108,8 +108,11 @@ func (l *Log) leased(cl *snapshot.Cluster, in arbiter.Group) {
 	}
 	if t.suspect != "" && in.Suspect.IsZero() && in.Evidence != arbiter.PowerOffVerified { // a fence logs itself
 		text := t.suspect + " " + problem.EvidenceWords(string(in.Evidence)) + "; no fencing is needed"
-		if in.Evidence == arbiter.Expired {
+		switch in.Evidence {
+		case arbiter.Expired:
 			text = t.suspect + "'s lease has expired; this group is configured to fail over without fencing"
+		case arbiter.StandbyDetached:
+			text = t.suspect + " could not be fenced and may still run; taking over, because this group accepts standby-detached"
 		}
 		l.write(slog.LevelInfo, text, "epoch", in.Epoch)
 	}

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -146,6 +147,9 @@ func (q *Databases) prepareEntrust(ctx context.Context, req api.EntrustRequest) 
 		return c, "", err
 	}
 	c, err = planEntrust(cl, g, req)
+	if err == nil {
+		err = refuseUnconfirmed(cl, c)
+	}
 	if silent = silentWriter(cl, c.Group); err == nil && silent != "" {
 		if _, refused := c.AfterFence(cl.Record); refused != nil { // the fence would be in vain
 			err = ledger.Explain(refused)
@@ -157,6 +161,20 @@ func (q *Databases) prepareEntrust(ctx context.Context, req api.EntrustRequest) 
 		}
 	}
 	return c, silent, err
+}
+
+// refuseUnconfirmed refuses to replace a silent primary under protection lease, where nothing powers it off.
+func refuseUnconfirmed(cl *snapshot.Cluster, c arbiter.Entrust) error {
+	after, _ := arbiter.Apply(cl.Record, c) // the caller reports a refusal
+	g := after.Groups[c.Group]
+	node := cmp.Or(silentWriter(cl, c.Group), g.Suspect.Node)
+	if g.Protection != arbiter.ProtectLease || g.Data.IsDetached() || node == "" || !cl.Silent(node) {
+		return nil
+	}
+	return &api.Error{
+		What: node + " is not responding, and its database server may still accept writes: protection lease powers no node off",
+		Hint: "nothing was changed; power off " + node + ", run " + problem.Solevip("fence", "confirm", node) + ", and then repeat this command",
+	}
 }
 
 // silentWriter returns the node that the ledger has as the open writer if it is silent, or else "".

@@ -438,7 +438,7 @@ func heldBack(snap *snapshot.Snapshot) api.Problem {
 		late := n.Name != cl.Self && cl.Now > cl.Pulses[n.Name].At+cl.TTL/2 && !cl.Failsafe(n.Name)
 		for _, g := range snap.Groups {
 			in := cl.Record.Groups[g.LedgerName]
-			if in.Protection == arbiter.ProtectFence && (in.Suspect.Node == n.Name || in.Holder.Node == n.Name && late) {
+			if (in.Protection == arbiter.ProtectFence || g.Config.Database) && (in.Suspect.Node == n.Name || in.Holder.Node == n.Name && late) {
 				names = append(names, g.Name)
 			}
 		}

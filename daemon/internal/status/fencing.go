@@ -54,8 +54,14 @@ func unfenceableNodes(snap *snapshot.Snapshot) (out []api.Problem) {
 func UnprotectedFrom(cl *snapshot.Cluster, g *snapshot.Group, node string) api.Problem {
 	_, member := g.Config.Priority[node]
 	switch causes := cl.Paths[node].Causes; {
-	case g.Config.Protection != arbiter.ProtectFence || !g.Config.Member || !member || node == cl.Self:
+	case !needsFence(cl, g) || !g.Config.Member || !member || node == cl.Self:
+	case g.Config.Protection == arbiter.ProtectLease && !agreed(cl, g).Suspect.IsZero(): // as after a restore; see [Blocked]
 	case watchdogCovers(cl, g, cl.Node(node)), cl.Passive(g, node), cl.Passive(g, cl.Self):
+	case !cl.Node(node).Fenceable && g.Config.Protection == arbiter.ProtectLease:
+		return api.Problem{
+			Code: problem.NoFenceDevice, Node: node, What: fmt.Sprintf("protection: lease is not in force yet, and %s has no fence device for %s", cl.Self, node),
+			Remedy: "upgrade solevip on every node, and reload the holder with that setting",
+		}
 	case !cl.Node(node).Fenceable:
 		return api.Problem{
 			Code: problem.NoFenceDevice, Node: node,
@@ -69,6 +75,27 @@ func UnprotectedFrom(cl *snapshot.Cluster, g *snapshot.Group, node string) api.P
 		}
 	}
 	return api.Problem{}
+}
+
+// needsFence reports whether this node could take a group from a silent holder only after a fence.
+func needsFence(cl *snapshot.Cluster, g *snapshot.Group) bool {
+	own := inForce(g.Config.Protection, g.Config.Accept)
+	return own == string(arbiter.ProtectFence) || g.Config.Database && own != protectionInForce(cl, g)
+}
+
+// protectionInForce is a database's protection by the ledger, or by the file while no node holds it.
+func protectionInForce(cl *snapshot.Cluster, g *snapshot.Group) string {
+	if in := cl.Record.Groups[g.LedgerName]; !in.Idle() {
+		return inForce(in.Protection, in.Accept)
+	}
+	return inForce(g.Config.Protection, g.Config.Accept)
+}
+
+func inForce(p arbiter.Protection, a arbiter.Accept) string {
+	if p == arbiter.ProtectFence && a.Takes(arbiter.StandbyDetached) {
+		return "fence+standby-detached"
+	}
+	return string(p)
 }
 
 // watchdogCovers reports whether a group could be taken from a node once its watchdog has reset it.
@@ -86,7 +113,7 @@ func Blocked(cl *snapshot.Cluster, g arbiter.Group) api.Problem {
 		return heirAwaited(cl, g)
 	}
 	if g.Suspect.IsZero() || g.Protection != arbiter.ProtectFence {
-		return api.Problem{}
+		return claim.WhyNoExpiry(g)
 	}
 	if why := spared(cl, g.Suspect.Node, g); !why.IsZero() {
 		return why
@@ -97,7 +124,7 @@ func Blocked(cl *snapshot.Cluster, g arbiter.Group) api.Problem {
 	for _, f := range slices.Backward(cl.Record.Fences) {
 		switch {
 		case f.Target != g.Suspect || f.State == arbiter.FenceOpen:
-		case f.State == arbiter.FenceFailed:
+		case f.State == arbiter.FenceFailed && !(g.StandbyHolds() && g.Accept.Takes(arbiter.StandbyDetached)):
 			causes := f.Why()
 			first := causes.First()
 			return api.Problem{

@@ -50,6 +50,9 @@ func Role(cl *snapshot.Cluster, member bool, is *claim.View, unfit api.Problem) 
 
 func groupStatus(cl *snapshot.Cluster, g *snapshot.Group, quorum bool) api.Group {
 	s := api.Group{Name: g.Name, Protection: string(g.Config.Protection), Addresses: g.Config.Addresses, Members: g.Config.Members, Reads: g.Config.Reads}
+	if g.HasDatabase {
+		s.InForce = protectionInForce(cl, g)
+	}
 	s.Checks = checkStatus(g)
 	name := g.LedgerName
 	entry := agreed(cl, g)

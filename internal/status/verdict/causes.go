@@ -141,6 +141,9 @@ func unreleased(g *Group) Cause {
 	if !g.FormerBoot {
 		return underWay(g, node, node+" has not released the VIP yet")
 	}
+	if !g.Fence {
+		return underWay(g, node, node+" has rebooted, and waits for its previous lease to expire")
+	}
 	return Cause{Problem: problem.Problem{
 		Code: problem.NotProvedOff, Node: node, What: node + " has rebooted; as a precaution it must be fenced before the VIP comes up, because a second copy of that virtual machine could still be running",
 		Remedy: "another member does that automatically, so start one if none is running; or, if no other instance of " + node + " is running", Command: problem.Solevip("fence", "confirm", node),

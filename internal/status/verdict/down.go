@@ -28,6 +28,10 @@ func (c *Cluster) whyDown(g *Group) Cause {
 		return g.Broken
 	case !c.Maintenance.IsZero() && g.Fence && former != "":
 		return unfenced(former, c.Maintenance)
+	case !c.Maintenance.IsZero() && g.Database && former != "" && !claimed:
+		p := c.Maintenance
+		p.What = former + " has lost its lease, and maintenance mode prevents a failover"
+		return Cause{Problem: p}
 	case g.Fencer != "":
 		return fencing(g)
 	case g.Suspect != "":

@@ -53,13 +53,14 @@ type Node struct {
 
 // Group is what is known of one group.
 type Group struct {
-	Name    string
-	VRRP    bool     // it is not in the ledger
-	Deaf    bool     // and this node does not hear its adverts
-	Fence   bool     // a take-over needs proof that the holder is off
-	Watched bool     // the holder's armed watchdog is such proof
-	Readers bool     // it is the read-only VIP of a database
-	Members []Member // first choice first
+	Name     string
+	VRRP     bool     // it is not in the ledger
+	Deaf     bool     // and this node does not hear its adverts
+	Fence    bool     // a take-over needs proof that the holder is off
+	Watched  bool     // the holder's armed watchdog is such proof, or the standby may do without
+	Database bool     // a maintenance suspends its take-over even without Fence
+	Readers  bool     // it is the read-only VIP of a database
+	Members  []Member // first choice first
 
 	Holder, Suspect, Next string
 	Held                  bool            // the holder has the addresses up

@@ -104,11 +104,11 @@ func (c *Cluster) againstClaiming(g *Group, m Member) obstacle {
 		return obstacle{stage: stageCluster, Cause: c.noSpareVote(g.Holder, missing)}
 	case slices.Contains(n.NoQuorumWithout, g.Holder):
 		return obstacle{stage: stageCluster, Cause: tooFewReached(g.Holder, m.Name)}
-	case !g.Fence:
+	case !g.Fence && !g.Database:
 		return obstacle{}
 	case !c.Maintenance.IsZero():
 		return obstacle{stage: stageCluster, Cause: Cause{Problem: c.Maintenance}}
-	case can || g.Watched:
+	case can || g.Watched || !g.Fence:
 		return obstacle{}
 	case checked:
 		return obstacle{stage: stageFence, Cause: Cause{Problem: CannotFence(m.Name, g.Holder, "")}}

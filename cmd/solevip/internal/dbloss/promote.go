@@ -60,8 +60,13 @@ func PlanPromotion(c Cluster, r api.EntrustRequest) (Promotion, error) {
 	if g.Data.Epoch == 0 { // the named node was never promoted, or the ledger was restored
 		p.Previous = cmp.Or(g.Data.Former, g.Data.Writer)
 	}
-	if g.Writes() {
+	switch again := after.Groups[c.Group].Suspect; {
+	case g.Protection == arbiter.ProtectLease:
+		p.Fences = ""
+	case g.Writes():
 		p.Fences = g.Holder.Node
+	case !again.IsZero():
+		p.Fences = again.Node
 	}
 	p.estimateLoss(c)
 	for _, n := range c.Database.Nodes {
