@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/status/dbstatus"
 )
 
@@ -215,6 +216,7 @@ func (w *writer) database(d database) {
 		list(w, "<tr>", row, func(text string) { w.print(cell, text) }, "\n")
 		cell = "<td>%s"
 	}, "</table>")
+	w.optional("Protection: %s", problem.ProtectionWords(d.InForce))
 	w.print("</li>\n")
 }
 
