@@ -21,6 +21,7 @@ type pursuit struct {
 	retryAt   time.Duration // when the next one may begin
 	misses    int           // how many failed in a row
 	failure   string        // how the last one failed
+	lastMiss  miss
 }
 
 // may reports whether the right to shoot stands: the epoch is ours and kept (owns), the suspect may
@@ -62,10 +63,10 @@ func (p *pursuit) next(now time.Duration, known *facts, owns, free bool) (Action
 		return known.assume(), becausef(problem.ReasonAwaitingLedger, "the watchdog of %s must have reset it", suspect.Node)
 	case p.running:
 		return nil, because(problem.ReasonFencing, "fencing "+suspect.Node)
-	case mayDetach && p.misses > 0 && now >= detached && free:
+	case mayDetach && p.hasFailed(known) && now >= detached && free:
 		return known.clearSuspect(arbiter.Clear{Evidence: arbiter.StandbyDetached}),
-			becausef(problem.ReasonAwaitingLedger, "fencing %s failed (%s), so its synchronous standby takes over without a power-off", suspect.Node, p.failure)
-	case mayDetach && p.misses > 0 && now >= detached:
+			becausef(problem.ReasonAwaitingLedger, "fencing %s failed, so its synchronous standby takes over without a power-off", suspect.Node)
+	case mayDetach && p.hasFailed(known) && now >= detached:
 		return nil, awaitingLedger
 	case now < p.retryAt:
 		return nil, becausef(problem.NotProvedOff, "fencing %s failed (%s); trying again", suspect.Node, p.failure).ifOff(suspect.Node)

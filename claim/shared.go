@@ -22,6 +22,7 @@ type Shared struct {
 	byIP       map[string][]string     // the groups that have an IP, on any link
 	unrecorded []string                // see [arbiter.Record.Unrecorded]
 	firstHeld  map[arbiter.Boot]string // the first group, by name, that a boot holds with no suspect
+	lastMiss   miss                    // of any group
 }
 
 // seenAt is when the beat that a record has of a node was first seen, or now if that is not known.

@@ -45,6 +45,28 @@ func (f *facts) detaches() (at time.Duration, may bool) {
 	return min(f.expiresAt(node), f.suspectAt+f.takeover(node)), true
 }
 
+// miss is a fence that failed. One that was called off says nothing about the devices.
+type miss struct {
+	target arbiter.Boot
+	at     time.Duration
+}
+
+func (p *pursuit) noteMiss(now time.Duration, known *facts, e Fenced) {
+	if e.Off || p.calledOff {
+		return
+	}
+	if p.lastMiss = (miss{e.Suspect, now}); known.cfg.Shared != nil {
+		known.cfg.Shared.lastMiss = p.lastMiss
+	}
+}
+
+// hasFailed reports whether this node has failed to fence the suspect. Its groups take turns at that,
+// so another group's attempt counts.
+func (p *pursuit) hasFailed(known *facts) bool {
+	counts := func(m miss) bool { return m.target == known.group.Suspect && m.at >= known.suspectAt }
+	return counts(p.lastMiss) || known.cfg.Shared != nil && counts(known.cfg.Shared.lastMiss)
+}
+
 // WhyNoExpiry says why the end of a lease doesn't free a group under protection lease. It is zero if
 // it does, or no node has taken the group.
 func WhyNoExpiry(g arbiter.Group) problem.Problem {

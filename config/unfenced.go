@@ -20,7 +20,10 @@ func validateUnfenced(rep *report.Report, g *Group, path string) {
 		rep.Error(at, "can't be false where a failover needs no power fence: a client's time-out could acknowledge a commit that the new primary lacks", "remove it")
 	}
 	switch at, remove := path+".accept", "remove "+standbyDetached; {
-	case !slices.Contains(g.Accept, standbyDetached) || rep.HasError(at):
+	case rep.HasError(at):
+	case g.Database != nil && g.Protection == ProtectLease && !slices.Contains(g.Accept, "operator-attested"):
+		rep.Error(at, "without operator-attested, a primary that is lost without a standby could never be replaced", "add it, or remove accept")
+	case !slices.Contains(g.Accept, standbyDetached):
 	case !rep.Has(path + ".database"):
 		rep.Error(at, standbyDetached+" is only for a group with a database", remove)
 	case g.Protection == ProtectLease:

@@ -105,7 +105,11 @@ func (g *group) saveMissed(runDir string, sealed bool, log *slog.Logger) {
 // no incarnation, so that the writer picks the next one.
 func (g *group) served(cl *snapshot.Cluster, is *snapshot.Group) arbiter.Served {
 	data := cl.Record.Groups[is.LedgerName].Data
-	r, s := is.Server.Report, g.keeper.Served(status.UnprotectedFrom(cl, is, data.Writer).String())
+	obstacle := ""
+	if status.NeedsFence(cl, is) {
+		obstacle = status.UnprotectedFrom(cl, is, data.Writer).String()
+	}
+	r, s := is.Server.Report, g.keeper.Served(obstacle)
 	switch {
 	case r.Extra != nil:
 		s.Life, s.Note = "", problem.NoteExtra

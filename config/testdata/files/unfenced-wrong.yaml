@@ -47,3 +47,8 @@ groups:
     accept: [standby-detached]
     database: {kind: mariadb, port: 3315}
     hooks: {promote: /bin/true, demote: /bin/true}
+  no-way-out:
+    instances: [{interface: eth0, vrid: 70, addresses: [10.0.0.120/24]}]
+    protection: lease
+    accept: [released, power-off-verified]
+    database: {kind: mariadb, port: 3330}

@@ -148,7 +148,7 @@ func (q *Databases) prepareEntrust(ctx context.Context, req api.EntrustRequest) 
 	}
 	c, err = planEntrust(cl, g, req)
 	if err == nil {
-		err = refuseUnconfirmed(cl, c)
+		err = refuseUnconfirmed(cl, c, g.Config.Protection)
 	}
 	if silent = silentWriter(cl, c.Group); err == nil && silent != "" {
 		if _, refused := c.AfterFence(cl.Record); refused != nil { // the fence would be in vain
@@ -164,11 +164,12 @@ func (q *Databases) prepareEntrust(ctx context.Context, req api.EntrustRequest) 
 }
 
 // refuseUnconfirmed refuses to replace a silent primary under protection lease, where nothing powers it off.
-func refuseUnconfirmed(cl *snapshot.Cluster, c arbiter.Entrust) error {
+func refuseUnconfirmed(cl *snapshot.Cluster, c arbiter.Entrust, configured arbiter.Protection) error {
 	after, _ := arbiter.Apply(cl.Record, c) // the caller reports a refusal
 	g := after.Groups[c.Group]
 	node := cmp.Or(silentWriter(cl, c.Group), g.Suspect.Node)
-	if g.Protection != arbiter.ProtectLease || g.Data.IsDetached() || node == "" || !cl.Silent(node) {
+	leased := g.Protection == arbiter.ProtectLease || configured == arbiter.ProtectLease // a restored ledger says fence
+	if !leased || g.Data.IsDetached() || node == "" || !cl.Silent(node) {
 		return nil
 	}
 	return &api.Error{

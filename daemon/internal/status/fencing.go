@@ -51,16 +51,17 @@ func unfenceableNodes(snap *snapshot.Snapshot) (out []api.Problem) {
 }
 
 // UnprotectedFrom says why a group could not be taken over from a node; it is zero if it could.
+// With standby-detached it says why that would happen without a power-off; see [NeedsFence].
 func UnprotectedFrom(cl *snapshot.Cluster, g *snapshot.Group, node string) api.Problem {
 	_, member := g.Config.Priority[node]
 	switch causes := cl.Paths[node].Causes; {
-	case !needsFence(cl, g) || !g.Config.Member || !member || node == cl.Self:
+	case g.Config.Protection != arbiter.ProtectFence && !NeedsFence(cl, g) || !g.Config.Member || !member || node == cl.Self:
 	case g.Config.Protection == arbiter.ProtectLease && !agreed(cl, g).Suspect.IsZero(): // as after a restore; see [Blocked]
 	case watchdogCovers(cl, g, cl.Node(node)), cl.Passive(g, node), cl.Passive(g, cl.Self):
 	case !cl.Node(node).Fenceable && g.Config.Protection == arbiter.ProtectLease:
 		return api.Problem{
 			Code: problem.NoFenceDevice, Node: node, What: fmt.Sprintf("protection: lease is not in force yet, and %s has no fence device for %s", cl.Self, node),
-			Remedy: "upgrade solevip on every node, and reload the holder with that setting",
+			Remedy: "upgrade solevip on every node and shared arbiter, and reload the holder with that setting",
 		}
 	case !cl.Node(node).Fenceable:
 		return api.Problem{
@@ -77,8 +78,8 @@ func UnprotectedFrom(cl *snapshot.Cluster, g *snapshot.Group, node string) api.P
 	return api.Problem{}
 }
 
-// needsFence reports whether this node could take a group from a silent holder only after a fence.
-func needsFence(cl *snapshot.Cluster, g *snapshot.Group) bool {
+// NeedsFence reports whether this node could take a group from a silent holder only after a fence.
+func NeedsFence(cl *snapshot.Cluster, g *snapshot.Group) bool {
 	own := inForce(g.Config.Protection, g.Config.Accept)
 	return own == string(arbiter.ProtectFence) || g.Config.Database && own != protectionInForce(cl, g)
 }

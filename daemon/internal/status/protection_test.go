@@ -26,7 +26,10 @@ func TestProtectionInForce(t *testing.T) {
 			if s.InForce != inLedger || s.Protection != string(file.Protection) {
 				t.Errorf("ledger %s, file %s: the status has %s in force, and %s configured", inLedger, inFile, s.InForce, s.Protection)
 			}
-			if can := inLedger == inFile && inFile != "fence"; can != (len(s.Unprotected) == 0) {
+			if can := inLedger == inFile && inFile != "fence"; can == NeedsFence(cl, g) {
+				t.Errorf("ledger %s, file %s: NeedsFence = %t", inLedger, inFile, can)
+			}
+			if usesDevice := inLedger != "lease" || inFile != "lease"; usesDevice != (len(s.Unprotected) > 0) {
 				t.Errorf("ledger %s, file %s: unprotected = %q", inLedger, inFile, s.Unprotected)
 			}
 		}

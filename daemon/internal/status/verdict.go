@@ -146,6 +146,7 @@ func (j *judge) forecast(g *snapshot.Group, s *api.Group) (api.Verdict, []verdic
 	}
 	if s.Suspect != "" {
 		facts.Blocked, facts.FormerBoot = Blocked(j.cl, in), j.cl.Record.Nodes[s.Suspect].Boot != in.Suspect
+		facts.AwaitsHeir = j.cl.Record.AwaitsHeir(in)
 		if f, open := j.cl.Record.OpenFence(s.Suspect); open && j.cl.Presence(f.By.Node) == verdict.IsAlive {
 			facts.Fencer = f.By.Node
 		}

@@ -141,7 +141,7 @@ func unreleased(g *Group) Cause {
 	if !g.FormerBoot {
 		return underWay(g, node, node+" has not released the VIP yet")
 	}
-	if !g.Fence {
+	if g.AwaitsHeir {
 		return underWay(g, node, node+" has rebooted, and waits for its previous lease to expire")
 	}
 	return Cause{Problem: problem.Problem{

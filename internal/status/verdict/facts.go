@@ -66,6 +66,7 @@ type Group struct {
 	Held                  bool            // the holder has the addresses up
 	Fencer                string          // who is fencing the suspect
 	FormerBoot            bool            // the suspect's node has booted since
+	AwaitsHeir            bool            // and another member frees the group when that lease is over
 	Blocked               problem.Problem // why the suspect can't be proved harmless
 	// Broken is why clients get no service, though the addresses may be up: the database takes no
 	// writes, say.
