@@ -7,7 +7,10 @@
 // new ones may come.
 package api
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+)
 
 // Status is a node's view of its cluster.
 type Status struct {
@@ -157,6 +160,8 @@ type Group struct {
 	// ReasonCode names that rule.
 	ReasonCode Code     `json:"reason_code,omitempty"`
 	Addresses  []string `json:"addresses"`
+	// NodePort is the TCP port that is open only on the holder, or 0.
+	NodePort uint16 `json:"node_port,omitempty"`
 	// Members are the nodes that may hold it by this node's file, first choice first.
 	Members []string `json:"members,omitempty"`
 	// KeptFor is the only member that may hold it, because its database is detached.
@@ -398,4 +403,12 @@ type DeviceCheck struct {
 	Warning string `json:"warning,omitempty"`
 	// NeedsShoot says that the device answers, and its only error is a failed fence test --shoot.
 	NeedsShoot bool `json:"needs_shoot,omitempty"`
+}
+
+// Endpoints lists the group's VIPs and its node port, for people.
+func (g Group) Endpoints() []string {
+	if g.NodePort == 0 {
+		return g.Addresses
+	}
+	return append(slices.Clip(g.Addresses), fmt.Sprint("port ", g.NodePort))
 }

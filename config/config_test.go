@@ -198,7 +198,7 @@ func sound(t *testing.T, c Config) {
 		t.Errorf("config %+v", c)
 	}
 	for _, g := range c.Groups {
-		if len(g.Members) == 0 || len(g.Instances) == 0 || len(g.Priority) != len(g.Members) {
+		if len(g.Members) == 0 || len(g.Instances) == 0 && g.NodePort == 0 || len(g.Priority) != len(g.Members) {
 			t.Errorf("group %+v", g)
 		}
 		for _, in := range g.Instances {

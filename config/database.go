@@ -40,7 +40,8 @@ type Database struct {
 	// nothing.
 	ReplicationTLS *ReplicationTLS `mapstructure:"replication_tls" short:"mode" hint:"write replication_tls: {mode: verify-full, ca_file: /etc/ssl/db-ca.crt}"`
 	Port           uint16          `mapstructure:"port" computed:"the server's; with control 3306, or 5432 for postgresql" range:"1-65535"`
-	PortOmitted    bool            `mapstructure:"-"` // Port is only the default of the kind
+	PortOmitted    bool            `mapstructure:"-"`                                                                  // Port is only the default of the kind
+	NodePort       uint16          `mapstructure:"node_port" range:"1024-65535" json:"-" hint:"write node_port: 5000"` // copied to [Group.NodePort]
 	Socket         string          `mapstructure:"socket" file:"true" computed:"the server's"`
 	Data           string          `mapstructure:"data" file:"true" computed:"the server's"`
 	Unit           string          `mapstructure:"unit" computed:"mariadb.service; mysql.service or mysqld.service; for postgresql the server's, such as postgresql@15-main"`

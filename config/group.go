@@ -43,8 +43,10 @@ type Group struct {
 	PreemptDelay time.Duration `mapstructure:"preempt_delay" default:"0s" range:"0s-1000s"`
 	// StartDelay is how long a node stays out of the group after it starts.
 	StartDelay time.Duration `mapstructure:"start_delay" default:"0s" range:"0s-1h"`
-	Instances  []Instance    `mapstructure:"instances" required:"true" hint:"write instances: [{interface: eth0, vrid: 50, addresses: [10.0.0.100/24]}]"`
+	Instances  []Instance    `mapstructure:"instances" hint:"write instances: [{interface: eth0, vrid: 50, addresses: [10.0.0.100/24]}]"`
 	Database   *Database     `mapstructure:"database" short:"kind" hint:"write database: mariadb, database: mysql, or database: postgresql"`
+	// NodePort is a TCP port that leads to the database server, and is open only on the holder.
+	NodePort uint16 `mapstructure:"node_port" range:"1024-65535" json:",omitempty" hint:"write node_port: 5000"`
 	// Reads names a group with a database. This group's addresses then serve readers, on that
 	// database's partner.
 	Reads string `mapstructure:"reads"`
@@ -121,7 +123,7 @@ func validateGroups(rep *report.Report, c *Config) {
 		validatePriority(rep, c, g, p)
 		validateAccept(rep, c, g, p+".accept")
 		validatePreempt(rep, g, p)
-		validate.NotEmpty(rep, p+".instances", g.Instances, "write instances: [{interface: eth0, vrid: 50, addresses: [10.0.0.100/24]}]")
+		requireInstances(rep, g, p)
 		for j := range g.Instances {
 			validateInstance(rep, c, g, &g.Instances[j], fmt.Sprintf("%s.instances[%d]", p, j))
 			seen.add(rep, g, &g.Instances[j], fmt.Sprintf("%s.instances[%d]", p, j))
@@ -137,6 +139,7 @@ func validateGroups(rep *report.Report, c *Config) {
 			validateFenced(rep, c, g, p)
 		}
 	}
+	validateNodePorts(rep, c)
 }
 
 // validateMembers fills in the nodes that may hold the group, in the order of cluster.nodes.

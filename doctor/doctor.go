@@ -23,7 +23,11 @@ type Node struct {
 
 	Tracked   []string // links whose loss is a fault, also those that carry no address
 	Untracked []string // links of Virtual whose loss moves nothing
+	NodePorts []NodePort
 }
+
+// NodePort is a TCP port that the guard translates to a server's port.
+type NodePort struct{ Port, Server uint16 }
 
 // Virtual is an address that moves.
 type Virtual struct {

@@ -182,6 +182,9 @@ func (m Machine) Firewall(ruleset string, n Node) []Finding {
 			out = append(out, t.obstacles(kind)...)
 		}
 	}
+	for _, t := range tables {
+		out = append(out, t.closedNodePorts(n)...)
+	}
 	if len(unproved) > 0 && strings.Contains(m.read("proc/net/ip_tables_names"), "filter") {
 		out = append(out, unchecked("firewall", "the rules of iptables-legacy", "check that they let in IP protocol 112 and the port between the nodes: iptables-legacy -S INPUT"))
 	}
@@ -224,6 +227,19 @@ func (t filter) obstacles(kind traffic) (out []Finding) {
 		if !vague && kind.matches(strings.ReplaceAll(r.text, "sport", "dport")) {
 			what := fmt.Sprintf("chain %s of table %s %s has a rule against %s: %s", r.chain, t.family, t.name, kind.name, r.text)
 			out = append(out, fault(level, problem.FirewallRule, "firewall", what, removeRule))
+		}
+	}
+	return out
+}
+
+// closedNodePorts finds the node ports whose clients a table drops. It sees them after the translation.
+func (t filter) closedNodePorts(n Node) (out []Finding) {
+	for _, p := range n.NodePorts {
+		if t.closed != "" && !t.lets(func(rule string) bool {
+			return passesPort(rule, p.Server) || strings.Contains(rule, "dnat") || strings.Contains(rule, "proto-dst")
+		}) {
+			what := fmt.Sprintf("chain %s of table %s %s drops packets by default, and no rule accepts the clients of node_port %d", t.closed, t.family, t.name, p.Port)
+			out = append(out, fault(Warning, problem.FirewallRule, "firewall", what, fmt.Sprintf("let TCP port %d in from the clients, to any address: the firewall sees the server's port", p.Server)))
 		}
 	}
 	return out

@@ -11,7 +11,7 @@ import (
 
 var (
 	// disabling problems keep the node that has them from its part.
-	disabling = slices.Concat(unfenceable, []api.Code{problem.NoRouteToClients, problem.GatewayStale, problem.RivalRouter})
+	disabling = slices.Concat(unfenceable, []api.Code{problem.NoRouteToClients, problem.GatewayStale, problem.NodePortUnserved, problem.NodePortTaken, problem.RivalRouter})
 	// unfenceable problems are a node's, and the daemon repeats them for each of its groups.
 	unfenceable = []api.Code{
 		problem.FencePathBroken, problem.NoFenceDevice, problem.NotProvedOff, problem.NodeAwaited, problem.FormerDaemon, problem.WriterStranded,

@@ -93,6 +93,7 @@ func (k *Kernel) takeDown(groups []*group) error {
 	}
 	return blame(groups, errors.Join(
 		k.shut(subjects),
+		k.ports.resetNodePorts(groups),
 		k.routes.Remove(routesOf(groups)),
 		k.deleteAddresses(groups),
 		k.cleaner.EndInBackground(connsOf(groups)),
@@ -268,7 +269,7 @@ func (k *Kernel) addAddresses(groups []*group, links rtnl.Links) map[*group][]er
 		}
 	}
 	for i, err := range k.addresses.Add(requests) {
-		if err != nil {
+		if err != nil && !(isOptional(requests[i].Spec.Prefix.Addr()) && lacksIPv6(err)) {
 			failed[owners[i]] = append(failed[owners[i]], err)
 		}
 	}
@@ -501,6 +502,12 @@ func (k *Kernel) sweepFormer() error {
 	ours := slices.DeleteFunc(present, func(f address.Found) bool { return f.Lifetime == 0 })
 	if err := k.addresses.Delete(ours); err != nil {
 		return err
+	}
+	// NAT would go on translating the connections of a former node port, past the guard.
+	if maps.DeleteFunc(isFormer, func(s subject.Key, _ bool) bool { return !subject.IsNodePort(s.Addr) }); len(isFormer) > 0 {
+		if err := k.cleaner.EndAddresses(isFormer); err != nil {
+			return err
+		}
 	}
 	return k.guard.ForgetFormer()
 }

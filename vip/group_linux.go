@@ -25,6 +25,7 @@ type group struct {
 	name     string
 	addrs    []Address
 	links    []Link
+	nodePort NodePort      // zero if there is none; addrs includes its addresses
 	subjects []subject.Key // all addresses and links, as the guard names them
 
 	// A permit may cover only some of the addresses. The ledger may still have the others in
@@ -48,7 +49,7 @@ type group struct {
 
 func newGroup(name string, o Options) *group {
 	g := &group{
-		name: name, addrs: slices.Clone(o.Addresses[name]), links: slices.Clone(o.Links[name]),
+		name: name, nodePort: o.NodePorts[name], addrs: slices.Concat(o.Addresses[name], o.NodePorts[name].addresses()), links: slices.Clone(o.Links[name]),
 		routes: route.NewGroup(name, convert(o.Routes[name], Route.spec), convert(o.Rules[name], Rule.spec)),
 	}
 	var local []conns.Address
@@ -133,6 +134,9 @@ func (g *group) lostAddresses(on map[subject.Key]address.Found, links rtnl.Links
 	var lost []Change
 	for _, a := range g.allowed {
 		f, there := on[a.subject()]
+		if !there && isOptional(a.IP()) {
+			continue // each renewal tries to add it
+		}
 		if !there {
 			g.survey.forgetLocation(a)
 		}
@@ -188,6 +192,9 @@ func (t *groupTable) guardPlan(b Balanced) guard.Plan {
 	}
 	for _, g := range t.all {
 		p.Guarded = append(p.Guarded, g.subjects...)
+		if hasNodePort(g) {
+			p.NodePorts = append(p.NodePorts, guard.NodePort(g.nodePort))
+		}
 		for _, a := range g.addrs {
 			if a.Deaf {
 				p.Deaf = append(p.Deaf, a.subject())

@@ -30,13 +30,18 @@ import (
 // nothing on the node, except that the kernel may load modules. An error says what the kernel
 // lacks; fs.ErrPermission means that nothing was tried. The result owned says whether the kernel
 // can lock a guard against other processes.
-func Try() (owned bool, err error) {
+func Try() (owned bool, err error) { return try() }
+
+// TryNodePort is like [Try], for a guard that has a node port.
+func TryNodePort() (owned bool, err error) { return try(guard.NodePort{Port: 1, Server: 2}) }
+
+func try(ports ...guard.NodePort) (owned bool, err error) {
 	thread.Run(func() {
 		if err = unix.Unshare(unix.CLONE_NEWNET); err != nil {
 			err = fmt.Errorf("network namespace for testing the nftables guard: %w", err)
 			return
 		}
-		if owned, err = guard.Try(); err == nil {
+		if owned, err = guard.Try(ports...); err == nil {
 			err = conns.Try()
 		}
 	})

@@ -88,3 +88,12 @@ func (*Kernel) Close() error { return nil }
 
 // WaitingRoutes has none: see Kernel.
 func (*Kernel) WaitingRoutes() []problem.Problem { return nil }
+
+// TryNodePort fails: see Kernel.
+func TryNodePort() (owned bool, err error) { return false, errNotLinux }
+
+// Taken finds nothing: see Kernel.
+func (NodePort) Taken(string) []problem.Problem { return nil }
+
+// Unserved finds nothing: see Kernel.
+func (NodePort) Unserved(string) []problem.Problem { return nil }

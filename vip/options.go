@@ -29,6 +29,8 @@ type Options struct {
 	Balanced Balanced
 	// Ports has the TCP port of each group whose answers may be held back; see [Kernel.Hold].
 	Ports map[string]uint16
+	// NodePorts has the node port of each group that has one. Addresses must list the group.
+	NodePorts map[string]NodePort
 	// Clock is the node's clock: permits are measured with it.
 	Clock func() time.Duration
 	// Slew returns the fraction by which the rate of the kernel's timers now differs from that of
@@ -39,6 +41,13 @@ type Options struct {
 
 	shared bool // leave the tables open to changes by others, as kernels before 6.9 do
 }
+
+// NodePort is a TCP port on all of the node's addresses, which leads to a local server's port while
+// its group is up. The guard translates it to private addresses on lo, which it treats like VIPs.
+type NodePort struct{ Port, Server uint16 }
+
+// Key returns the port's name in a permit and in the ledger.
+func (p NodePort) Key() string { return fmt.Sprint("port:", p.Port) }
 
 // Link is a macvlan whose MAC address moves with a group (RFC 9568 section 7.3). The group's
 // addresses may name it as their interface. Open creates it and Close removes it. It stays up in

@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/vip/internal/conns"
 	"github.com/solevip/solevip/vip/internal/guard"
+	"github.com/solevip/solevip/vip/internal/subject"
 	"github.com/solevip/solevip/vip/internal/unreachable"
 )
 
@@ -110,10 +111,18 @@ func (p *portControl) refuse(g *group, port uint16) error {
 	ctx, cancel := context.WithTimeout(context.Background(), refuseTime)
 	p.responders[g] = cancel
 	return errors.Join(
-		unreachable.Start(ctx, &p.running, addrs, port),
+		unreachable.Start(ctx, &p.running, slices.DeleteFunc(slices.Clone(addrs), subject.IsNodePort), port),
 		p.rules.DropSYNs(g.name, addrs, port),
 		p.sockets.Reset(addrs, port),
 	)
+}
+
+// resetNodePorts resets the clients of node ports. The resets need the addresses to be still on lo.
+func (p *portControl) resetNodePorts(groups []*group) (err error) {
+	for _, g := range where(groups, hasNodePort) {
+		err = errors.Join(err, p.sockets.DestroyAt(subject.OfNodePort(g.nodePort.Port), g.nodePort.Server))
+	}
+	return err
 }
 
 // stopResponder stops the ICMP replies for a group, if there are any.

@@ -19,6 +19,7 @@ import (
 func everything(o *Options) {
 	virtual(o)
 	withPort(o)
+	o.NodePorts = map[string]NodePort{"db": {5000, heldPort}}
 	db := append(o.Addresses["db"], Address{Prefix: netip.PrefixFrom(vipLocal, 64), Interface: "vrrp.50", Deaf: true})
 	twoCrowds(o)
 	o.Addresses["db"] = db
@@ -60,7 +61,7 @@ func TestASavedRulesetLoads(t *testing.T) {
 			s.inside(s.nodeFile, func() { _ = k.Refuse("db", 3306) })
 			for _, nft := range nfts() {
 				file, saved := filepath.Join(t.TempDir(), "nftables.conf"), s.onNode(nft, "list", "ruleset")
-				for _, part := range []string{"@livetargetlocal", "chain hold_", "chain balancedin", "chain translatedin", "dport 3306", "expires"} {
+				for _, part := range []string{"@livetargetlocal", "chain hold_", "chain balancedin", "chain redirectin", "chain translatedin", "dport 3306", "expires"} {
 					if !strings.Contains(saved, part) {
 						t.Fatalf("the ruleset has no %s:\n%s", part, saved)
 					}

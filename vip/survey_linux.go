@@ -80,13 +80,16 @@ func (s surveyor) survey(up []*group, now time.Duration) (Survey, error) {
 		for _, a := range g.allowed {
 			why, err := s.whyUnreachable(g, a)
 			if !why.IsZero() {
-				out.Unreachable[g.name] = append(out.Unreachable[g.name], why.String())
-				out.Problems[g.name] = append(out.Problems[g.name], why)
+				out.add(g.name, why)
 			}
 			errs = append(errs, err)
 		}
 	}
 	return out, errors.Join(errs...)
+}
+
+func (s Survey) add(group string, why problem.Problem) {
+	s.Unreachable[group], s.Problems[group] = append(s.Unreachable[group], why.String()), append(s.Problems[group], why)
 }
 
 // unverified lists the addresses that still need gateway pings.

@@ -21,7 +21,7 @@ type group struct {
 }
 
 // At lists the addresses, which is what people come with.
-func (g group) At() string { return listed(g.Addresses) }
+func (g group) At() string { return listed(g.Endpoints()) }
 
 // Moving says where a group that is still up is about to go.
 func (g group) Moving() string {

@@ -35,7 +35,7 @@ func ServiceTables(s api.Status) (out []ServiceTable) {
 		for _, item := range g.Services {
 			row := ServiceRow{Name: item.Name}
 			if item.Kind == api.ServiceAddresses {
-				row.Name = cmp.Or(listed(g.Addresses), item.Name)
+				row.Name = cmp.Or(listed(g.Endpoints()), item.Name)
 			}
 			for _, m := range item.Members {
 				row.Cells = append(row.Cells, answer{mark: serviceMark(g, m), Text: serviceState(item.Kind, m) + serviceRemarks(m)}.headline())

@@ -57,6 +57,9 @@ func membership(conf config.Config) *outage.File {
 			}
 		}
 		file.Add(g.Name, g.Members, vips...)
+		if g.NodePort != 0 {
+			file.AddNodePort(g.NodePort, g.Members)
+		}
 	}
 	return file
 }

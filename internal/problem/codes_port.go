@@ -5,3 +5,9 @@ const (
 	FailsafeNotServed Code = "failsafe-not-served"
 	HeirUnreachable   Code = "heir-unreachable"
 )
+
+// These concern a group's node_port.
+const (
+	NodePortTaken    Code = "node-port-taken"
+	NodePortUnserved Code = "node-port-unserved"
+)

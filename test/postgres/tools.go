@@ -14,6 +14,9 @@ var PgBackRest = sync.OnceValues(func() (string, error) { return findTool("usr/b
 // PgBouncer is the path of pgbouncer, which [Owner] may run.
 var PgBouncer = sync.OnceValues(func() (string, error) { return findTool("usr/sbin/pgbouncer") })
 
+// HAProxy is the path of haproxy.
+var HAProxy = sync.OnceValues(func() (string, error) { return findTool("usr/sbin/haproxy") })
+
 // findTool returns the installed program, or a copy of the one that test/setup.sh unpacked.
 func findTool(path string) (string, error) {
 	if installed, err := exec.LookPath("/" + path); err == nil {

@@ -98,12 +98,14 @@ groups:
         unicast_ttl: 254
         unicast_min_ttl: {db2: 253, "*": 254}
         auth: {password_file: /etc/solevip/vrrp.pass}
+    node_port: 5000
     database:
       kind: mariadb
       alone_after: never
       down_after: 30s
       close_within: 20s
       hold_answers: false
+      node_port: 5000
       replication_tls: {mode: verify-full, ca_file: /etc/ssl/db-ca.crt, cert_file: /etc/ssl/db.crt, key_file: /etc/ssl/db.key}
       addresses: {db1: 10.2.0.5}
       port: 3307

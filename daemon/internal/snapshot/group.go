@@ -25,6 +25,7 @@ type GroupConfig struct {
 	Async        []string
 	Addresses    []string // as the operator wrote them
 	Unique       string   // see [Unique]
+	NodePort     uint16
 	StartDelay   time.Duration
 	Services     service.List
 	PromoteTime  time.Duration     // how long the promote hook and the services may take to start

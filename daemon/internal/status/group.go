@@ -49,7 +49,7 @@ func Role(cl *snapshot.Cluster, member bool, is *claim.View, unfit api.Problem) 
 }
 
 func groupStatus(cl *snapshot.Cluster, g *snapshot.Group, quorum bool) api.Group {
-	s := api.Group{Name: g.Name, Protection: string(g.Config.Protection), Addresses: g.Config.Addresses, Members: g.Config.Members, Reads: g.Config.Reads}
+	s := api.Group{Name: g.Name, Protection: string(g.Config.Protection), Addresses: g.Config.Addresses, NodePort: g.Config.NodePort, Members: g.Config.Members, Reads: g.Config.Reads}
 	if g.HasDatabase {
 		s.InForce = protectionInForce(cl, g)
 	}

@@ -84,6 +84,8 @@ func (j *judge) noteProblems(node string, all []api.Problem) {
 		switch p.ReportedBy = ""; p.Code {
 		case problem.NoRouteToClients, problem.GatewayStale:
 			j.unreachable[nodeGroup{node, p.Group}] = p
+		case problem.NodePortUnserved:
+			j.unreachable[nodeGroup{node, p.Group}], j.lacks[nodeGroup{node, p.Group}] = p, p
 		case problem.OtherFile:
 			j.lacks[nodeGroup{node, p.Group}] = p
 		case problem.AddressContested:

@@ -33,7 +33,7 @@ const (
 // sockets are left out: they hold no conversation, and their owners would not notice their end.
 const connected = 1<<1 | 1<<2 | 1<<synReceived | 1<<4 | 1<<5 | 1<<8 | 1<<9 | 1<<11 | 1<<12
 
-const synReceived = 3
+const synReceived, listening = 3, 10
 
 // Socket is one with a peer. Its process may have ended.
 type Socket struct {
@@ -50,7 +50,10 @@ type Socket struct {
 }
 
 // Conn belongs to the network namespace in which it was dialled.
-type Conn struct{ conn *netlink.Conn }
+type Conn struct {
+	conn   *netlink.Conn
+	states uint32 // of the sockets that it lists
+}
 
 // Dial connects to the kernel.
 func Dial() (*Conn, error) {
@@ -58,7 +61,7 @@ func Dial() (*Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("socket diagnosis: %w", err)
 	}
-	return &Conn{conn}, nil
+	return &Conn{conn, connected}, nil
 }
 
 // Close disconnects.
@@ -67,7 +70,7 @@ func (c *Conn) Close() error { return c.conn.Close() }
 // List returns the matching sockets of a protocol. With an error it returns those that it found.
 func (c *Conn) List(protocol byte, matches func(Socket) bool) (all []Socket, failed error) {
 	for _, family := range []byte{unix.AF_INET, unix.AF_INET6} { // IPv6 sockets may carry IPv4 connections
-		answers, err := c.conn.Execute(request(diagByFamily, netlink.Dump, family, protocol, nil))
+		answers, err := c.conn.Execute(c.request(diagByFamily, netlink.Dump, family, protocol, nil))
 		if err != nil {
 			failed = fmt.Errorf("list of sockets (CONFIG_INET_DIAG, CONFIG_INET_UDP_DIAG): %w", err)
 		}
@@ -80,10 +83,23 @@ func (c *Conn) List(protocol byte, matches func(Socket) bool) (all []Socket, fai
 	return all, failed
 }
 
+// Listeners returns the addresses that listen on a TCP port, as far as it can read them.
+func Listeners(port uint16) (addrs []netip.Addr) {
+	if c, err := Dial(); err == nil {
+		defer c.Close()
+		c.states = 1 << listening
+		all, _ := c.List(unix.IPPROTO_TCP, func(s Socket) bool { return s.Local.Port() == port })
+		for _, s := range all {
+			addrs = append(addrs, s.Local.Addr())
+		}
+	}
+	return addrs
+}
+
 // Destroy aborts sockets, and reports how many were still there. It needs CAP_NET_ADMIN.
 func (c *Conn) Destroy(all []Socket) (destroyed int, err error) {
 	for _, s := range all {
-		_, err := c.conn.Execute(request(diagDestroy, netlink.Acknowledge, s.family, s.protocol, s.id))
+		_, err := c.conn.Execute(c.request(diagDestroy, netlink.Acknowledge, s.family, s.protocol, s.id))
 		switch {
 		case err == nil:
 			destroyed++
@@ -95,10 +111,10 @@ func (c *Conn) Destroy(all []Socket) (destroyed int, err error) {
 	return destroyed, nil
 }
 
-func request(kind netlink.HeaderType, flags netlink.HeaderFlags, family, protocol byte, id []byte) netlink.Message {
+func (c *Conn) request(kind netlink.HeaderType, flags netlink.HeaderFlags, family, protocol byte, id []byte) netlink.Message {
 	body := make([]byte, diagRequestLen)
 	body[0], body[1], body[2] = family, protocol, 1<<(diagInfo-1)
-	binary.NativeEndian.PutUint32(body[4:], connected)
+	binary.NativeEndian.PutUint32(body[4:], c.states)
 	copy(body[diagID:], id)
 	return netlink.Message{Header: netlink.Header{Type: kind, Flags: flags | netlink.Request}, Data: body}
 }

@@ -64,7 +64,7 @@ func rank(c problem.Code) int {
 	switch c {
 	case problem.PromoteFailed, problem.DemoteFailed, problem.HeldWithoutLedger:
 		return 0
-	case problem.HookStuck, problem.ServerDown, problem.NotSetUp, problem.AddressContested, problem.NoRouteToClients, problem.GatewayStale, problem.RivalRouter:
+	case problem.HookStuck, problem.ServerDown, problem.NotSetUp, problem.AddressContested, problem.NoRouteToClients, problem.GatewayStale, problem.NodePortUnserved, problem.RivalRouter:
 		return 1
 	case problem.Other, problem.FenceUnverified:
 		return 3

@@ -10,10 +10,13 @@ import (
 type File struct {
 	byName    map[string][]string
 	byAddress map[netip.Addr][]string
+	byPort    map[uint16][]string
 }
 
 // NewFile returns a configuration without groups.
-func NewFile() *File { return &File{map[string][]string{}, map[netip.Addr][]string{}} }
+func NewFile() *File {
+	return &File{map[string][]string{}, map[netip.Addr][]string{}, map[uint16][]string{}}
+}
 
 // Add records a group's members and VIPs.
 func (f *File) Add(group string, members []string, vips ...netip.Addr) {
@@ -22,6 +25,9 @@ func (f *File) Add(group string, members []string, vips ...netip.Addr) {
 		f.byAddress[vip] = members
 	}
 }
+
+// AddNodePort records the members of the group that has a node port.
+func (f *File) AddNodePort(port uint16, members []string) { f.byPort[port] = members }
 
 // members are those that the file gives a group, which it may have renamed.
 func (f *File) members(g api.Group) []string {
@@ -33,5 +39,5 @@ func (f *File) members(g api.Group) []string {
 			return f.byAddress[prefix.Addr()]
 		}
 	}
-	return nil
+	return f.byPort[g.NodePort]
 }

@@ -40,7 +40,9 @@ func CannotFence(node, target, why string) problem.Problem {
 
 // OutOfReach is the cause for addresses that are up where clients get no answer, from the holder's problem.
 func OutOfReach(p problem.Problem) Cause {
-	p.What, p.ReportedBy = "clients can't reach the VIP on "+p.Node, ""
+	if p.ReportedBy = ""; p.Code != problem.NodePortUnserved {
+		p.What = "clients can't reach the VIP on " + p.Node
+	}
 	return Cause{Problem: p}
 }
 

@@ -71,6 +71,9 @@ func (s *Sockets) at(addrs []netip.Addr, port uint16) ([]sockdiag.Socket, error)
 	return s.conn.List(unix.IPPROTO_TCP, func(c sockdiag.Socket) bool { return c.Local.Port() == port && slices.Contains(addrs, c.Local.Addr()) })
 }
 
+// Listeners returns the addresses that listen on a TCP port.
+func Listeners(port uint16) []netip.Addr { return sockdiag.Listeners(port) }
+
 // Try tests whether the kernel can destroy sockets. It destroys all connections on the loopback
 // interface, so call it only in a temporary network namespace.
 func Try() error {

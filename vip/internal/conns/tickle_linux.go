@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/internal/host/sockdiag"
 	"github.com/solevip/solevip/vip/internal/header"
+	"github.com/solevip/solevip/vip/internal/subject"
 )
 
 // Tickler makes connections send their queued data at once.
@@ -71,6 +72,11 @@ func tickleSegment(from, to netip.AddrPort) []byte {
 	binary.BigEndian.PutUint16(segment[header.TCPSourcePort:], from.Port())
 	binary.BigEndian.PutUint16(segment[header.TCPTargetPort:], to.Port())
 	segment[header.TCPDataOffset], segment[header.TCPFlags] = header.TCPLength/4<<4, header.ACK
+	if subject.IsNodePort(from.Addr()) {
+		// NAT skips a segment outside the window, unless it looks like a repeated SYN-ACK. The
+		// client acknowledges that one, too (RFC 5961 section 4.2).
+		segment[header.TCPFlags] |= header.SYN
+	}
 	pseudoHeader := slices.Concat(from.Addr().AsSlice(), to.Addr().AsSlice(), []byte{0, unix.IPPROTO_TCP, 0, header.TCPLength})
 	binary.BigEndian.PutUint16(segment[header.TCPChecksum:], header.Checksum(append(pseudoHeader, segment...)))
 	return segment

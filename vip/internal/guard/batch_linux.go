@@ -107,7 +107,7 @@ func (b *batch) deleteRule(c *nftables.Chain, handle uint64) {
 // address, where it omits the direction.
 func encode(t *nftables.Table, e expr.Any) ([]byte, error) {
 	ct, is := e.(*expr.Ct)
-	if !is || ct.Key == expr.CtKeySTATUS {
+	if !is || ct.Key != unix.NFT_CT_DST_IP && ct.Key != unix.NFT_CT_DST_IP6 {
 		return expr.Marshal(byte(t.Family), e)
 	}
 	b := nlraw.AppendAttr(nil, unix.NFTA_CT_KEY, number(uint32(ct.Key)))

@@ -31,7 +31,11 @@ type Plan struct {
 
 	BalancedMarks []Mark
 	BalancedNAT   []netip.Addr // IPVS writes these into the replies of real servers
+	NodePorts     []NodePort   // their addresses must be in Guarded
 }
+
+// NodePort is a TCP port that leads to a server's port while [subject.OfNodePort] is live.
+type NodePort struct{ Port, Server uint16 }
 
 // Mark is a firewall mark that IPVS may balance only while an address is live.
 type Mark struct {
@@ -76,13 +80,13 @@ func Dial(o Options) (*Guard, error) {
 
 // Try installs a small guard to test the kernel, and reports whether tables can be owned. It leaves
 // the tables behind, so call it in a temporary network namespace.
-func Try() (owned bool, err error) {
+func Try(ports ...NodePort) (owned bool, err error) {
 	g, err := Dial(Options{Table: TableName("try"), Own: true})
 	if err != nil {
 		return false, err
 	}
 	example := subject.Key{Addr: netip.AddrFrom4([4]byte{192, 0, 2, 1})}
-	err = errors.Join(g.update(Plan{Guarded: []subject.Key{example}}), g.Close())
+	err = errors.Join(g.update(Plan{Guarded: []subject.Key{example}, NodePorts: ports}), g.Close())
 	return g.Owned(), err
 }
 
@@ -205,11 +209,14 @@ func (g *Guard) update(p Plan) error {
 	}
 	g.use(p)
 	var b batch
-	if err := errors.Join(g.removeStaleBalancing(&b), g.ports.removeStaleHolds(&b)); err != nil {
+	if err := errors.Join(g.removeStaleChains(&b), g.ports.removeStaleHolds(&b)); err != nil {
 		return err
 	}
 	g.addContent(&b)
 	if err := g.conn.commit(&b); err != nil {
+		if len(p.NodePorts) > 0 {
+			err = fmt.Errorf("%w; node_port needs connection tracking and NAT: CONFIG_NFT_CT, CONFIG_NFT_NAT, CONFIG_NFT_REJECT_INET", err)
+		}
 		return fmt.Errorf("nftables table %s: %w (the kernel needs nftables for inet and arp with fib: CONFIG_NF_TABLES_INET, "+
 			"CONFIG_NF_TABLES_ARP, CONFIG_NFT_FIB_INET; to remove another program's table of that name: nft delete table inet %[1]s; nft delete table arp %[1]s)",
 			g.Table(), err)
@@ -323,10 +330,10 @@ func (g *Guard) addContent(b *batch) {
 // chains lists the chains that addContent writes.
 func (g *Guard) chains() []*nftables.Chain { return append(g.layout.chains(), g.ports.holdChains()...) }
 
-// removeStaleBalancing queues the removal of IPVS chains that only an earlier configuration needed.
-func (g *Guard) removeStaleBalancing(b *batch) error {
+// removeStaleChains queues the removal of the chains that only an earlier configuration needed.
+func (g *Guard) removeStaleChains(b *batch) error {
 	present, err := g.conn.inetChains()
-	for _, c := range []*nftables.Chain{g.layout.balancedIn, g.layout.balancedOut} {
+	for _, c := range append(g.layout.nodePortChains(), g.layout.balancedIn, g.layout.balancedOut) {
 		if slices.Contains(present, c.Name) && !slices.Contains(g.layout.chains(), c) {
 			b.deleteChain(c)
 		}

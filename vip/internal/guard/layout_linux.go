@@ -24,6 +24,8 @@ type layout struct {
 	arpInput, arpOutput                *nftables.Chain
 	translatedIn, translatedOut        *nftables.Chain
 	balancedIn, balancedOut            *nftables.Chain
+	refuseIn, refuseOut, refuseUnbound *nftables.Chain // for node ports
+	redirectIn, redirectOut            *nftables.Chain
 
 	four, six, local, gates sets // in inet: IPv4, IPv6, link-local IPv6, links of virtual MACs
 	targets, localTargets   sets // in inet: six and local again, for neighbour discovery
@@ -42,8 +44,10 @@ const nfARPIn, nfARPOut = 0, 1
 
 // These are priorities of chains.
 const (
-	beforeIPVS = 97  // IPVS takes requests at the input hook with priority 99 (ip_vs_core.c)
-	afterNAT   = 310 // source NAT comes last, at 100, where IPVS also rewrites forwarded replies
+	beforeDNAT = -110 // after connection tracking (-200), and before other programs' NAT rules
+	afterDNAT  = -90  // the kernel runs all chains for destination NAT at -100
+	beforeIPVS = 97   // IPVS takes requests at the input hook with priority 99 (ip_vs_core.c)
+	afterNAT   = 310  // source NAT comes last, at 100, where IPVS also rewrites forwarded replies
 )
 
 // onLink is the key type for an address together with its link.
@@ -117,6 +121,12 @@ func newLayout(name string, own bool) *layout {
 	l.translatedOut = chain(l.inet, "translatedout", unix.NF_INET_POST_ROUTING, afterNAT)
 	l.balancedIn = chain(l.inet, "balancedin", unix.NF_INET_LOCAL_IN, beforeIPVS)
 	l.balancedOut = chain(l.inet, "balancedout", unix.NF_INET_FORWARD, afterNAT)
+	l.refuseIn = chain(l.inet, "refusein", unix.NF_INET_PRE_ROUTING, beforeDNAT)
+	l.refuseOut = chain(l.inet, "refuseout", unix.NF_INET_LOCAL_OUT, beforeDNAT)
+	l.refuseUnbound = chain(l.inet, "refuseunbound", unix.NF_INET_PRE_ROUTING, afterDNAT)
+	l.redirectIn = chain(l.inet, "redirectin", unix.NF_INET_PRE_ROUTING, beforeDNAT)
+	l.redirectOut = chain(l.inet, "redirectout", unix.NF_INET_LOCAL_OUT, beforeDNAT)
+	l.redirectIn.Type, l.redirectOut.Type = nftables.ChainTypeNAT, nftables.ChainTypeNAT
 	// The arp family has its own hook numbers. The library's ChainHookOutput is for inet.
 	l.arpInput = chain(l.arp, "input", nfARPIn, 0)
 	l.arpOutput = chain(l.arp, "output", nfARPOut, 0)
@@ -137,7 +147,14 @@ func (l *layout) chains() []*nftables.Chain {
 	if len(l.plan.BalancedNAT) > 0 {
 		all = append(all, l.balancedOut)
 	}
+	if len(l.plan.NodePorts) > 0 {
+		all = append(all, l.nodePortChains()...)
+	}
 	return all
+}
+
+func (l *layout) nodePortChains() []*nftables.Chain {
+	return []*nftables.Chain{l.refuseIn, l.refuseOut, l.refuseUnbound, l.redirectIn, l.redirectOut}
 }
 
 // natChains lists the chains for translated connections. One sees packets that end on this node.

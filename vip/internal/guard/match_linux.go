@@ -2,6 +2,7 @@ package guard
 
 import (
 	"encoding/binary"
+	"net/netip"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -102,14 +103,32 @@ func arpRequests() []expr.Any {
 
 // translated compares some bits of a connection's status with zero.
 func translated(op expr.CmpOp, bits uint32) []expr.Any {
+	return trackedBits(expr.CtKeySTATUS, op, bits)
+}
+
+func trackedBits(key expr.CtKey, op expr.CmpOp, bits uint32) []expr.Any {
 	return []expr.Any{
-		&expr.Ct{Register: firstRegister, Key: expr.CtKeySTATUS},
+		&expr.Ct{Register: firstRegister, Key: key},
 		&expr.Bitwise{
 			SourceRegister: firstRegister, DestRegister: firstRegister, Len: 4,
 			Mask: binary.NativeEndian.AppendUint32(nil, bits), Xor: make([]byte, 4),
 		},
 		&expr.Cmp{Op: op, Register: firstRegister, Data: make([]byte, 4)},
 	}
+}
+
+// addressedTo matches packets with this destination.
+func addressedTo(a netip.Addr) []expr.Any {
+	if a.Is4() {
+		return append(ip4(), load(networkHeader, header.IP4Target, lengthOf4), equal(a.AsSlice()))
+	}
+	return append(ip6(), load(networkHeader, header.IP6Target, lengthOf6), equal(a.AsSlice()))
+}
+
+// constant replaces a loaded address, because nft has no syntax to look up a constant.
+func constant(a netip.Addr) expr.Any {
+	with := a.AsSlice()
+	return &expr.Bitwise{SourceRegister: firstRegister, DestRegister: firstRegister, Len: uint32(len(with)), Mask: make([]byte, len(with)), Xor: with}
 }
 
 // tcpPort matches TCP segments that have a port at this offset.

@@ -25,6 +25,12 @@ type ruleWriter struct {
 func (w ruleWriter) addRules() {
 	four, six, arp := closedField(w.layout.four), closedField(w.layout.six), closedField(w.layout.arpFour)
 
+	for _, p := range w.layout.plan.NodePorts { // first, because they exempt resets from the rules below
+		for _, a := range subject.OfNodePort(p.Port) {
+			w.addNodePortRules(p, a)
+		}
+	}
+
 	// Incoming packets are dropped before NAT can change their destination. The destination must be
 	// local, so that traffic which this node routes to the current holder passes.
 	w.drop(w.layout.prerouting, ip4(), four(networkHeader, header.IP4Target), local())
@@ -136,10 +142,7 @@ func (w ruleWriter) addBalancedRules() {
 	for _, m := range w.layout.plan.BalancedMarks {
 		family, kind, source := w.sourceField(m.With)
 		marked := []expr.Any{&expr.Meta{Key: expr.MetaKeyMARK, Register: firstRegister}, equal(binary.NativeEndian.AppendUint32(nil, m.Value))}
-		// nft has no syntax to look up a constant, so a field is masked out and replaced by it.
-		with := m.With.AsSlice()
-		constant := &expr.Bitwise{SourceRegister: firstRegister, DestRegister: firstRegister, Len: uint32(len(with)), Mask: make([]byte, len(with)), Xor: with}
-		w.drop(w.layout.balancedIn, family, marked, closed(kind, source, constant))
+		w.drop(w.layout.balancedIn, family, marked, closed(kind, source, constant(m.With)))
 	}
 	for _, a := range slices.Compact(slices.SortedFunc(slices.Values(w.layout.plan.BalancedNAT), netip.Addr.Compare)) {
 		if s := (subject.Key{Addr: a}); slices.Contains(w.layout.plan.Guarded, s) && !slices.Contains(w.layout.plan.Lenient, s) {
@@ -147,6 +150,37 @@ func (w ruleWriter) addBalancedRules() {
 			w.drop(w.layout.balancedOut, family, closed(kind, source, equal(a.AsSlice())))
 		}
 	}
+}
+
+// addNodePortRules translates a port of all local addresses to a guarded address, so that all other
+// rules apply to its connections. While that address is not live, every segment gets a reset.
+func (w ruleWriter) addNodePortRules(p NodePort, a netip.Addr) {
+	family, kind, source := w.sourceField(a)
+	toPort := slices.Concat(family, tcpPort(header.TCPTargetPort, p.Port), local())
+	accept := []expr.Any{&expr.Verdict{Kind: expr.VerdictAccept}}
+	for _, c := range []*nftables.Chain{w.layout.refuseIn, w.layout.refuseOut} {
+		// An outgoing connection may have the same number as its ephemeral port.
+		w.batch.addRule(c, slices.Concat(toPort, []expr.Any{&expr.Ct{Register: firstRegister, Key: expr.CtKeyDIRECTION}, equal([]byte{reply})}, accept))
+		w.reset(c, toPort, closed(kind, source, constant(a)))
+		// NAT skips a segment outside the window, and the kernel's reset would end a healthy connection.
+		w.drop(c, toPort, trackedBits(expr.CtKeySTATE, expr.CmpOpNeq, expr.CtStateBitINVALID))
+	}
+	nat := &expr.NAT{Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: firstRegister, RegProtoMin: secondRegister, Specified: true}
+	if a.Is6() {
+		nat.Family = unix.NFPROTO_IPV6
+	}
+	for _, c := range []*nftables.Chain{w.layout.redirectIn, w.layout.redirectOut} {
+		w.batch.addRule(c, slices.Concat(toPort, []expr.Any{
+			&expr.Immediate{Register: firstRegister, Data: a.AsSlice()},
+			&expr.Immediate{Register: secondRegister, Data: binary.BigEndian.AppendUint16(nil, p.Server)}, nat,
+		}))
+	}
+	// The guard opens a moment before the address is added.
+	w.batch.addRule(w.layout.refuseUnbound, slices.Concat(addressedTo(a), local(), accept))
+	w.reset(w.layout.refuseUnbound, addressedTo(a), tcpPort(header.TCPTargetPort, p.Server))
+	// A reset acknowledges no commit, and no other node can send it for this one.
+	w.batch.addRule(w.layout.output, slices.Concat(family, []expr.Any{source, equal(a.AsSlice())},
+		tcpPort(header.TCPSourcePort, p.Server), tcpBits(header.TCPFlags, header.RST, expr.CmpOpNeq, 0), accept))
 }
 
 // sourceField returns the match for an address's family, that family's sets, and the expression
@@ -224,16 +258,16 @@ func (w ruleWriter) addNarrowRule(port uint16) {
 	))
 }
 
-// addSYNRules queues one rule for each address, which drops connection attempts to a port.
+// addSYNRules queues one rule for each address, which stops connection attempts to a port.
 func (w ruleWriter) addSYNRules(port uint16, addrs []netip.Addr) {
 	to := tcpPort(header.TCPTargetPort, port)
 	syn := tcpBits(header.TCPFlags, header.SYN|header.ACK, expr.CmpOpEq, header.SYN)
 	for _, a := range addrs {
-		family, target := ip4(), load(networkHeader, header.IP4Target, lengthOf4)
-		if a.Is6() {
-			family, target = ip6(), load(networkHeader, header.IP6Target, lengthOf6)
+		if subject.IsNodePort(a) {
+			w.reset(w.layout.input, addressedTo(a), to, syn)
+		} else {
+			w.drop(w.layout.input, addressedTo(a), to, syn)
 		}
-		w.drop(w.layout.input, family, []expr.Any{target, equal(a.AsSlice())}, to, syn)
 	}
 }
 
@@ -241,6 +275,13 @@ func (w ruleWriter) addSYNRules(port uint16, addrs []netip.Addr) {
 func (w ruleWriter) drop(c *nftables.Chain, matches ...[]expr.Any) {
 	for _, rule := range w.withPool(c.Table, slices.Concat(matches...)) {
 		w.batch.addRule(c, append(rule, &expr.Counter{}, &expr.Verdict{Kind: expr.VerdictDrop}))
+	}
+}
+
+// reset is like drop, but answers with a TCP reset.
+func (w ruleWriter) reset(c *nftables.Chain, matches ...[]expr.Any) {
+	for _, rule := range w.withPool(c.Table, slices.Concat(matches...)) {
+		w.batch.addRule(c, append(rule, &expr.Counter{}, &expr.Reject{Type: unix.NFT_REJECT_TCP_RST}))
 	}
 }
 

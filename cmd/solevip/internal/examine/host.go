@@ -145,6 +145,9 @@ func (e *hostExam) checkMachine(context.Context) []doctor.Finding {
 func (e *hostExam) checkKernel(context.Context) []doctor.Finding {
 	slew, err := daemon.Slew()
 	out := []doctor.Finding{doctor.Clock(slew, vip.Slewed(slew), err)}
+	if len(e.wants.NodePorts) > 0 {
+		return append(out, doctor.Guard(vip.TryNodePort()))
+	}
 	if len(e.wants.Virtual) == 0 {
 		return out
 	}

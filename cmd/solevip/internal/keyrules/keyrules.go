@@ -47,6 +47,9 @@ func Shared(c config.Config) map[string]string {
 		if g.Database != nil && len(g.Database.Async) > 0 {
 			out[key+"database.async"] = strings.Join(slices.Sorted(slices.Values(g.Database.Async)), " ")
 		}
+		if g.NodePort != 0 {
+			out[key+"node_port"] = fmt.Sprint(g.NodePort)
+		}
 		if len(g.Services) > 0 {
 			out[key+"services"] = servicesDigest(g.Services)
 		}

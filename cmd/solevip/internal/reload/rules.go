@@ -157,6 +157,9 @@ func protectedAddresses(c config.Config) (all []addressOwner) {
 		if g.Protection == config.ProtectVRRP {
 			continue
 		}
+		if g.NodePort != 0 {
+			all = append(all, addressOwner{group: g.Name, address: fmt.Sprint("port ", g.NodePort)})
+		}
 		for _, in := range g.Instances {
 			for _, a := range in.All() {
 				ip := a.Prefix.Addr()

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"net/netip"
 
 	"github.com/solevip/solevip/arbiter"
@@ -56,6 +57,10 @@ func (b groupBuilder) build(g config.Group, arbiterNode bool) (daemon.Group, err
 		if out.Database, err = b.databases.ForGroup(g, b.kernel.Kernel); err != nil {
 			out.Fault = err.Error()
 		}
+	}
+	if g.NodePort != 0 {
+		out.NodePort, out.Addresses, out.Unique = g.NodePort, []string{}, []string{network.NodePortKey(g)}
+		out.Fault = cmp.Or(out.Fault, network.NodePortFault(b.env.Conf, g))
 	}
 	for _, in := range g.Instances {
 		for _, a := range in.All() {

@@ -146,6 +146,8 @@ func (w *Wiring) addGroups(ctx context.Context, o *daemon.Options) (err error) {
 		}
 		o.Kernel = kernel
 		startup.AddProblems(o, kernel.WaitingRoutes)
+		ports := network.NodePorts(w.env.Conf, w.env.Node)
+		startup.AddProblems(o, func() []problem.Problem { return network.TakenPorts(ports, w.env.Node) })
 	}
 	b := groupBuilder{
 		env: w.env, counters: w.counters, sockets: w.sockets,

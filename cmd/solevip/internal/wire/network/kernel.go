@@ -55,7 +55,7 @@ func OpenKernel(env *startup.Env) (Kernel, error) {
 	if name == "" {
 		name = "default"
 	}
-	k, err := vip.Open(vip.Options{Name: name, Addresses: addresses, Links: links, Routes: routes, Rules: rules, Balanced: balanced(env), Ports: heldPorts(env), Clock: daemon.Clock, Slew: daemon.Slew, Log: env.Log.With("component", "vip")})
+	k, err := vip.Open(vip.Options{Name: name, Addresses: addresses, Links: links, Routes: routes, Rules: rules, Balanced: balanced(env), Ports: heldPorts(env), NodePorts: NodePorts(env.Conf, env.Node), Clock: daemon.Clock, Slew: daemon.Slew, Log: env.Log.With("component", "vip")})
 	if err != nil {
 		err = fmt.Errorf("kernel: %w", err)
 		if errors.Is(err, fs.ErrPermission) {

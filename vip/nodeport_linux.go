@@ -1,0 +1,56 @@
+package vip
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/vip/internal/conns"
+	"github.com/solevip/solevip/vip/internal/subject"
+)
+
+// addresses have the scope host, so that the node's own connections never start from them.
+func (p NodePort) addresses() []Address {
+	if p.Port == 0 {
+		return nil
+	}
+	return convert(subject.OfNodePort(p.Port), func(a netip.Addr) Address {
+		return Address{Prefix: netip.PrefixFrom(a, a.BitLen()), Interface: "lo", Scope: unix.RT_SCOPE_HOST, Key: p.Key()}
+	})
+}
+
+func hasNodePort(g *group) bool { return g.nodePort.Port != 0 }
+
+// isOptional reports whether a group comes up without an address on a node that has IPv6 turned off.
+func isOptional(a netip.Addr) bool { return a.Is6() && subject.IsNodePort(a) }
+
+func lacksIPv6(err error) bool { return errors.Is(err, unix.EACCES) || errors.Is(err, unix.EOPNOTSUPP) }
+
+// Taken reports a program that listens on the port, in the calling thread's network namespace.
+func (p NodePort) Taken(group string) []problem.Problem {
+	other := conns.Listeners(p.Port)
+	if len(other) == 0 {
+		return nil
+	}
+	return []problem.Problem{{
+		Code: problem.NodePortTaken, Group: group, Remedy: "give that program another port, or change node_port",
+		What: fmt.Sprintf("a program listens on %v, but node_port %d of %s takes all connections to that port", netip.AddrPortFrom(other[0], p.Port), p.Port, group),
+	}}
+}
+
+// Unserved reports a server that listens only on single addresses. It ignores one that is down, or
+// listens only on loopback, which db init corrects.
+func (p NodePort) Unserved(group string) []problem.Problem {
+	own := slices.DeleteFunc(conns.Listeners(p.Server), netip.Addr.IsLoopback)
+	if len(own) == 0 || slices.ContainsFunc(own, netip.Addr.IsUnspecified) {
+		return nil
+	}
+	return []problem.Problem{{
+		Code: problem.NodePortUnserved, Group: group, Remedy: "set listen_addresses (PostgreSQL) or bind_address to *, and restart the server",
+		What: fmt.Sprintf("node_port %d of %s needs a database server that listens on all addresses, not only on %v", p.Port, group, own[0]),
+	}}
+}
