@@ -30,7 +30,7 @@ export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/bin/tools/usr/bin
 RUN = @$(GO) run ./test/run -packages '$(PACKAGES)' $(if $(STRICT),-strict)
 
 .PHONY: demo-db demo-build setup-lab test-lab test-all
-.PHONY: help build setup demo test test-db test-machines race sim fuzz bench lint install packages release pictures clean
+.PHONY: help build setup demo test test-db test-machines race sim model fuzz bench lint install packages release pictures clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 16
@@ -104,6 +104,9 @@ sim: ## simulate SEEDS clusters, from seed FROM
 	$(GO) test -c -o bin/ledgers.test ./test/sim/ledgers
 	cd test/sim/ledgers && seq 0 $$(($$(nproc) - 1)) | xargs -P 0 -I@ sh -c 'exec ../../../bin/ledgers.test -test.run TestGuarantees \
 		-test.timeout 0 -sim.seeds=$(SEEDS) -sim.from=$$(($(FROM) + @)) -sim.step=$$(nproc)'
+
+model: setup-model ## check the safety argument with Spin, which is installed if it is missing
+	SOLEVIP_TIER=all $(GO) test -count 1 -timeout 1h ./test/model
 
 fuzz: ## fuzz every parser for TIME each
 	@for target in $$(grep -rlE '^func Fuzz' --include='*_test.go' . | xargs -n1 dirname | sort -u); do \

@@ -13,7 +13,7 @@ import (
 // slowest packages start first. Clusters live by short leases, so only a few of those run at once.
 var (
 	everyPackage = []string{"raftnode", "cmd/solevip", "test/sim/...", "daemon", "arbiter/...", "vip", "..."}
-	sim          = []string{"test/sim/...", "test/replay"}
+	sim          = []string{"test/sim/...", "test/model", "test/replay"}
 	drivers      = []string{"database/mariadb", "database/mysql", "database/postgresql", "test/examples"}
 	clusters     = []string{"test/netns", "test/db", "test/systemd"}
 )
@@ -32,7 +32,7 @@ var race = suite{
 
 var lab = suite{
 	name: "lab", about: "planted mistakes, real packets, etcd, database servers and systemd", level: tier.LevelLab,
-	setup: []string{"setup.sh", "setup-mysql.sh", "setup-systemd.sh mariadb postgresql"},
+	setup: []string{"setup.sh", "setup-model.sh", "setup-mysql.sh", "setup-systemd.sh mariadb postgresql"},
 	steps: []step{
 		{packages: sim}, // compiles and computes, which would starve the servers of the next step
 		{packages: slices.Concat(drivers, everyPackage), except: slices.Concat(sim, clusters), flags: "-p=4 -parallel=8"},
@@ -52,7 +52,7 @@ func parts() []suite {
 	all := []suite{
 		part("packages", "every package that has no part of its own", []string{"setup-clouds.sh"},
 			step{packages: everyPackage, except: ownPart, without: guests, flags: "-p=4 -parallel=4"}),
-		part("sim", "the simulation, with its planted mistakes", nil,
+		part("sim", "the simulation and the Spin models, with their planted mistakes", []string{"setup-model.sh"},
 			step{packages: sim}),
 		part("netns", "clusters on real packets", nil,
 			step{packages: []string{"test/netns"}, flags: "-parallel=4"}),
