@@ -72,8 +72,10 @@ func TestConfigurationWorksWhenPasted(t *testing.T) {
 	if !slices.Contains(blocks(documents(t)["docs/configuration.md"], "yaml"), string(config.Example)) {
 		t.Error("docs/configuration.md does not show config/example.yaml as it is")
 	}
-	if c, err := config.Load(root+"/packaging/examples/without-bmc.yaml", config.Options{}); err != nil || len(c.Warnings) > 0 {
-		t.Errorf("the example without a BMC: %v %v", err, c.Warnings)
+	for _, name := range []string{"without-bmc.yaml", "three-virtual-machines.yaml"} {
+		if c, err := config.Load(root+"/packaging/examples/"+name, config.Options{}); err != nil || len(c.Warnings) > 0 {
+			t.Errorf("%s: %v %v", name, err, c.Warnings)
+		}
 	}
 }
 

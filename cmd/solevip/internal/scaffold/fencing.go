@@ -17,14 +17,14 @@ import (
 const defaultWatchdog = "/dev/watchdog"
 
 const protectionMenu = `
-Before a node takes the VIP from a failed one, it fences that machine. Choose how:
+Before a node takes over from a failed one, it fences that machine. Choose how:
 
   ipmi, redfish  by the machine's BMC, which fails if the machine loses all power
   webhook        by a PDU or another device with an HTTP API
   script         by a program of your own, or an example for a hypervisor
   agent          by a fence agent of ClusterLabs, for PDUs and clouds
   watchdog       the machine resets itself; not for shared storage or machines that may be paused
-  lease          no fencing; not for databases
+  lease          you have no such device; works for a database, but not for shared storage
 
 Name several to try them in order, such as ipmi,agent or redfish,watchdog. "fence" means ipmi.
 

@@ -82,16 +82,7 @@ groups:
   %s:
     protection: %s
 `, yamlText(s.Group), s.Protection)
-	// A list that names new-boot trusts it on every machine, so the machines must be known to be physical.
-	const accept = "    accept: [released, power-off-verified, operator-attested%s]  # what counts as fencing\n"
-	switch {
-	case s.acceptsWatchdog() && s.machines == physical:
-		fmt.Fprintf(b, accept, ", new-boot, watchdog-assumed")
-	case s.acceptsWatchdog():
-		fmt.Fprintf(b, accept, ", watchdog-assumed")
-	case s.Protection == config.ProtectFence && s.machines == virtual:
-		fmt.Fprintf(b, accept, "")
-	}
+	s.renderAccept(b)
 	b.WriteString("    priority:\n")
 	for rank, n := range s.Members {
 		fmt.Fprintf(b, "      %s: %d\n", yamlText(n.Name), 200-200*rank/len(s.Members))
@@ -100,11 +91,12 @@ groups:
 	if s.VIP.Addr().Is6() {
 		addresses = fmt.Sprintf(`"fe80::5e:%d/64", %s`, s.VRID, addresses)
 	}
-	fmt.Fprintf(b, `    instances:
-      - interface: %s
-        vrid: %d
-        addresses: [%s]
-`, yamlText(s.Interface), s.VRID, addresses)
+	if s.VIP.IsValid() {
+		fmt.Fprintf(b, "    instances:\n      - interface: %s\n        vrid: %d\n        addresses: [%s]\n", yamlText(s.Interface), s.VRID, addresses)
+	}
+	if s.nodePort != 0 {
+		fmt.Fprintf(b, "    node_port: %d  # for clients; open only on the primary\n", s.nodePort)
+	}
 	if value := s.Database.Name; value != "" {
 		if len(s.async) > 0 {
 			value += `, async: ["` + strings.Join(s.async, `", "`) + `"]`
@@ -126,6 +118,29 @@ groups:
 		b.WriteString("    #   - mount: {device: /dev/disk/by-label/data, path: /srv/data}\n")
 	}
 	b.WriteString("    #   - addresses\n    #   - unit: nginx.service\n")
+}
+
+func (s *setup) renderAccept(b *bytes.Buffer) {
+	var accept []string
+	// A list that names new-boot trusts it on every machine, so the machines must be known to be physical.
+	switch basic := "released, power-off-verified, operator-attested"; {
+	case s.acceptsWatchdog() && s.machines == physical:
+		accept = []string{basic, "new-boot", "watchdog-assumed"}
+	case s.acceptsWatchdog():
+		accept = []string{basic, "watchdog-assumed"}
+	case s.Protection == config.ProtectFence && s.machines == virtual:
+		accept = []string{basic}
+	}
+	if len(accept) > 0 && !s.acceptsDetached {
+		fmt.Fprintf(b, "    accept: [%s]  # what counts as fencing\n", strings.Join(accept, ", "))
+	}
+	if s.fencesDatabase() {
+		line := "accept: [" + strings.Join(append(accept, standbyDetached), ", ") + "]"
+		if !s.acceptsDetached {
+			line = "# " + line + "  # in place of any other accept"
+		}
+		fmt.Fprintf(b, "    # %s\n    %s\n", strings.ReplaceAll(detachedTradeOff, "\n", "\n    # "), line)
+	}
 }
 
 func existsAlready(dir string) error {

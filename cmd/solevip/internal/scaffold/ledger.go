@@ -71,7 +71,7 @@ func (l *ledger) checkFlags(c *cobra.Command) error {
 	for _, flags := range [][]string{ // the first excludes the others
 		{"etcd", "arbiters", "shared-arbiters"},
 		{"shared-arbiters", "arbiters"},
-		{"arbiters-only", "etcd", "shared-arbiters", "members", "group", "vip", "vrid", "interface", "protection", "database", "async", "database-password-file", "machines", "watchdog", "watchdog-evidence"},
+		{"arbiters-only", "etcd", "shared-arbiters", "members", "group", "vip", "node-port", "accept", "vrid", "interface", "protection", "database", "async", "database-password-file", "machines", "watchdog", "watchdog-evidence"},
 		append([]string{"arbiters-only"}, deviceFlags()...),
 	} {
 		if i := slices.IndexFunc(flags[1:], given); i >= 0 && given(flags[0]) {
@@ -164,15 +164,18 @@ func (l *ledger) removeIssued() (err error) {
 }
 
 // needs says what the network and the ledger's servers must allow.
-func (l *ledger) needs() string {
-	const members = "The members must reach each other on TCP port 7420 (for failsafe) and with VRRP (IP protocol 112),\nand "
+func (l *ledger) needs(vrrp bool) string {
+	members, nodes := "The members must reach each other on TCP port 7420 (for failsafe)", "The nodes must reach each other on TCP port 7420"
+	if vrrp {
+		members, nodes = members+" and with VRRP (IP protocol 112)", nodes+", and the members with VRRP (IP protocol 112)"
+	}
 	switch {
 	case l.arbitersOnly:
 		return "TCP port 7420 of each arbiter must be open to the others, and to the clusters that they serve."
 	case len(l.shared) > 0:
-		return members + "the arbiters on their TCP port."
+		return members + ",\nand the arbiters on their TCP port."
 	case len(l.etcd) > 0:
-		return members + "etcd on its client port. etcd must be compacted: see docs/install.md."
+		return members + ",\nand etcd on its client port. etcd must be compacted: see docs/install.md."
 	}
-	return "The nodes must reach each other on TCP port 7420, and the members with VRRP (IP protocol 112)."
+	return nodes + "."
 }

@@ -24,15 +24,20 @@ func notes(s *setup, conf config.Config) []string {
 		order = append(order, l.name)
 	}
 	add(len(order) > 1, "Fencing tries %s. Each level alone must cut all power of a machine.", strings.Join(order, ", then "))
-	add(s.Protection == config.ProtectLease, `With protection: lease, a holder that loses quorum takes down the VIP before another node
+	add(s.Protection == config.ProtectLease && s.Database.Name != "", `With protection: lease, the standby takes over without a fence, with every commit it confirmed.
+%s
+A fence device prevents that, also one for a hypervisor or a cloud. See docs/safety.md.`, unfencedRisk)
+	add(s.Protection == config.ProtectLease && s.Database.Name == "", `With protection: lease, a holder that loses quorum takes down the VIP before another node
 takes it. But the holder is not fenced. Its service may go on writing to shared storage or replicas,
-and a paused virtual machine may answer for a few seconds when it resumes. Databases need fence.`)
-	add(len(fencing.OnlyByBMC(conf)) > 0, `A BMC loses power with its machine. If a holder loses all power, the VIP stays down until you run
+and a paused virtual machine may answer for a few seconds when it resumes.`)
+	add(len(fencing.OnlyByBMC(conf)) > 0, `A BMC loses power with its machine. If a holder loses all power, the group stays down until you run
 solevip fence confirm. To fail over then, add a switched PDU as a second level (--webhook, --script
 or --agent), or add --watchdog.`)
+	add(s.acceptsDetached, detachedTradeOff)
+	add(s.fencesDatabase() && !s.acceptsDetached, "You may add --accept %s, which is off by default.\n%s", standbyDetached, detachedTradeOff)
 	add(len(s.async) > 0 && !s.ledger.elsewhere() && 2*(len(s.Nodes())-len(s.async)-1) <= len(s.Nodes()), `An asynchronous member votes. Without %s no failover is possible, and the primary serves only while every
 other member runs. To avoid that, add arbiters; see "An asynchronous member" in docs/databases.md.`, strings.Join(s.async, " and "))
-	effect := "loses the VIP"
+	effect := "loses the group"
 	if s.Protection == config.ProtectFence {
 		effect = "is fenced"
 	}

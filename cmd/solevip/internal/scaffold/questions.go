@@ -34,6 +34,9 @@ type setup struct {
 
 	databasePassword []byte // empty if the login needs none
 	async            []string
+	nodePort         uint16 // zero: none
+	portByFlag       bool   // so no VIP is asked for
+	acceptsDetached  bool
 
 	machines  string        // physical, virtual, or "" if unknown
 	ttl       time.Duration // zero: the default
@@ -73,7 +76,6 @@ type question struct {
 }
 
 func (s *setup) questions() []question {
-	fenced := func() bool { return s.Protection == config.ProtectFence }
 	cluster := question{flag: "cluster", text: "name of the cluster", parse: parseName(&s.Cluster)}
 	if s.ledger.arbitersOnly {
 		return []question{cluster, {flag: "arbiters", text: "three or five arbiters, as HOSTNAME=IP,HOSTNAME=IP", parse: parseHosts(&s.Arbiters)}}
@@ -83,12 +85,14 @@ func (s *setup) questions() []question {
 		{flag: "members", text: "nodes that may hold the VIP, as HOSTNAME=IP,HOSTNAME=IP, the preferred one first", parse: s.parseMembers},
 		{flag: "arbiters", text: "node that only votes, as HOSTNAME=IP; two members need one for quorum", parse: parseHosts(&s.Arbiters), needed: func() bool { return len(s.Members) < 3 && !s.ledger.elsewhere() }},
 		{flag: "group", text: "name of the service behind the VIP, such as mysql", parse: parseName(&s.Group)},
-		{flag: "vip", text: "virtual IP, such as 10.0.0.100/24", parse: s.parseVIP},
-		{flag: "interface", text: "network interface on the members, such as eth0", parse: func(text string) error { s.Interface = text; return nil }},
-		{flag: "protection", intro: protectionMenu, text: "protection: fence, or its devices (ipmi, redfish, webhook, script, agent, watchdog), or lease", suggested: "fence", parse: s.parseProtection, needed: func() bool { return s.Protection == "" }},
+		{flag: "vip", intro: vipIntro, text: "virtual IP, such as 10.0.0.100/24", parse: s.parseVIP, needed: func() bool { return !s.portByFlag }},
+		{flag: "node-port", text: "unused TCP port for a database's clients, such as 5000; it is open only on the primary", parse: s.parseNodePort, needed: func() bool { return !s.VIP.IsValid() }},
+		{flag: "interface", text: "network interface on the members, such as eth0", parse: func(text string) error { s.Interface = text; return nil }, needed: func() bool { return s.VIP.IsValid() }},
+		{flag: "protection", intro: protectionMenu, text: "protection: fence, or its devices (ipmi, redfish, webhook, script, agent, watchdog), or lease if you have no device", suggested: "fence", parse: s.parseProtection, needed: func() bool { return s.Protection == "" }},
 		{flag: "watchdog-evidence", text: "count the watchdog's reset as fencing: yes, or no to only arm it", suggested: "yes", parse: s.parseEvidence, needed: func() bool { return s.guided && s.plan.watchdog != "" && len(s.plan.levels) > 0 }},
 		{flag: "machines", intro: machinesIntro, text: "type of the members' machines: physical or virtual", parse: s.parseMachines, needed: func() bool { return s.guided }},
-		{flag: "database", intro: databaseIntro, text: "database behind the VIP: " + strings.Join(dbkind.Names(), ", ") + " or " + none, suggested: none, parse: s.parseDatabase, needed: func() bool { return s.guided && fenced() }},
+		{flag: "database", intro: databaseIntro, text: "database to fail over: " + strings.Join(dbkind.Names(), ", ") + " or " + none, suggested: none, parse: s.parseDatabase, needed: func() bool { return s.guided || s.nodePort != 0 }},
+		{flag: "accept", intro: "\n" + detachedTradeOff + "\n\n", text: "fail over when no fence device answers: " + standbyDetached + " or no", suggested: "no", parse: s.parseAccept, needed: func() bool { return s.guided && s.fencesDatabase() && !s.acceptsWatchdog() }},
 		{flag: "async", text: "members that never become the synchronous standby, such as one in another site", parse: s.parseAsync, needed: func() bool { return false }},
 		{flag: "database-password-file", text: "file with the password of the database's root or postgres, if the login on its socket needs one", parse: s.parseDatabasePassword, needed: func() bool { return false }},
 	}
@@ -121,6 +125,7 @@ func (s *setup) complete(c *cobra.Command) error {
 	}
 	s.terminal = cli.IsTerminal(c.InOrStdin()) // before ask puts a buffer in front of it
 	s.guided = s.terminal && !c.Flags().Changed("group")
+	s.portByFlag = c.Flags().Changed("node-port")
 	if s.plan.chosen() {
 		s.Protection = config.ProtectFence
 	}
@@ -141,6 +146,9 @@ func (s *setup) complete(c *cobra.Command) error {
 		if _, err := os.Lstat(s.dir); err == nil && s.terminal { // before a person types the other answers in vain
 			return existsAlready(s.dir)
 		}
+	}
+	if !s.VIP.IsValid() && (s.Interface != "" || s.VRID != 0) {
+		return cli.UsageError(errors.New("--interface and --vrid need --vip; leave them out for only a --node-port"))
 	}
 	// A watchdog gets half the ttl. Many can't be set to a second, and a stall must not trigger one.
 	if s.machines == virtual || s.plan.watchdog != "" {
@@ -219,6 +227,9 @@ func (s *setup) parseMembers(text string) error {
 }
 
 func (s *setup) parseVIP(text string) (err error) {
+	if strings.EqualFold(text, none) {
+		return nil
+	}
 	if a, err := netip.ParseAddr(text); err == nil {
 		text += "/" + strconv.Itoa(a.BitLen())
 	}
@@ -256,21 +267,6 @@ func (s *setup) parseMachines(text string) error {
 	if s.machines = strings.ToLower(text); s.machines != physical && s.machines != virtual {
 		return fmt.Errorf("write physical or virtual, not %q", text)
 	}
-	return nil
-}
-
-func (s *setup) parseDatabase(text string) error {
-	if text = strings.ToLower(text); text == none {
-		return nil
-	}
-	kind, err := dbkind.Lookup(text)
-	if err != nil {
-		return err
-	}
-	if s.Protection != config.ProtectFence {
-		return errors.New("a database needs protection fence: give --ipmi, --redfish, --webhook, --script, --agent or --watchdog")
-	}
-	s.Database = kind
 	return nil
 }
 

@@ -33,7 +33,7 @@ func checkOptions(ctx context.Context, agents *fencing.Agents) config.Options {
 func validateLevel(ctx context.Context, s *setup, l *level) error {
 	trial := *s
 	trial.plan = plan{levels: []*level{l}, staysOff: map[string]bool{}}
-	trial.Protection, trial.Database.Name = config.ProtectLease, "" // The level may leave a member out.
+	trial.Protection, trial.acceptsDetached = config.ProtectLease, false // The level may leave a member out.
 	o := checkOptions(ctx, s.agents)
 	o.Kept = &config.Texts{Files: map[string][]byte{}}
 	for _, d := range l.devices {

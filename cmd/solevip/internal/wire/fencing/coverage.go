@@ -19,13 +19,13 @@ func isBMC(d config.Device) bool {
 }
 
 // OnlyByBMC lists the members whose loss of power blocks a group: each of their levels needs a BMC,
-// and the group does not accept their watchdog.
+// and the group accepts neither their watchdog nor standby-detached.
 func OnlyByBMC(c config.Config) (nodes []string) {
 	for _, f := range c.Fencing {
 		node, _ := c.Node(f.Node)
 		independent := slices.ContainsFunc(f.Levels, func(level []config.Device) bool { return !slices.ContainsFunc(level, isBMC) })
 		needed := slices.ContainsFunc(c.Groups, func(g config.Group) bool {
-			return fences(g, f.Node) && (node.Watchdog == nil || !slices.Contains(g.Accept, string(arbiter.WatchdogAssumed)))
+			return fences(g, f.Node) && !g.FailsOverUnfenced() && (node.Watchdog == nil || !slices.Contains(g.Accept, string(arbiter.WatchdogAssumed)))
 		})
 		if needed && !independent {
 			nodes = append(nodes, f.Node)
