@@ -1,6 +1,7 @@
 package manual
 
 import (
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -34,5 +35,16 @@ func ThreeMembers(t *testing.T, changes ...string) Steps {
 	download, _, _ := strings.Cut(README(t).Init, "/usr/sbin/solevip init")
 	steps := stepsOf(t, "docs/install.md", "Three database servers", changes)
 	steps.Init = download + steps.Init
+	return steps
+}
+
+// WithoutPowerDevice is like [ThreeMembers], with a lease and a node port for a kind of database.
+func WithoutPowerDevice(t *testing.T, kind string) Steps {
+	t.Helper()
+	steps := ThreeMembers(t)
+	download, _, _ := strings.Cut(steps.Init, "/usr/sbin/solevip init")
+	command := Blocks(t, "docs/install.md", "Three virtual machines without a power device", "sh", 1)[0]
+	steps.Init = download + strings.Replace(command, "postgresql", kind, 1)
+	steps.Try = regexp.MustCompile(`.* fence test .*\n`).ReplaceAllString(steps.Try, "")
 	return steps
 }

@@ -128,12 +128,17 @@ func mountDisks(t *testing.T, nodes []string) string {
 	return dir
 }
 
-func (w *week) setUp() {
+// moveDisks gives each node its own file system.
+func (w *week) moveDisks() {
 	w.shutDown(w.nodes...)
 	for _, node := range w.nodes {
 		w.must(w.lab.MoveDisk(node, filepath.Join(w.disks, node)))
 	}
 	w.switchOn(w.nodes...)
+}
+
+func (w *week) setUp() {
+	w.moveDisks()
 	if w.engine.kind == nspawn.None {
 		w.followREADME()
 		w.adoptShop()
