@@ -60,8 +60,9 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 	if err := errors.Join(re.unlockAccounts(ctx, true), re.host.LetIn(ctx, c.Session, true)); err != nil {
 		return err
 	}
+	moves := f.replica.source().IsValid() && f.replica.source() != primary.Address
 	// The primary may refuse the login until this server has stopped acknowledging.
-	if err := c.setAcknowledging(ctx, f, standby && f.set["rpl_semi_sync_slave_enabled"] == "ON"); err != nil {
+	if err := c.setAcknowledging(ctx, f, standby && !moves && f.set["rpl_semi_sync_slave_enabled"] == "ON"); err != nil {
 		return err
 	}
 	there, err := re.db.logIn(ctx, c, primary)
@@ -75,6 +76,11 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 	}
 	if source["id"] == f.set["server_id"] {
 		return fmt.Errorf("%s and this server have the same server_id, %s: give each its own", primary.Node, source["id"])
+	}
+	if moves { // nothing of the previous primary may be applied after the comparison
+		if err := cmp.Or(c.stopReceiver(ctx, f), c.Exec(ctx, "STOP SLAVE")); err != nil {
+			return err
+		}
 	}
 	from, err := re.compare(ctx, c, there)
 	if err != nil {

@@ -33,12 +33,14 @@ type process struct {
 // They also decide about transactions that the engine hasn't committed (MDEV-33465). A replica
 // truncates them, and fetches those that the primary has (recovery.go). A server that stays primary
 // must keep them, because reusing their numbers would break its replicas.
+//
+// Replication resumes by itself, perhaps from a deposed primary. So only follow lets it acknowledge.
 func options(role database.Role) []string {
 	as := "MASTER"
 	if role == database.Replica {
 		as = "SLAVE"
 	}
-	return []string{"--read-only=ON", "--event-scheduler=OFF", "--init-rpl-role=" + as}
+	return []string{"--read-only=ON", "--event-scheduler=OFF", "--rpl-semi-sync-slave-enabled=OFF", "--init-rpl-role=" + as}
 }
 
 // environment replaces the unit's own MYSQLD_OPTS, except for the options that locate the server.

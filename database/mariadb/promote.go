@@ -65,7 +65,7 @@ func (ro *role) applyAll(ctx context.Context, c *session, f facts) error {
 		}
 	}
 	// What is there is applied first, so that an applier that fails leaves the receiver running,
-	// and with it all that was received.
+	// and with it all that was received. A primary that still runs may send more meanwhile.
 	if err := c.applied(ctx); err != nil || !receives {
 		return err
 	}
@@ -93,9 +93,13 @@ func (c *session) stopReceiver(ctx context.Context, f facts) error {
 	})
 }
 
-// applied waits until the relay log is applied. It compares positions, because a thread that "has
-// read all relay log" may have passed it to workers that are still busy.
+// applied waits until all that was received before the call is applied. It compares positions, because
+// a thread that "has read all relay log" may have passed it to workers that are still busy.
 func (c *session) applied(ctx context.Context) error {
+	before, err := c.replica(ctx)
+	if err != nil {
+		return err
+	}
 	return mysqlbase.Until(ctx, func() (bool, error) {
 		r, err := c.replica(ctx)
 		if err != nil {
@@ -105,7 +109,7 @@ func (c *session) applied(ctx context.Context) error {
 		switch {
 		case err != nil:
 			return true, err
-		case !r.left(now["at"]):
+		case !before.left(now["at"]) || !r.left(now["at"]):
 			return true, nil
 		case r.paused(): // a backup tool has stopped it meanwhile
 			err := c.Exec(ctx, "START SLAVE SQL_THREAD")
@@ -124,12 +128,17 @@ func (r replica) whyStopped() error {
 	return errors.New("the replication SQL thread was stopped")
 }
 
-// promote resets the replica's configuration last, so that a retry after a partial failure still
-// knows what was received.
+// promote resets the replica's configuration before any write, because a restart would reconnect
+// to the previous primary, which may still run.
 func (ro *role) promote(ctx context.Context, wait bool) error {
 	return ro.db.withFacts(ctx, func(c *session, f facts) error {
 		if err := f.mayPromote(); err != nil {
 			return err
+		}
+		if f.replica != nil {
+			if err := c.Do(ctx, "STOP SLAVE", "RESET SLAVE ALL"); err != nil {
+				return err
+			}
 		}
 		if err := ro.data.forgetCrash(); err != nil {
 			ro.o.Log.Warn("could not remove the crash marker; this server may need a rebuild when it becomes a replica", "err", err)
@@ -159,11 +168,6 @@ func (ro *role) promote(ctx context.Context, wait bool) error {
 		}
 		if f.set["read_only"] != "OFF" {
 			if err := c.Exec(ctx, "SET GLOBAL read_only = OFF"); err != nil {
-				return err
-			}
-		}
-		if f.replica != nil {
-			if err := c.Do(ctx, "STOP SLAVE", "RESET SLAVE ALL"); err != nil {
 				return err
 			}
 		}

@@ -26,8 +26,9 @@ func (r *replication) follow(ctx context.Context, primary database.Peer, standby
 				return err
 			}
 		}
+		moves := f.source().IsValid() && f.source() != primary.Address
 		// The primary may refuse the login until this server has stopped acknowledging.
-		if err := errors.Join(c.setAcknowledging(ctx, f, standby && f.on("rpl_semi_sync_replica_enabled")), r.host.LetIn(ctx, c.Session, true)); err != nil {
+		if err := errors.Join(c.setAcknowledging(ctx, f, standby && !moves && f.on("rpl_semi_sync_replica_enabled")), r.host.LetIn(ctx, c.Session, true)); err != nil {
 			return err
 		}
 		there, err := r.db.remote(ctx, c, primary)
@@ -142,10 +143,11 @@ func (r *replication) startReplica(ctx context.Context, c session, f facts, stan
 	})
 }
 
-// setAcknowledging leaves the receiver stopped if it changes the setting.
+// setAcknowledging leaves the receiver stopped if it changes the setting, and updates f.
 func (c session) setAcknowledging(ctx context.Context, f facts, on bool) error {
 	if f.on("rpl_semi_sync_replica_enabled") == on {
 		return nil
 	}
+	f.set["rpl_semi_sync_replica_enabled"] = map[bool]string{false: "0", true: "1"}[on]
 	return c.Do(ctx, "STOP REPLICA IO_THREAD FOR CHANNEL ''", "SET GLOBAL rpl_semi_sync_replica_enabled = "+mysqlbase.OnOff(on))
 }

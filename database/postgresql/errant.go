@@ -53,7 +53,14 @@ func (rw *rewinder) reconcile(ctx context.Context, primary database.Peer) error 
 	if err := c.pauseArchive(ctx); err != nil {
 		return err
 	}
-	f, err := c.awaitReplay(ctx, func(replstate.Facts) bool { return true })
+	f, err := c.facts(ctx)
+	moves := f.Follows().IsValid() && f.Follows() != primary.Address && !f.Delayed()
+	if moves { // the previous primary may still send WAL, which the comparison would miss
+		err = c.stopReceiver(ctx, f)
+	}
+	if err == nil {
+		f, err = c.awaitReplay(ctx, func(f replstate.Facts) bool { return !moves || f.Disconnected() })
+	}
 	switch {
 	case errors.Is(err, errRestoreHangs):
 		if err := rw.process.restartWithoutArchive(ctx); err != nil {
@@ -119,7 +126,7 @@ func (l logs) waitedForPrimary(ctx context.Context, t *waldump.Tail, f replstate
 	switch {
 	case !strings.Contains(f.Settings["synchronous_standby_names"], f.Note.With):
 		return errors.New("synchronous_standby_names was changed; if commits didn't wait for the synchronous standby, clients saw them succeed")
-	case f.Note.With != primary.Life:
+	case f.Note.With != primary.Life && !l.tookOverAt(ctx, t.From, ""): // that standby may have handed over since
 		return errors.New("the current primary was not the synchronous standby for these commits")
 	case t.From < f.Note.Since:
 		return errors.New("some were committed before synchronous replication began, so clients may have seen them succeed")
@@ -184,7 +191,7 @@ const (
 )
 
 // recordFork adds the ledger's failover position to that file, before a standby becomes
-// synchronous.
+// synchronous. Standbys record it too, because one of them may be the primary when the old one returns.
 func (r *replication) recordFork() {
 	text, _ := r.pg.data().Read(forksFile)
 	forks, fork := strings.Fields(string(text)), r.replicas.expected().Fork

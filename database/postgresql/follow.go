@@ -46,6 +46,7 @@ func (r *replication) follow(ctx context.Context, primary database.Peer, synchro
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) { // a rewind took longer than a step
 		return nil
 	}
+	r.recordFork()
 	return r.stream(ctx, primary, synchronous)
 }
 

@@ -60,16 +60,11 @@ func (r *role) catchUp(ctx context.Context) (database.State, error) {
 		return database.State{}, err
 	}
 	if f.Settings["primary_conninfo"] != "" {
-		if f.Note.Inherits = true; f.Settings["archive_mode"] != "off" {
-			if err := r.pg.data().WriteNote(f.Note); err != nil {
-				return database.State{}, err
-			}
-		}
-		if err := c.alter(ctx, autoconf.Set("primary_conninfo", ""), autoconf.Set("primary_slot_name", "")); err != nil {
+		if err := c.stopReceiver(ctx, f, autoconf.Set("primary_slot_name", "")); err != nil {
 			return database.State{}, err
 		}
 	}
-	f, err = c.awaitReplay(ctx, func(f replstate.Facts) bool { return f.Receiver == nil })
+	f, err = c.awaitReplay(ctx, replstate.Facts.Disconnected)
 	if !errors.Is(err, errRestoreHangs) {
 		return f.State(), err
 	}
@@ -77,6 +72,16 @@ func (r *role) catchUp(ctx context.Context) (database.State, error) {
 		return database.State{}, err
 	}
 	return r.catchUp(ctx)
+}
+
+// stopReceiver removes a standby's source, also for its next start. It doesn't wait for the effect.
+func (c *session) stopReceiver(ctx context.Context, f replstate.Facts, more ...autoconf.Setting) error {
+	if f.Note.Inherits = true; f.Settings["archive_mode"] != "off" {
+		if err := c.pg.data().WriteNote(f.Note); err != nil {
+			return err
+		}
+	}
+	return c.alter(ctx, append([]autoconf.Setting{autoconf.Set("primary_conninfo", "")}, more...)...)
 }
 
 // awaitReplay waits until a standby has replayed all of its WAL, and also returns true. It ends a

@@ -86,7 +86,8 @@ type Process interface {
 type Role interface {
 	// Complete stops receiving and applies all of the log that was received. It fails rather than
 	// skip a transaction. It first demotes a writable server. Afterwards the server is up and
-	// read-only, and the result is its state at that moment.
+	// read-only, and the result is its state at that moment. It acknowledges nothing until the next
+	// Follow, even after a restart. A source that still writes, or hangs, must not keep it waiting.
 	Complete(ctx context.Context) (database.State, error)
 	// Open promotes the server. With wait, a commit ends only when a replica has it.
 	Open(ctx context.Context, wait bool) error

@@ -165,6 +165,12 @@ func (f Facts) applied() bool {
 // Settled reports whether a standby has applied all of its WAL, and waits for more.
 func (f Facts) Settled() bool { return f.torn || f.applied() && f.awaitsWAL() }
 
+// Disconnected reports whether no WAL receiver runs. One that is still connecting shows only in the
+// startup process's wait. A server that ignores its reloads keeps trying until the promotion.
+func (f Facts) Disconnected() bool {
+	return f.Receiver == nil && (f.Activity["startup"] != "RecoveryWalStream" || f.Follows().IsValid())
+}
+
 func (f Facts) awaitsWAL() bool {
 	startup := f.Activity["startup"]
 	return startup == "RecoveryWalStream" || startup == "RecoveryRetrieveRetryInterval"

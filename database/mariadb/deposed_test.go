@@ -1,0 +1,92 @@
+//go:build linux
+
+package mariadb
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/tier"
+)
+
+// acknowledgesNothing fails if a new commit succeeds on a deposed primary.
+func (n *node) acknowledgesNothing() *customers {
+	n.t.Helper()
+	late := n.shop(2)
+	n.await("commits wait", func() bool { return late.count() > 0 || overdue(n.firstWaiting()) })
+	if late.count() > 0 {
+		n.t.Fatal("the deposed primary acknowledges commits")
+	}
+	return late
+}
+
+func (n *node) firstWaiting() map[string]string {
+	f, err := n.probe.db.facts(n.ctx())
+	must(n.t, err)
+	return f.firstWaiting()
+}
+
+// The option file has the usual settings of hand-made semi-sync, and the applier never catches up.
+func TestTakeOverFromALivingPrimary(t *testing.T) {
+	tier.Long(t)
+	a, b := newPair(t, "--rpl-semi-sync-slave-enabled=ON", "--rpl-semi-sync-master-wait-no-slave=OFF", "--rpl-semi-sync-master-timeout=100")
+	b.do("STOP SLAVE", "CHANGE MASTER TO MASTER_DELAY = 3", "START SLAVE")
+	a.do("CREATE TRIGGER shop.slow BEFORE INSERT ON shop.orders FOR EACH ROW SET @slept = SLEEP(0.05)")
+	orders := a.shop(1)
+	orders.more(5)
+	ctx, cancel := context.WithTimeout(b.ctx(), time.Minute)
+	defer cancel()
+	_, err := b.Complete(ctx)
+	must(t, err)
+	late := a.acknowledgesNothing()
+	b.has(orders)
+
+	must(t, b.Kill(b.ctx()))
+	must(t, b.Start(b.ctx(), database.Writer))
+	b.await("it reconnects by itself", func() bool { return b.look().Connected })
+	if b.look().Acknowledges {
+		t.Fatal("the restarted standby acknowledges the deposed primary")
+	}
+	_, err = b.Complete(b.ctx())
+	must(t, err)
+	must(t, b.Open(b.ctx(), false))
+	must(t, b.Kill(b.ctx()))
+	must(t, b.Start(b.ctx(), database.Writer))
+	if s := b.look(); s.Source.IsValid() {
+		t.Errorf("the new primary replicates from %s", s.Source)
+	}
+	must(t, a.Close(a.ctx(), false))
+	if late.stop(); late.count() > 0 {
+		t.Error("the deposed primary has acknowledged commits")
+	}
+}
+
+func TestThirdMemberLeavesALivingPrimary(t *testing.T) {
+	tier.Long(t)
+	a, b := newPair(t)
+	third := newNode(t, "c", 3)
+	must(t, third.Start(third.ctx(), database.Replica))
+	must(t, third.Follow(third.ctx(), a.peer, true))
+	unreachable := database.Peer{Node: "b", Address: netip.AddrPortFrom(b.peer.Address.Addr(), freePort(t))}
+	if third.Follow(third.ctx(), unreachable, true) == nil || third.look().Acknowledges {
+		t.Fatal("it still acknowledges its previous source")
+	}
+	must(t, third.Follow(third.ctx(), a.peer, false))
+	state, err := b.Complete(b.ctx())
+	must(t, err)
+	must(t, b.Open(b.ctx(), false))
+	a.acknowledgesNothing()
+	third.await("it has an unacknowledged commit", func() bool { return third.get("SELECT COUNT(*) FROM shop.orders") != "0" })
+	a.hang()
+	extra, _ := errors.AsType[*database.Extra](third.Follow(third.ctx(), b.peer, true))
+	if extra == nil || !third.IsTail(*extra, state.Position) {
+		t.Fatalf("after %s: %v", state.Position, extra)
+	}
+	if s := third.look(); s.Connected || s.Applying || s.Acknowledges || s.Source != a.peer.Address {
+		t.Errorf("it was compared while it replicated: %+v", s)
+	}
+}
