@@ -39,6 +39,10 @@ type Data struct {
 	// Clean says that Writer took over as Former's partner: what Former has beyond Position was never
 	// acknowledged.
 	Clean bool `json:"clean,omitempty"`
+	// Earlier and EarlierPosition keep a clean Former and its Position through further failovers, until
+	// that node is complete again; from version 5 on.
+	Earlier         string `json:"earlier,omitempty"`
+	EarlierPosition string `json:"earlier_position,omitempty"`
 	// Entrusted is the operator and the reason, when a person decided who has the data that count. It
 	// stays, whoever writes later, until the next such decision.
 	Entrusted string `json:"entrusted,omitempty"`
@@ -71,8 +75,11 @@ type Data struct {
 func (d Data) Known() bool { return d.Writer != "" || d.Former != "" }
 
 // Fork is the position beyond which nothing that a node wrote was acknowledged. It is "" unless the
-// node is the former writer, and its partner took over.
+// node is a former writer, and its partner took over.
 func (d Data) Fork(node string) string {
+	if d.Earlier == node {
+		return d.EarlierPosition
+	}
 	if !d.Clean || d.Former != node || d.Writer == node {
 		return ""
 	}

@@ -101,6 +101,9 @@ func (c Open) apply(r Record) (Record, error) {
 	}
 	switch {
 	case d.Writer != c.Boot.Node:
+		if d.Clean && r.KnowsUnfenced() {
+			d.Earlier, d.EarlierPosition = d.Former, d.Position
+		}
 		d.Writer, d.Former, d.Clean, d.Position = c.Boot.Node, d.Writer, true, c.Position
 	case d.Former == "" || d.Epoch == 0:
 		d.Position = c.Position
@@ -149,6 +152,9 @@ func (c Pair) apply(r Record) (Record, error) {
 	}
 	g.Data.Partner, g.Data.Life = c.Partner, c.Life
 	g.Data.Serial++
+	if g.Data.Earlier == c.Partner {
+		g.Data.Earlier, g.Data.EarlierPosition = "", ""
+	}
 	if g.Data.Former == c.Partner { // it is complete: what it may have too much from now on is not from then
 		g.Data.Former, g.Data.Clean = "", false
 	}
