@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/fitness"
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/rundir"
@@ -50,7 +51,7 @@ func (g *group) addKeeper(o *Options, client *ledger.Client, changed func()) {
 		Group: g.o.Name, Boot: o.Boot, Server: g.o.Database.Server, AloneAfter: g.o.Database.AloneAfter, Never: g.o.Database.Never,
 		Guard: g.o.Database.Guard, Agree: agreeForKeeper(client, rundir.Detached(o.RunDir, g.o.Name)), Clock: o.Clock, Log: o.Log.With("component", "database"),
 		Copy: copyFrom(o.Copies, g.o.Name), DownAfter: g.o.Database.DownAfter,
-		Changed: changed,
+		Changed: changed, Unfenced: arbiter.Unfenced(g.o.Protection, g.o.Accept),
 	})
 	if in := g.inherited(); in != nil {
 		k.Inherit(in.Epoch)
@@ -166,6 +167,14 @@ func (g *group) departure(now time.Duration, stopping bool) departure {
 		return switching
 	}
 	return failing
+}
+
+// isPrecaution reports whether a restarted daemon demotes a group that it is not known to have
+// held. That is for the hooks. The server may be a standby with readers, or not be set up yet, and the
+// keeper itself demotes one that must not be writable.
+func (g *group) isPrecaution(a claim.Demote, r arbiter.Record, self string) bool {
+	in := r.Groups[g.nameIn(r)]
+	return arbiter.Unfenced(g.o.Protection, g.o.Accept) && a.Epoch == 0 && in.Holder.Node != self && in.Suspect.Node != self
 }
 
 // closeDatabase closes the server, and calls before when nothing else is left to wait for. kept

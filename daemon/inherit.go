@@ -42,13 +42,13 @@ func (o *Options) inheritance(now time.Duration, g Group, log *slog.Logger) *cla
 }
 
 // abandoned is the epoch in which a former process of this boot held a group by another ledger, or
-// 0.
+// 0. A primary that is replaced without a fence counts with any ledger: nothing else stops its server.
 func (o *Options) abandoned(g Group) uint64 {
-	if !o.LedgerChanged || g.Protection == arbiter.ProtectVRRP {
+	if !o.LedgerChanged && g.Database == nil || g.Protection == arbiter.ProtectVRRP {
 		return 0
 	}
 	f, err := rundir.ReadGroup(o.RunDir, g.Name)
-	if err != nil || f.Boot != o.Boot || f.Holder != o.Node {
+	if err != nil || f.Boot != o.Boot || f.Holder != o.Node || !o.LedgerChanged && !f.UnfencedPrimary {
 		return 0
 	}
 	return f.Epoch

@@ -115,7 +115,7 @@ func (s *stepper) demote(now time.Duration, g *group, a claim.Demote) {
 	if !a.Planned {
 		why = failing
 	}
-	if keeper := s.groups.keeperToMove(s.cluster(now), g, s.o.RunDir); keeper != nil {
+	if keeper := s.groups.keeperToMove(s.cluster(now), g, s.o.RunDir); keeper != nil && !g.isPrecaution(a, s.ledger.Record(), s.o.Node) {
 		logged := g.databaseStage(s.ledger.Record(), "demoted", s.log)
 		m.Close = func(ctx context.Context, before func()) (bool, error) {
 			began := time.Now()

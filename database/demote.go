@@ -42,9 +42,12 @@ func (k *Keeper) demote(ctx context.Context, limit time.Duration, s *switchover)
 			k.hold.end()
 		}
 	}()
-	if k.detached() {
+	if k.view().StaysDetached() {
 		k.record(control.Serving{})
 		return nil
+	}
+	if k.o.Unfenced && k.Report().At == 0 { // the daemon has just started
+		k.check(ctx)
 	}
 	if s != nil {
 		if err := cmp.Or(s.lastCheck(ctx), s.whyNotKill()); err != nil && !s.mandatory {

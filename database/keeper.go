@@ -24,6 +24,8 @@ type Options struct {
 	// dropped. With Never they keep waiting: no commit ever ends with a single copy.
 	AloneAfter time.Duration
 	Never      bool
+	// Unfenced says that the standby may take over while this node still has power.
+	Unfenced bool
 	// DownAfter is how long no commit may end on a primary, because of its server or its storage,
 	// until it hands over to its standby. Zero means 4 s.
 	DownAfter time.Duration
@@ -89,7 +91,7 @@ func NewKeeper(o Options) *Keeper {
 	k.hold = newReplyHold(o, k.view, k.record, k.checkNow.send)
 	_, marksGaps := o.Server.(GapMarker)
 	k.machine.Config = control.Config{
-		Group: o.Group, AloneAfter: o.AloneAfter, Never: o.Never, DownAfter: cmp.Or(o.DownAfter, defaultDownAfter),
+		Group: o.Group, AloneAfter: o.AloneAfter, Never: o.Never, Unfenced: o.Unfenced, DownAfter: cmp.Or(o.DownAfter, defaultDownAfter),
 		Heartbeats: k.prover != nil, HoldsReplies: k.hold != nil && o.Guard != nil, MarksGaps: marksGaps,
 	}
 	return k

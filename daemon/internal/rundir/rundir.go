@@ -37,6 +37,8 @@ type Group struct {
 	// Left is for a next process whose configuration lacks the group. It is nil if there is nothing
 	// to release.
 	Left *Leftover `json:"left,omitempty"`
+	// UnfencedPrimary says that the holder's server is a managed primary, replaceable without a fence.
+	UnfencedPrimary bool `json:"unfenced_primary,omitempty"`
 	// RecordsStarts is false in the file of a release that writes no [Started].
 	RecordsStarts bool `json:"records_starts,omitempty"`
 }

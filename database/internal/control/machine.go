@@ -30,7 +30,7 @@ const checkOverdue = CheckEvery + CheckLimit
 type Config struct {
 	Group                 string
 	AloneAfter, DownAfter time.Duration
-	Never                 bool
+	Never, Unfenced       bool
 	Heartbeats            bool // the driver can commit and read heartbeats
 	HoldsReplies          bool // hold_answers is in effect
 	MarksGaps             bool // the driver can record a gap in the log

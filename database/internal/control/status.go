@@ -56,7 +56,7 @@ func (e Replies) apply(m *Machine, _ time.Duration) {
 // HoldLedger is what the ledger says, as far as it may end a hold on replies.
 func (m *Machine) HoldLedger() hold.Ledger {
 	switch g := m.ledger; {
-	case g.Data.IsDetached():
+	case g.Data.IsDetached() && g.isPrimary(): // a deposed primary may learn of a later detach
 		return hold.Detached
 	case g.isPrimary() && g.Epoch != 0 && g.Data.Epoch == g.Epoch && g.Data.Partner == "":
 		return hold.Alone

@@ -1,0 +1,59 @@
+package database
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+)
+
+func TestADeposedPrimaryLetsNoReplyOut(t *testing.T) {
+	for name, data := range map[string]arbiter.Data{
+		"its successor is alone":        {Writer: "b", Epoch: 2},
+		"its successor has a standby":   {Writer: "b", Epoch: 2, Partner: "c"},
+		"its successor is detached now": {Writer: "b", Epoch: 2, DetachedBy: "root"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			playHold(t, false, func(s holdStory) {
+				s.getsStuck()
+				s.k.Tell(Standing{Self: "a", Taken: true, Data: data})
+				s.within(time.Minute)
+				if err := s.k.Demote(s.Context(), time.Second, false); err != nil {
+					s.Fatal(err)
+				}
+				s.within(0, "server: close patient=false", "guard: discard")
+			})
+		})
+	}
+}
+
+func TestAPrimaryThatMayBeDeposedIsKilledPromptly(t *testing.T) {
+	demote := func(k *Keeper, ctx context.Context) { _ = k.Demote(ctx, time.Minute, false) }
+	for name, row := range map[string]struct {
+		unfenced, killed bool
+		g                Standing
+		run              func(*Keeper, context.Context)
+	}{
+		"by a new daemon without a ledger": {true, true, Standing{CutOff: true}, demote},
+		"by the keeper itself":             {true, true, Standing{Aside: true, Data: arbiter.Data{Writer: "db2", Epoch: 4}}, (*Keeper).Run},
+		"not while it has the lease":       {true, false, serving, demote},
+		"not where a fence comes first":    {false, false, Standing{CutOff: true}, demote},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s, start := &server{tape: &tape{}, state: open, fails: map[string]error{"close": errHangs}}, time.Now().Add(-time.Hour)
+				k := NewKeeper(Options{Server: s, Unfenced: row.unfenced, Clock: func() time.Duration { return time.Since(start) }})
+				row.g.Self = "db1"
+				k.Tell(row.g)
+				go row.run(k, t.Context())
+				time.Sleep(1500 * time.Millisecond)
+				if done := s.take(); slices.Contains(done, "server: kill") != row.killed {
+					t.Errorf("done: %q", done)
+				}
+			})
+		})
+	}
+}
