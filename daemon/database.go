@@ -174,7 +174,7 @@ func (g *group) departure(now time.Duration, stopping bool) departure {
 // keeper itself demotes one that must not be writable.
 func (g *group) isPrecaution(a claim.Demote, r arbiter.Record, self string) bool {
 	in := r.Groups[g.nameIn(r)]
-	return arbiter.Unfenced(g.o.Protection, g.o.Accept) && a.Epoch == 0 && in.Holder.Node != self && in.Suspect.Node != self
+	return arbiter.Unfenced(g.o.Protection, g.o.Accept) && a.Epoch == 0 && !slices.Contains([]string{in.Holder.Node, in.Suspect.Node, in.Data.Unfenced.Node}, self)
 }
 
 // closeDatabase closes the server, and calls before when nothing else is left to wait for. kept

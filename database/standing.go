@@ -73,6 +73,8 @@ type Expected struct {
 	// Fork is the [State.Position] at which the primary took over as the standby, if it did. It
 	// acknowledged no commit of the previous primary beyond that.
 	Fork string
+	// Deposed says that this is a former primary. It lets no member in before it becomes a replica.
+	Deposed bool
 }
 
 // Heartbeat is the row that the primary commits about once a second.

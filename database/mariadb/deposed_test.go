@@ -5,11 +5,14 @@ package mariadb
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/netip"
 	"testing"
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/tier"
 )
 
@@ -88,5 +91,21 @@ func TestThirdMemberLeavesALivingPrimary(t *testing.T) {
 	}
 	if s := third.look(); s.Connected || s.Applying || s.Acknowledges || s.Source != a.peer.Address {
 		t.Errorf("it was compared while it replicated: %+v", s)
+	}
+}
+
+// The news of the failover arrives while the task that lets members in is under way.
+func TestADeposedPrimaryLetsNobodyIn(t *testing.T) {
+	tier.Long(t)
+	a := newNode(t, "a", 1)
+	must(t, a.Start(a.ctx(), database.Writer))
+	must(t, a.Open(a.ctx(), false))
+	a.do(fmt.Sprintf("CREATE USER %s@'127.0.0.3' WITH MAX_UPDATES_PER_HOUR %d ACCOUNT LOCK", mysqlbase.Account, mysqlbase.LeastTag))
+	for _, deposed := range []bool{true, false} {
+		a.Expect(database.Expected{Deposed: deposed})
+		must(t, a.Upkeep(a.ctx(), dbstate.LetMembersIn))
+		if locked := a.get("SELECT COUNT(*) FROM mysql.user WHERE host = '127.0.0.3'") == "1"; locked != deposed {
+			t.Errorf("deposed: %v, locked: %v", deposed, locked)
+		}
 	}
 }

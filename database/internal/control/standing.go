@@ -123,6 +123,7 @@ func (g Standing) expected() (e Expect) {
 	if standby, _ := g.member(g.Data.Partner); g.isPrimary() {
 		e.Standby = standby.Peer
 	}
+	e.Deposed = g.Data.Former == g.Self && !g.isPrimary() || g.Data.Fork(g.Self) != ""
 	if g.Data.Clean {
 		e.Fork = g.Data.Position
 	}

@@ -69,6 +69,8 @@ func (m *Machine) allows(task dbstate.Task) bool {
 		return m.writes()
 	case task == dbstate.LetMembersIn: // an outdated ledger may not show the standby
 		return m.writes() && m.ledger.isPrimary() && !m.ledger.CutOff && !m.proposalIsOpen()
+	case task == dbstate.UnlockAccounts && m.MayBeDeposed() && !m.ledger.Failsafe: // an evicted replica would return
+		return false
 	case task == dbstate.CancelWaits: // otherwise somebody else has switched the wait off
 		return !m.Never && m.HoldLedger() == hold.Alone
 	case m.ledger.Data.Writer == "": // after a restart without a quorum

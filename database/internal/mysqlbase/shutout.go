@@ -152,6 +152,9 @@ func (h *Host) LetIn(ctx context.Context, c *Session, all bool) error {
 	h.accepting.Lock()
 	defer h.accepting.Unlock()
 	_, rivals := h.Rivals()
+	if !all && h.Expected().Deposed { // since this task began; commits may still wait
+		return nil
+	}
 	locked, err := c.Rows(ctx, "SELECT user, host, repl_slave_priv, max_updates FROM mysql.user WHERE user IN (?, ?) AND max_updates >= ? ORDER BY user", h.kind.Member, Account, LeastTag)
 	var statements []string
 	for _, a := range locked {
