@@ -95,6 +95,7 @@ func (a *Audit) fires(p *Process, s fence.Shot, target *Node) {
 	case it.ended > 0 && now > it.ended+stale:
 		a.w.fail("G3", "%v shoots %v; that is settled since %v", by, s.Boot, it.ended)
 	}
+	a.fired[lease{it.target, epochOf{plain(s.Group), s.Epoch}}] = by
 	a.sparesHolder(p, it, target, plain(s.Group))
 	if s.Group != "" {
 		a.entitled(p, s, target)
@@ -184,6 +185,10 @@ func (a *Audit) revived(p *Process, s fence.Shot) {
 func (a *Audit) calledOff(p *Process, s fence.Shot, r arbiter.Record) bool {
 	return slices.ContainsFunc(r.Fences, func(f arbiter.Fence) bool {
 		covers := f.Epoch == s.Epoch || f.Times > 1 && f.Epoch > s.Epoch // the ledger merges repeated failures
+		if f.Group != plain(s.Group) {
+			// An intent for another group replaces an open entry, and epochs of two groups don't compare.
+			covers = a.fired[lease{f.Target, epochOf{plain(s.Group), s.Epoch}}] == p.boot
+		}
 		return f.Target.String() == s.Boot && f.By == p.boot && covers && s.Group != "" && !r.Involves(f.Target)
 	})
 }

@@ -2,13 +2,13 @@ package sim
 
 import "testing"
 
-// TestRareStatuses plays the histories in which a status was once judged untrue.
+// TestRareStatuses plays the histories in which a status or a power-on was once judged wrong.
 func TestRareStatuses(t *testing.T) {
 	rare := map[string][]uint64{
 		"services and databases": {362, 1635},
 		"databases":              {2916, 3588},
 		"virtual databases":      {4136},
-		"databases and blunders": {3442, 3959},
+		"databases and blunders": {3442, 3959, 590051},
 	}
 	for _, k := range kinds {
 		for _, seed := range rare[k.name] {
