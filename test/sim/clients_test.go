@@ -29,6 +29,7 @@ type Data struct {
 	copies       int                        // how many were made
 	record       arbiter.Group              // as the ledger has it
 	losses
+	succession
 	tended bool // an operator does what the status asks for
 }
 
@@ -46,6 +47,9 @@ func newData(w *World, group string) *Data {
 	}
 	d.record = w.ledger.record.Groups[group]
 	w.after(time.Second, d.watch)
+	if w.plan.Unfenced {
+		w.after(time.Second, d.directClients)
+	}
 	for i := range clients {
 		w.after(time.Second, func() { d.client(i) })
 	}
@@ -118,6 +122,7 @@ func (d *Data) acknowledge(by *Server, id int) {
 	if !by.writable {
 		d.w.fail("G7", "%s acknowledged write %d of %s, and its server is closed", by.n.name, id, d.group)
 	}
+	d.judgeLateAnswer(by, id)
 	d.acknowledged = append(d.acknowledged, id)
 	d.w.audit.Writes++
 	if !by.waits || d.record.Data.Partner == "" && by.n.answers(d.group) {
@@ -135,15 +140,21 @@ func (d *Data) opened(s *Server) {
 	if lacks := d.lacking(s.disk); len(lacks) > 0 {
 		d.w.fail("G7", "%s accepts writes to %s and lacks write %d, which was acknowledged", s.n.name, d.group, lacks[0])
 	}
+	d.promoted = s
 	d.w.audit.Excused += len(d.keepOnly(s))
 }
 
 // look is the other half of G7: at no instant do two servers accept writes. One that hangs may go on.
+// A deposed primary does not count while its commits wait.
 func (d *Data) look() {
 	var open []string
 	for _, s := range d.servers {
 		s.observe()
-		if s.up && s.writable && s.n.running {
+		switch {
+		case !s.up || !s.writable || !s.n.running:
+		case s.deposed && s.waits:
+			s.observeDeposed()
+		default:
 			open = append(open, s.n.name)
 		}
 	}
@@ -167,6 +178,8 @@ func (d *Data) unwell(holder *Node, known arbiter.Data) string {
 		return fmt.Sprintf("%d commits in %s wait for nobody", len(s.commits), d.group)
 	case known.Partner != "" && !s.says(known.Partner).MayTakeOver && !(s.says(known.Partner).Complete && d.w.pathsUnchecked()):
 		return fmt.Sprintf("%s doesn't say that %s may take over: %s", holder.name, known.Partner, s.says(known.Partner).Why)
+	case d.w.plan.Unfenced:
+		return d.unwellUnfenced(holder)
 	}
 	return ""
 }

@@ -7,7 +7,7 @@ func (d *Data) sowFaults() {
 	w := d.w
 	upTo := func(limit time.Duration) time.Duration { return time.Duration(w.writes.Int64N(int64(limit))) }
 	faults := 4 + w.writes.IntN(16)
-	if w.plan.Blunders || w.plan.Ails || w.plan.Replacements > 0 { // they need a pair to spoil
+	if w.plan.Blunders || w.plan.Ails || w.plan.Replacements > 0 || w.plan.Unfenced { // they need a pair to spoil
 		faults /= 4
 	}
 	for range faults {
@@ -19,6 +19,7 @@ func (d *Data) sowFaults() {
 		w.queue.add(5*time.Second+upTo(w.plan.Storm-5*time.Second), func() { s.suffers(fault, long) })
 	}
 	d.sowReplacements()
+	d.sowDeposals()
 	if w.plan.Blunders {
 		for range 2 + w.writes.IntN(5) {
 			kind, long := blunderKind(w.writes.IntN(int(blunderKinds))), 100*time.Millisecond+upTo(10*time.Second)

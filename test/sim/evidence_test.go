@@ -54,6 +54,8 @@ func (a *Audit) accepted(group string) []arbiter.Evidence {
 	}
 	if a.w.plan.Protection == arbiter.ProtectLease {
 		kinds = append(kinds, arbiter.Expired)
+	} else if a.w.isUnfenced(group) {
+		kinds = append(kinds, arbiter.StandbyDetached)
 	}
 	return kinds
 }

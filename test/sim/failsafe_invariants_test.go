@@ -155,7 +155,7 @@ func (a *Audit) daemonStarts(p *Process) {
 // promiseLeft is for how long a boot that still runs may count on an heir's promise.
 func (a *Audit) promiseLeft(heir *Node, to arbiter.Boot) time.Duration {
 	holder := a.w.machine(to)
-	if holder == nil || !holder.runs(to) {
+	if holder == nil || !holder.runs(to) || holder.mayOverrun() {
 		return 0
 	}
 	return a.tenancy(to).given[heir] - holder.read()

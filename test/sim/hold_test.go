@@ -92,7 +92,7 @@ func (s *Server) send(a heldAnswer) {
 	default:
 		d.acknowledged = append(d.acknowledged, a.id)
 		for _, open := range d.servers {
-			if open.up && open.writable {
+			if open.up && open.writable && !open.deposed {
 				d.opened(open)
 			}
 		}

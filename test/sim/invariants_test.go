@@ -54,6 +54,7 @@ type Count struct {
 
 	Replaced, MovedToThird int // standbys, and switchovers that had to replace one
 
+	Deposed int // primaries that were cleared without a power fence
 	Held    int // permits of holders that would have stopped without promises
 	Refused int // writes to a group's address that failed
 
@@ -93,7 +94,7 @@ func (a *Audit) look() {
 		a.oneStack(g)
 		up := 0
 		for _, n := range a.w.nodes {
-			if n.answers(g) && !a.betrayed(n) {
+			if n.answers(g) && !a.betrayed(n) && !n.overruns(g) {
 				up++
 				a.overdue(n, g)
 			}
@@ -139,6 +140,9 @@ func (a *Audit) agreed(from *Process, c arbiter.Command, sent time.Duration, bef
 	a.itemsAgreed(from, c, sent, before, after)
 	for _, d := range a.w.data {
 		d.agreed(c, after)
+		if a.w.plan.Unfenced {
+			d.agreedUnfenced(from, c, before, after)
+		}
 	}
 	if b, renews := renewal(c); renews {
 		a.granted[b] = max(a.granted[b], sent+from.file.ttl)
@@ -161,7 +165,9 @@ func (a *Audit) agreed(from *Process, c arbiter.Command, sent time.Duration, bef
 			a.released(c, sent)
 		}
 	case arbiter.Clear:
-		a.declaredDead(c.Suspect, before)
+		if !leavesRunning(c) {
+			a.declaredDead(c.Suspect, before)
+		}
 		a.cleared(c)
 	case arbiter.Witness:
 		a.witnessed(c, before)
@@ -253,7 +259,7 @@ func (a *Audit) epochs(before, after arbiter.Record) {
 // notFromRunning is the first half of G3: nobody takes from a holder whose lease still runs by its
 // own clock. Who is taken from becomes the suspect and is shot.
 func (a *Audit) notFromRunning(c arbiter.Take, before arbiter.Group) {
-	if n := a.w.machine(before.Holder); n != nil && n.runs(before.Holder) {
+	if n := a.w.machine(before.Holder); n != nil && n.runs(before.Holder) && !n.mayOverrun() {
 		left := a.leases[lease{before.Holder, epochOf{c.Group, before.Epoch}}] - n.read()
 		if left > 0 {
 			a.w.fail("G3", "%v took %s from %v, whose lease runs for another %v", c.Boot, c.Group, before.Holder, left)
@@ -293,9 +299,9 @@ func (a *Audit) cleared(c arbiter.Clear) {
 	a.Expired++
 	n := a.w.machine(c.Suspect)
 	switch {
-	case a.w.plan.Protection != arbiter.ProtectLease:
+	case a.w.plan.Protection != arbiter.ProtectLease && (c.Evidence != arbiter.StandbyDetached || !a.w.isUnfenced(c.Group)):
 		a.w.fail("G2", "%v was cleared as %s in a group of protection %s", c.Suspect, c.Evidence, a.w.plan.Protection)
-	case n.runs(c.Suspect) && n.answers(c.Group):
+	case n.runs(c.Suspect) && n.answers(c.Group) && !n.overruns(c.Group):
 		a.w.fail("G2", "%v was cleared as %s, and answers for %s", c.Suspect, c.Evidence, c.Group)
 	}
 	delete(a.unproved[c.Group], c.Suspect)
@@ -335,11 +341,15 @@ func (a *Audit) mayBeUp(b arbiter.Boot, group string) {
 
 // promotes is the start of a promote hook: G2 for the service behind the addresses.
 func (a *Audit) promotes(p *Process, group string) {
+	if p.n.overruns(group) {
+		return
+	}
 	a.others(p.boot, group, "promotes")
 	a.mayBeUp(p.boot, group)
 	r := a.w.ledger.reads().Groups[group]
 	for _, other := range a.w.nodes {
-		certain := a.w.plan.Protection == arbiter.ProtectFence || r.Evidence == arbiter.Released && r.Previous == other.name
+		deposed := a.w.isUnfenced(group) && !other.votesOnly() && a.w.data[0].on(other).deposed
+		certain := a.w.plan.Protection == arbiter.ProtectFence && !deposed || r.Evidence == arbiter.Released && r.Previous == other.name
 		if other != p.n && other.running && certain && !a.betrayed(other) && other.service(group).mayRun {
 			a.w.fail("G2", "%s promotes %s, which was not demoted on %s", p.n.name, group, other.name)
 		}
@@ -350,7 +360,7 @@ func (a *Audit) promotes(p *Process, group string) {
 func (a *Audit) permitted(p *Process, permit claim.Permit) {
 	group, boot, n := plain(permit.Group()), p.boot, p.n
 	r := n.ledger.reads().Groups[group]
-	if a.betrayed(n) {
+	if a.betrayed(n) || n.overruns(group) {
 		return
 	}
 	a.mayTake(boot, "brings up", group)
@@ -382,6 +392,9 @@ func (a *Audit) bound(p *Process, group string) {
 	p.n.stack(group).resumes()
 	a.upperRun(p.n.stack(group), "binds")
 	p.n.stack(group).bound = true
+	if p.n.overruns(group) {
+		return
+	}
 	a.others(p.boot, group, "binds")
 	a.mayBeUp(p.boot, group)
 }

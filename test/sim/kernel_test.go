@@ -40,19 +40,24 @@ func (k *Kernel) bind(by *Process, p claim.Permit) error {
 	if !p.Valid(n.read()) {
 		return errors.New("the permit ended")
 	}
-	a := &address{name: p.Group(), boot: by.boot, epoch: p.Epoch(), until: p.Until()}
 	w.audit.bound(by, group)
 	by.permits[p.Group()] = p
-	k.up[group] = a
+	k.bringUp(group, address{name: p.Group(), boot: by.boot, epoch: p.Epoch(), until: p.Until()})
+	return nil
+}
+
+// bringUp has addresses answer until the dead-man takes them.
+func (k *Kernel) bringUp(group string, a address) {
+	w, n := k.n.w, k.n
+	k.up[group] = &a
 	if w.plan.DeadMan {
 		w.queue.add(n.clock.When(a.until)+w.upTo(w.plan.Lateness), func() {
-			if k.up[group] == a && n.kernel == k {
+			if k.up[group] == &a && n.kernel == k {
 				w.log("%s: the kernel lets %s go, epoch %d", n.name, group, a.epoch)
 				delete(k.up, group)
 			}
 		})
 	}
-	return nil
 }
 
 // shortens reports whether a boot has a permit's group up already, and for at least as long.

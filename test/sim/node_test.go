@@ -61,13 +61,16 @@ type Node struct {
 	promotesFail  bool     // whatever the mood
 	slowToDemote  string   // a group whose demote hook takes nearly all of its time
 	stuck         sync.Map // by group: its hook that hangs in the kernel; daemons read it
+
+	wantsFence bool // its next file asks for a power fence
+	pausing
 }
 
 func newNode(w *World, index int) *Node {
 	n := &Node{
 		w: w, ledger: w.ledger, index: index, name: string(rune('a' + index)), address: netip.AddrFrom4([4]byte{10, 0, 0, byte(index + 1)}),
 		unfit: map[string]bool{}, unreached: map[string]int{}, lives: 1, made: 1, manual: w.plan.Manual, strict: index >= w.plan.Members-w.plan.Strict,
-		old: w.plan.Releases && w.chance(70), stacks: map[string]*Stack{}, moods: map[string]itemMood{},
+		old: w.plan.Upgrades || w.plan.Releases && w.chance(70), stacks: map[string]*Stack{}, moods: map[string]itemMood{},
 	}
 	n.runDir = filepath.Join(w.dir, n.name)
 	n.clock = Clock{offset: w.upTo(time.Hour), ppm: w.rng.Int64N(2*w.plan.Drift+1) - w.plan.Drift}
@@ -133,7 +136,7 @@ func (n *Node) halt(why string) {
 	n.w.log("%s: %s", n.name, why)
 	n.kill("")
 	n.dog.stop()
-	n.running = false
+	n.running, n.pausing = false, pausing{}
 	n.kernel = &Kernel{n: n, up: map[string]*address{}}
 	n.services = map[string]*hooked{}
 	n.stuck.Clear()
@@ -170,8 +173,8 @@ func (n *Node) losePower(long time.Duration) {
 
 // start begins a daemon, unless there is one, or the node is no member at present.
 func (n *Node) start() {
-	if removed := n.w.short && n == n.w.newcomer(); n.running && n.process == nil && !removed {
-		n.file, n.old = n.newFile(), n.old && n.w.ledger.record.Version <= n.w.plan.older() && n.w.chance(50)
+	if removed := n.w.short && n == n.w.newcomer(); n.running && n.process == nil && !removed && !n.isPaused() {
+		n.file, n.old = n.newFile(), n.old && n.w.ledger.record.Version <= n.w.plan.older() && (n.w.plan.Upgrades || n.w.chance(50))
 		n.begin(false)
 	}
 }
@@ -309,7 +312,9 @@ func (n *Node) putFilesBack(long time.Duration) {
 }
 
 // answers reports whether the machine answers for a group's addresses.
-func (n *Node) answers(group string) bool { return n.running && n.kernel.up[group] != nil }
+func (n *Node) answers(group string) bool {
+	return n.running && n.kernel.up[group] != nil && !n.isPaused()
+}
 
 // noteQuorum has the node's ledger say whether it works.
 func (n *Node) noteQuorum() { n.quorum.Store(!n.ledger.down && !n.cutIn && !n.cutOut) }

@@ -15,7 +15,7 @@ func (w *World) operator() {
 	w.tend()
 	n, target := w.nodes[w.rng.IntN(len(w.nodes))], w.nodes[w.rng.IntN(w.plan.Members)]
 	p := n.process
-	if w.plan.Protection != arbiter.ProtectFence || p == nil || p.paused {
+	if w.plan.Protection != arbiter.ProtectFence && !w.plan.Unfenced || p == nil || p.paused {
 		return
 	}
 	switch x := w.rng.IntN(100); {

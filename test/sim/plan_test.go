@@ -81,6 +81,12 @@ type Plan struct {
 	Arbiter      bool          // three members that are observed have one, too
 	Readers      bool          // the second group has the addresses of the database's readers
 
+	Unfenced    bool // the database may fail over without a power fence
+	Deposals    int  // how often its primary is lost
+	AcceptsLoss bool // an operator runs db accept-loss at any time
+	Upgrades    bool // all nodes begin with the last release that needs a power fence
+	Switches    bool // a node's file may ask for a power fence, after each start
+
 	Grace time.Duration // cluster.reconnect_grace
 
 	Failsafe bool // holders ask their heirs for promises
@@ -114,6 +120,9 @@ func PlanOf(seed uint64, protection arbiter.Protection) Plan {
 // older is the version of the ledger that nodes of an older release know: each has its turn. Plans
 // without failsafe keep to the first two, so that a new version changes no rare history.
 func (p Plan) older() int {
+	if p.Upgrades {
+		return beforeUnfenced
+	}
 	if !p.Failsafe {
 		return 1 + int(p.Seed/4%2)
 	}

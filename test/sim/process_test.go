@@ -64,6 +64,8 @@ type file struct {
 	keyOff  bool // failsafe is turned off
 	short   bool // it lacks the newcomer
 	async   bool // see [Plan.Async]
+
+	powerFence bool // the database needs one, despite [Plan.Unfenced]
 }
 
 // newFile is the node's file as somebody writes it now.
@@ -71,6 +73,7 @@ func (n *Node) newFile() file {
 	p := n.w.plan
 	f := file{ttl: p.TTL, renames: p.Renames && n.w.chance(50), listing: n.w.listing, async: p.Async}
 	f.keyOff, f.short = p.Toggles && n.w.chance(25), n.w.short && n != n.w.newcomer()
+	f.powerFence = p.Unfenced && (n.old || n.wantsFence || p.Switches && n.w.chance(30))
 	if p.TTLs && n.w.chance(50) {
 		f.ttl = 2 * p.TTL
 	}
@@ -151,7 +154,7 @@ func (p *Process) options() daemon.Options {
 	}
 	for _, m := range p.listed() {
 		o.Nodes = append(o.Nodes, daemon.Node{Name: m.name, Address: m.address, Watchdog: m.dog.there})
-		if m.name == n.name {
+		if m.name == n.name || !w.plan.hasDevices() && !p.file.powerFence {
 			continue
 		}
 		plan, err := fence.NewPlan([]fence.Level{{&device{p: p, target: m}}}, fence.Budgets{Call: callLimit, Confirm: verifyPause, Proof: proofLimit, Total: fenceLimit})
@@ -187,10 +190,11 @@ func (p *Process) group(i int, name string) daemon.Group {
 	n, w := p.n, p.n.w
 	address := netip.AddrFrom4([4]byte{10, 0, 1, byte(i + 1)})
 	g := daemon.Group{
-		Name: n.own(name), Protection: w.plan.Protection, Accept: n.accept(), Member: true, Priority: map[string]uint8{},
+		Name: n.own(name), Member: true, Priority: map[string]uint8{},
 		Addresses: []string{address.String() + "/24"}, Unique: []string{address.String()},
 		Promote: hook.Hook{Path: "promote", Timeout: hookLimit}, Demote: hook.Hook{Path: "/bin/true", Timeout: hookLimit},
 	}
+	g.Protection, g.Accept = p.terms(name)
 	for k := range w.plan.Members {
 		g.Priority[w.nodes[(i+k)%w.plan.Members].name] = uint8(200 - 10*k)
 	}

@@ -54,6 +54,7 @@ type Server struct {
 	sight
 	ailing
 	rivalry
+	deposal
 }
 
 // commit is a write that a client waits for.
@@ -78,7 +79,7 @@ func (s *Server) begin(replica bool) {
 	if s.up || !s.n.running || s.stop.Load() != nil {
 		return
 	}
-	s.up, s.writable, s.waits, s.hangs, s.source, s.acknowledges = true, false, false, 0, nil, false
+	s.up, s.writable, s.waits, s.hangs, s.source, s.acknowledges = true, false, false, s.n.resumesAt, nil, false
 	s.lives++
 	if s.has(slowStart) {
 		s.hangs = s.until[slowStart]

@@ -85,6 +85,10 @@ var kinds = []kind{
 		p.Virtual, p.Strict = p.Seed%4 == 0, 0
 	}},
 	{"databases and replacements", arbiter.ProtectFence, withReplacements},
+	{"databases under lease", arbiter.ProtectLease, withDeposals},
+	{"databases and standby-detached", arbiter.ProtectFence, withDeposals},
+	{"a rollout of lease", arbiter.ProtectLease, withRollout},
+	{"a rollout of standby-detached", arbiter.ProtectFence, withRollout},
 }
 
 // changes is a world in which files, releases and run directories are not the same everywhere.
@@ -125,6 +129,8 @@ func (k kind) plan(seed uint64) Plan {
 // idle reports whether the histories of a kind were too kind to tell anything.
 func (k kind) idle(c Count) bool {
 	switch {
+	case k.plan(0).Unfenced:
+		return c.Deposed == 0
 	case k.plan(0).Absences > 0 && c.Held == 0:
 		return true
 	case k.plan(0).Watchdogs:
@@ -147,6 +153,7 @@ func (k kind) idle(c Count) bool {
 const (
 	kindsWithServices = 5
 	kindsWithAbsences = 4
+	kindsUnfenced     = 4
 )
 
 // mostFailures ends a kind. A long run goes on after the first, which may hide others.
@@ -154,13 +161,15 @@ const mostFailures = 5
 
 // TestGuarantees runs many histories and wants every guarantee in all of them.
 func TestGuarantees(t *testing.T) {
-	met, played, absent := map[situation]int{}, 0, 0
+	met, played, absent, deposing := map[situation]int{}, 0, 0, 0
 	for i, k := range kinds {
 		t.Run(k.name, func(t *testing.T) {
 			if k.plan(0).hasServices() {
 				played++
 			}
-			if k.plan(0).Absences > 0 {
+			if k.plan(0).Unfenced {
+				deposing++
+			} else if k.plan(0).Absences > 0 {
 				absent++
 			}
 			sum, failed := Count{}, 0
@@ -187,6 +196,9 @@ func TestGuarantees(t *testing.T) {
 	t.Logf("situations: %v", met)
 	if missed := unmet(failsafeSituations, met); absent == kindsWithAbsences && *seeds / *step >= 40 && len(missed) > 0 {
 		t.Errorf("no history with failsafe has met these situations: %q", missed)
+	}
+	if missed := unmet(unfencedSituations, met); deposing == kindsUnfenced && *seeds / *step >= 400 && len(missed) > 0 {
+		t.Errorf("no history without a power fence has met these situations: %q", missed)
 	}
 	if missed := unmet(serviceSituations(), met); played == kindsWithServices && *seeds / *step >= 40 && len(missed) > 0 {
 		t.Errorf("no history with services has met these situations: %q", missed)
@@ -236,5 +248,6 @@ func (c *Count) add(o Count) {
 	c.Refused, c.Replaced, c.MovedToThird = c.Refused+o.Refused, c.Replaced+o.Replaced, c.MovedToThird+o.MovedToThird
 	c.Promised, c.Blunders, c.Excused = c.Promised+o.Promised, c.Blunders+o.Blunders, c.Excused+o.Excused
 	c.Rebuilt, c.Rewound, c.Entrusted = c.Rebuilt+o.Rebuilt, c.Rewound+o.Rewound, c.Entrusted+o.Entrusted
+	c.Deposed += o.Deposed
 	c.Unfenced, c.Maintained, c.Moved = c.Unfenced+o.Unfenced, c.Maintained+o.Maintained, c.Moved+o.Moved
 }

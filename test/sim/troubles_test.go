@@ -56,7 +56,7 @@ func asArbiter(o *daemon.Options) {
 func (w *World) countVotes() {
 	present := 0
 	for _, n := range w.nodes {
-		if n.process != nil && !n.cutOut && slices.Contains(w.voters(), n.name) {
+		if n.process != nil && !n.process.paused && !n.cutOut && slices.Contains(w.voters(), n.name) {
 			present++
 		}
 	}
@@ -169,6 +169,9 @@ func (w *World) someTroubles() (some []string) {
 		if w.plan.hasServices() && w.chance(70) {
 			from = itemTroubles
 		}
+		if w.plan.Unfenced && w.chance(50) {
+			from = unfencedTroubles
+		}
 		some = append(some, oneOf(w, slices.Sorted(maps.Keys(from))...))
 	}
 	return some
@@ -200,11 +203,11 @@ func (w *World) suffer(some ...string) {
 	for _, trouble := range some {
 		n, group := w.members()[w.rng.IntN(w.plan.Members)], w.groups[w.rng.IntN(len(w.groups))]
 		w.log("a trouble that lasts, for %s and %s: %s", n.name, group, trouble)
-		happen := troubles[trouble]
-		if happen == nil {
-			happen = itemTroubles[trouble]
+		for _, table := range []map[string]func(*World, *Node, string){troubles, itemTroubles, unfencedTroubles} {
+			if happen := table[trouble]; happen != nil {
+				happen(w, n, group)
+			}
 		}
-		happen(w, n, group)
 		w.countVotes()
 		w.runCounting(w.between(time.Second, 15*time.Second))
 	}

@@ -18,6 +18,8 @@ var observedKinds = []kind{
 	{"lease", leased, observed},
 	{"watchdogs", fenced, func(p *Plan) { withWatchdogs(p); observed(p) }},
 	{"databases", fenced, func(p *Plan) { withDatabases(p); observed(p) }},
+	{"databases under lease", leased, func(p *Plan) { unfenced(p); observed(p) }},
+	{"databases and standby-detached", fenced, func(p *Plan) { unfenced(p); observed(p) }},
 	{"services", fenced, func(p *Plan) { withServices(p); observed(p) }},
 }
 
@@ -99,6 +101,9 @@ func (w *World) judgeVerdicts() {
 // lacks proof. A start that failed once may work now, and a partner may have all writes unproved.
 func (w *World) rulesOutTakeOver(group string, v api.Verdict) bool {
 	unproved := v.Cause.Code == problem.PromoteFailed || v.Cause.Code == problem.DemoteFailed || w.serverOf(w.nodes[0], group) != nil
+	if w.isUnfenced(group) && slices.Contains([]problem.Code{problem.FencePathBroken, problem.NoFenceDevice, problem.Maintenance}, v.Cause.Code) {
+		unproved = false
+	}
 	return w.plan.Observed && v.State == api.StateNoFailover && !unproved
 }
 

@@ -152,8 +152,8 @@ func (a *Audit) assumed(c arbiter.Clear) {
 	}
 }
 
-// accept is a node's policy, for every group.
-func (n *Node) accept() arbiter.Accept {
+// accept is a node's policy for every group, with what one group adds.
+func (n *Node) accept(more ...arbiter.Evidence) arbiter.Accept {
 	kinds := []arbiter.Evidence{arbiter.Released, arbiter.NewBoot, arbiter.PowerOffVerified}
 	if !n.strict {
 		kinds = append(kinds, arbiter.OperatorAttested)
@@ -161,5 +161,5 @@ func (n *Node) accept() arbiter.Accept {
 	if n.w.plan.Watchdogs {
 		kinds = append(kinds, arbiter.WatchdogAssumed)
 	}
-	return arbiter.AcceptOf(kinds...)
+	return arbiter.AcceptOf(append(kinds, more...)...)
 }

@@ -1,0 +1,375 @@
+package sim
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+)
+
+// unfencedUnder is a world in which only the story's faults happen.
+func unfencedUnder(p arbiter.Protection, bend ...func(*Plan)) kind {
+	return under(p, append([]func(*Plan){unfenced, rejoins, func(p *Plan) { p.Groups, p.Virtual = 1, p.Seed%4 == 3 }}, bend...)...)
+}
+
+func upgrades(p *Plan) { p.Upgrades = true }
+
+func unfencedStories(p arbiter.Protection) []story {
+	pair, withThird := unfencedUnder(p), unfencedUnder(p, three, goesAlone)
+	all := []story{
+		{"the primary's daemon dies", pair, failsOver((*Node).restart)},
+		{"the primary's daemon is frozen", pair, failsOver((*Node).freeze)},
+		{"the primary is cut off", pair, failsOver((*Node).partition)},
+		{"the primary is paused", pair, failsOver((*Node).pause)},
+		{"the primary is paused, and so is its clock", pair, failsOver((*Node).pauseWithClock)},
+		{"the primary loses all power", pair, failsOver((*Node).losePower)},
+		{"a paused primary resumes, cut off, with clients that time out", pair, ofPair(pairing.resumesCutOff)},
+		{"the deposed primary's daemon starts without the ledger", pair, ofPair(pairing.startsCutOff)},
+		{"the primary dies during failsafe mode", unfencedUnder(p, failsafe), ofPair(pairing.diesOnPromises)},
+		{"the new primary restarts beside the deposed one", pair, ofPair(pairing.successorRestarts)},
+		{"two primaries are deposed in turn", withThird, ofPair(pairing.deposedInTurn)},
+		{"a replaced standby returns to the deposed primary", withThird, ofPair(pairing.formerStandbyReturns)},
+		{"a lone primary is lost", unfencedUnder(p, goesAlone), ofPair(pairing.losesLonePrimary)},
+		{"a loss is accepted before the primary is cleared", withThird, ofPair(pairing.acceptsLossBeforeClear)},
+		{"a loss is accepted before the standby has detached", withThird, ofPair(pairing.acceptsLossAfterClear)},
+		{"the primary is back before the standby has detached", pair, ofPair(pairing.returnsBeforePromotion)},
+		{"the primary is lost during maintenance", pair, ofPair(pairing.lostInMaintenance)},
+		{"the primary's file goes back to power fencing", pair, ofPair(pairing.primaryWantsFence)},
+		{"the standby's file goes back to power fencing", pair, ofPair(pairing.standbyWantsFence)},
+		{"the nodes are upgraded in turn", unfencedUnder(p, upgrades), ofPair(pairing.upgradedInTurn)},
+		{"the primary is lost before the last node is upgraded", unfencedUnder(p, upgrades, three), ofPair(pairing.lostDuringUpgrade)},
+		{"the ledger is restored while the primary runs", pair, ofPair(pairing.ledgerIsRestored)},
+	}
+	if p == leased {
+		return all
+	}
+	return append(all,
+		story{"the power device works", pair, ofPair(pairing.deviceWorks)},
+		story{"a fence is cancelled, and the power device works", pair, ofPair(pairing.fenceIsCancelled)},
+		story{"the primary holds another group", unfencedUnder(p, twoGroups), ofPair(pairing.holdsAnotherGroup)},
+		story{"the primary can't take its address down", pair, ofPair(pairing.keepsAddress)},
+	)
+}
+
+func TestUnfencedStories(t *testing.T) {
+	for _, p := range []arbiter.Protection{leased, fenced} {
+		t.Run(string(p), func(t *testing.T) { playAll(t, unfencedStories(p), *seeds/20) })
+	}
+}
+
+// pairing is the members by their roles when a story begins. Third is nil with two members.
+type pairing struct {
+	*World
+	d                       *Data
+	primary, standby, third *Server
+}
+
+// ofPair plays a story once all is well and no power device answers. Afterwards all must recover.
+func ofPair(play func(pairing)) func(*World) {
+	return func(w *World) {
+		if p, ok := w.awaitsPair(); ok {
+			w.loseDevices()
+			play(p)
+			w.repaired()
+		}
+	}
+}
+
+func (w *World) awaitsPair() (pairing, bool) {
+	d := w.data[0]
+	w.calm = true
+	w.awaits("there is a standby", func() bool { return w.audit.unwell() == "" && d.record.Data.Partner != "" })
+	w.runTo(w.now + w.between(2*time.Second, 3*time.Second))
+	p := pairing{World: w, d: d, primary: d.named(d.record.Data.Writer), standby: d.named(d.record.Data.Partner)}
+	for _, s := range d.servers {
+		if s != p.primary && s != p.standby {
+			p.third = s
+		}
+	}
+	return p, w.Found == ""
+}
+
+// failoverTime is a lease, one failed fence where that is needed, and a promotion.
+func (w *World) failoverTime() time.Duration {
+	if w.plan.Protection == leased {
+		return w.silence() + 3*time.Second
+	}
+	return w.silence() + 3*callLimit + 3*time.Second
+}
+
+// takesOver requires a failover in time, and then lets the clients write for a while.
+func (p pairing) takesOver(s *Server) bool {
+	p.servesWithin(s, p.failoverTime())
+	p.runTo(p.now + 2*time.Second)
+	return p.Found == ""
+}
+
+// noFailover requires that no server is promoted, for longer than a failover takes.
+func (p pairing) noFailover() {
+	was := p.d.promoted
+	if p.runTo(p.now + p.failoverTime() + 2*time.Second); p.d.promoted != was {
+		p.fail("story", "%s was promoted in place of %s", p.d.promoted.n.name, was.n.name)
+	}
+}
+
+// killsDaemon leaves the primary's server to its direct clients.
+func (p pairing) killsDaemon() { p.primary.n.kill("daemon killed") }
+
+// confirmsOff is an operator who powers the primary off, and says so.
+func (p pairing) confirmsOff() {
+	n := p.primary.n
+	n.halt("an operator powers it off")
+	p.mustRun(p.standby.n, func(ctx context.Context, on *Process) error {
+		return on.FenceConfirm(ctx, api.ConfirmRequest{Node: n.name, Operator: "ann", Reason: "its power is off"})
+	})
+}
+
+func (w *World) mustRun(n *Node, do func(context.Context, *Process) error) {
+	if err := w.command(n, do); err != nil {
+		w.fail("liveness", "a command on %s is refused: %v", n.name, err)
+	}
+}
+
+// failsOver loses the primary for longer than a failover takes. It must rejoin without an operator.
+func failsOver(lose func(*Node, time.Duration)) func(*World) {
+	return ofPair(func(p pairing) {
+		p.primary.n.cutForGood = true
+		lose(p.primary.n, p.failoverTime()+2*time.Second)
+		if p.takesOver(p.standby) && !p.primary.deposed {
+			p.fail("story", "%s was replaced on other evidence: %s", p.primary.n.name, p.d.record.Evidence)
+		}
+		p.awaitsWell()
+	})
+}
+
+func (p pairing) resumesCutOff() {
+	n, long := p.primary.n, p.failoverTime()+2*time.Second
+	p.d.hastyClient()
+	n.cutForGood = true
+	n.partition(time.Hour)
+	n.pauseWithClock(long)
+	p.takesOver(p.standby)
+	p.runTo(n.resumesAt + 2*p.plan.TTL)
+	if p.primary.writable || p.audit.met[resumedWithAddress] == 0 {
+		p.fail("story", "%s did not resume with its lease, or is still writable", n.name)
+	}
+}
+
+func (p pairing) startsCutOff() {
+	n := p.primary.n
+	p.killsDaemon()
+	n.cutForGood = true
+	n.partition(time.Hour)
+	p.takesOver(p.standby)
+	n.start()
+	p.runTo(p.now + 10*time.Second)
+}
+
+func (p pairing) diesOnPromises() {
+	p.primary.n.cutForGood = true
+	p.cutFromLedger(p.primary.n, bothWays, time.Hour)
+	p.keeps(p.primary.n, 3*p.plan.TTL)
+	p.killsDaemon()
+	p.takesOver(p.standby)
+}
+
+func (p pairing) successorRestarts() {
+	p.killsDaemon()
+	p.takesOver(p.standby)
+	p.standby.die("crashes")
+	p.standby.n.restart(p.upTo(time.Second))
+	p.awaits("a primary serves again", func() bool { return p.openOn(p.d.group) != nil })
+	p.runTo(p.now + 2*time.Second)
+}
+
+func (p pairing) awaitsStandby(s *Server) bool {
+	p.awaits(s.n.name+" is the standby", func() bool { return p.d.record.Data.Partner == s.n.name })
+	p.runTo(p.now + 2*time.Second)
+	return p.Found == ""
+}
+
+// deposedInTurn has the third member leave the first primary, of which it has unacknowledged commits.
+func (p pairing) deposedInTurn() {
+	p.killsDaemon()
+	if p.takesOver(p.standby) && p.awaitsStandby(p.third) {
+		p.standby.n.freeze(time.Hour)
+		p.takesOver(p.third)
+	}
+}
+
+// formerStandbyReturns has a server without a daemon reconnect, still set up to acknowledge.
+func (p pairing) formerStandbyReturns() {
+	p.standby.n.kill("daemon killed")
+	p.standby.cutLink(time.Hour)
+	if p.awaitsStandby(p.third) {
+		p.killsDaemon()
+		p.takesOver(p.third)
+		p.standby.linkCut = 0
+		p.runTo(p.now + 3*time.Second)
+	}
+}
+
+func (p pairing) losesLonePrimary() {
+	p.d.part(time.Hour)
+	p.awaits("the primary goes on alone", func() bool { return !p.primary.waits })
+	p.killsDaemon()
+	p.noFailover()
+	p.needsConfirmation(p.standby)
+}
+
+// needsConfirmation requires that accept-loss promotes a server only once the primary is confirmed off.
+func (p pairing) needsConfirmation(s *Server) {
+	s.acceptLoss()
+	p.noFailover()
+	p.confirmsOff()
+	if p.d.record.Data.Writer != s.n.name {
+		s.acceptLoss()
+	}
+	p.awaits(s.n.name+" is promoted", s.serves)
+}
+
+// entrustsThird is an accept-loss that has passed the command's own checks. The standby's server
+// still acknowledges, so the ledger must keep the third member waiting.
+func (p pairing) entrustsThird() {
+	to := p.third.n
+	p.ledger.arrive(to.process, arbiter.Entrust{Node: to.name, Group: p.d.group, Epoch: p.d.record.Epoch, To: to.name, Operator: "ann", Reason: "haste"}, 0, nil)
+	p.standby.n.start()
+	p.needsConfirmation(p.third)
+}
+
+// standbyDiesAt kills the primary's daemon, and the standby's at the instant of a change in the ledger.
+func (p pairing) standbyDiesAt(change func() bool) bool {
+	p.killsDaemon()
+	for end := p.now + p.failoverTime(); p.Found == "" && !change() && p.act(); {
+		if p.now > end {
+			p.fail("liveness", "%s does not take over", p.standby.n.name)
+		}
+	}
+	p.standby.n.kill("daemon killed")
+	return p.Found == ""
+}
+
+func (p pairing) acceptsLossBeforeClear() {
+	if p.standbyDiesAt(func() bool { return !p.d.record.Suspect.IsZero() }) {
+		p.entrustsThird()
+	}
+}
+
+func (p pairing) acceptsLossAfterClear() {
+	if p.standbyDiesAt(func() bool { return p.primary.deposed }) {
+		p.entrustsThird()
+	}
+}
+
+// returnsBeforePromotion leaves a suspect that was never promoted. Its lease is enough only under lease.
+func (p pairing) returnsBeforePromotion() {
+	if !p.standbyDiesAt(func() bool { return p.primary.deposed }) {
+		return
+	}
+	p.primary.n.start()
+	if p.runTo(p.now + 2*p.failoverTime()); p.primary.serves() != (p.plan.Protection == leased) {
+		p.fail("story", "%s serves again: %v", p.primary.n.name, p.primary.serves())
+	}
+}
+
+func (p pairing) lostInMaintenance() {
+	p.standby.n.maintain(p.failoverTime() + 4*time.Second)
+	p.runTo(p.now + time.Second)
+	p.killsDaemon()
+	p.noFailover()
+	p.takesOver(p.standby)
+}
+
+func (p pairing) primaryWantsFence() { p.wantsFence(p.primary.n) }
+func (p pairing) standbyWantsFence() { p.wantsFence(p.standby.n) }
+
+func (p pairing) wantsFence(n *Node) {
+	n.wantsFence = true
+	n.reload()
+	p.keeps(p.primary.n, 3*time.Second)
+	p.killsDaemon()
+	p.noFailover()
+}
+
+// upgradesInTurn requires that the primary serves throughout.
+func (p pairing) upgradesInTurn(nodes []*Node) {
+	for _, i := range p.rng.Perm(len(nodes)) {
+		nodes[i].old = false
+		nodes[i].reload()
+		p.keeps(p.primary.n, 3*time.Second)
+	}
+}
+
+func (p pairing) upgradedInTurn() {
+	p.upgradesInTurn(p.members())
+	p.killsDaemon()
+	p.takesOver(p.standby)
+}
+
+// lostDuringUpgrade has an upgraded node take the group first, which it must do under fence.
+func (p pairing) lostDuringUpgrade() {
+	p.upgradesInTurn(p.others(p.third.n))
+	p.switchover(p.primary.n, p.standby.n, p.d.group)
+	if p.takesOver(p.standby) && p.awaitsStandby(p.primary) {
+		p.standby.n.kill("daemon killed")
+		p.noFailover()
+	}
+}
+
+// ledgerIsRestored loses the record of who has the data. The files' protection must return afterwards.
+func (p pairing) ledgerIsRestored() {
+	backup := p.ledger.record
+	for _, n := range p.nodes {
+		n.kill("daemon killed")
+	}
+	p.runTo(p.now + 2*p.plan.TTL)
+	backup.Index = p.ledger.record.Index + 1
+	p.ledger.record = arbiter.Restored(backup, p.groups...)
+	p.d.agreed(nil, p.ledger.record)
+	for _, n := range p.others(p.primary.n) {
+		n.start()
+	}
+	p.noFailover()
+	p.needsConfirmation(p.standby)
+}
+
+func (p pairing) deviceWorks() {
+	p.primary.n.bmc.heal()
+	p.killsDaemon()
+	p.powersOffFirst()
+}
+
+func (p pairing) powersOffFirst() {
+	if p.awaits("the standby is promoted", p.standby.serves) && p.primary.deposed {
+		p.fail("G2", "%s was replaced without a power-off, and its device works", p.primary.n.name)
+	}
+}
+
+// fenceIsCancelled begins a short maintenance just after the intent.
+func (p pairing) fenceIsCancelled() {
+	p.primary.n.bmc.heal()
+	p.killsDaemon()
+	p.awaits("the fence begins", func() bool { return !p.d.tried.IsZero() })
+	p.standby.n.maintain(2 * time.Second)
+	p.powersOffFirst()
+}
+
+func (p pairing) holdsAnotherGroup() {
+	p.switchover(p.primary.n, p.primary.n, "g2")
+	p.awaits("the primary has g2", func() bool { return p.primary.n.answers("g2") })
+	p.killsDaemon()
+	p.servesWithin(p.standby, 2*p.failoverTime()) // the fence for g2 may come first
+	if p.noFailover(); len(p.upOn("g2")) > 0 {
+		p.fail("G2", "g2 is up on %v without a fence", p.upOn("g2"))
+	}
+}
+
+// keepsAddress has the primary become the suspect while its lease runs. Its device refuses at once.
+func (p pairing) keepsAddress() {
+	n := p.primary.n
+	n.bmc.mood, n.hooks, n.kernel.broken = bmcRefuses, hooksFail, p.now+time.Hour
+	p.check(n, p.d.group, false)
+	p.awaits("the standby is promoted", p.standby.serves)
+}
