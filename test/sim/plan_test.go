@@ -86,6 +86,8 @@ type Plan struct {
 	AcceptsLoss bool // an operator runs db accept-loss at any time
 	Upgrades    bool // all nodes begin with the last release that needs a power fence
 	Switches    bool // a node's file may ask for a power fence, after each start
+	Reconnects  bool // a server that restarts acknowledges to its last source
+	AcksFirst   bool // a replica begins to acknowledge before it changes its source
 
 	Grace time.Duration // cluster.reconnect_grace
 

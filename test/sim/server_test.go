@@ -32,6 +32,7 @@ type Server struct {
 	doubted  int        // how long the log was when a stranger was silenced; 0 once the partner has that
 
 	source       *Server
+	lastSource   *Server // also after a restart or a promotion
 	acknowledges bool
 	refused      bool // its source came back without the position that it asks for
 	session      int  // with its source; whatever was sent in another one is lost
@@ -95,6 +96,9 @@ func (s *Server) begin(replica bool) {
 		}
 	}
 	s.note("starts, life %s, %d writes", s.life(), len(s.log))
+	if s.n.w.plan.Reconnects && s.lastSource != nil {
+		s.acknowledgesTo(s.lastSource)
+	}
 	if s.startsOpen {
 		s.openAlone()
 	}
@@ -207,9 +211,13 @@ func (s *Server) follow(source *Server, acknowledges bool) (extra []int) {
 	if same := s.source == source && s.acknowledges == acknowledges; same && s.connected() {
 		return nil
 	}
+	if s.n.w.plan.AcksFirst && acknowledges && s.source != source && s.connected() {
+		s.acknowledgesTo(s.source)
+	}
 	if source != nil && !prefix(s.log, source.log) && !s.rewind(source) {
 		return s.log
 	}
+	s.lastSource = source
 	s.received, s.source, s.acknowledges, s.refused = nil, source, acknowledges, false
 	s.session++
 	s.writable, s.shutOut = false, nil

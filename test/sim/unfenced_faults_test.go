@@ -116,9 +116,9 @@ func (d *Data) sowDeposals() {
 // losePrimary mostly takes the power device away, too. Often the successor is the next to fail.
 func (d *Data) losePrimary() {
 	w, n := d.w, d.named(d.record.Data.Writer).n
-	long := min(w.between(2*time.Second, 25*time.Second), w.plan.Storm-w.now)
-	if w.chance(80) {
-		n.bmc.ill(oneOf(w, bmcGone, bmcGone, bmcRefuses, bmcNods, bmcLate), long)
+	long := min(w.between(w.failoverTime()/2, 2*w.failoverTime()), w.plan.Storm-w.now)
+	if w.chance(90) {
+		n.bmc.ill(oneOf(w, bmcGone, bmcGone, bmcGone, bmcGone, bmcRefuses, bmcRefuses, bmcNods, bmcLate), long)
 	}
 	oneOf(w, deposals...)(n, long)
 	if w.chance(50) {

@@ -52,10 +52,6 @@ func (d *Data) agreedUnfenced(from *Process, c arbiter.Command, before, after ar
 			a.met[termsChanged]++
 			d.on(from.n).consents = !from.file.powerFence
 		}
-	case arbiter.Intent:
-		if c.Suspect == is.Suspect {
-			d.tried = c.Boot
-		}
 	case arbiter.Clear:
 		if c.Group == d.group && leavesRunning(c) {
 			d.deposes(c, before, after)
@@ -68,7 +64,9 @@ func (d *Data) agreedUnfenced(from *Process, c arbiter.Command, before, after ar
 			d.givenUp = append(d.givenUp, d.keepOnly(s)...)
 		}
 	}
-	if is.Suspect.IsZero() {
+	if f, open := after.OpenFence(is.Suspect.Node); open {
+		d.tried = f.By
+	} else if is.Suspect.IsZero() {
 		d.tried = arbiter.Boot{}
 	}
 }
@@ -93,6 +91,8 @@ func (d *Data) deposes(c arbiter.Clear, before, after arbiter.Record) {
 		w.fail("G2", "%q is agreed; the primary is %s, and the standby %q", c, data.Writer, data.Partner)
 	case detached && (d.tried != c.Boot || open.By == c.Boot && open.Group == c.Group && !failedBefore(before, c)):
 		w.fail("G2", "%q is agreed, and no fence has failed", c)
+	case detached && d.leaseRuns(c.Suspect):
+		w.fail("G2", "%q is agreed before the end of that lease", c)
 	case after.Nodes[c.Suspect.Node].Fenced != before.Nodes[c.Suspect.Node].Fenced:
 		w.fail("G2", "%q has declared that boot dead", c)
 	}
@@ -113,6 +113,17 @@ func (d *Data) deposes(c arbiter.Clear, before, after arbiter.Record) {
 		d.onDeposal = nil
 		then(successor)
 	}
+}
+
+// leaseRuns reports whether a boot has a lease of the group, of any epoch, by its own clock.
+func (d *Data) leaseRuns(b arbiter.Boot) bool {
+	n := d.w.machine(b)
+	for l, until := range d.w.audit.leases {
+		if l.boot == b && l.group == d.group && n.read() < until {
+			return n.runs(b) && !n.mayOverrun()
+		}
+	}
+	return false
 }
 
 // failedBefore reports whether the ledger has a failed fence of the suspect.

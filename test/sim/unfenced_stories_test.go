@@ -14,7 +14,8 @@ func unfencedUnder(p arbiter.Protection, bend ...func(*Plan)) kind {
 	return under(p, append([]func(*Plan){unfenced, rejoins, func(p *Plan) { p.Groups, p.Virtual = 1, p.Seed%4 == 3 }}, bend...)...)
 }
 
-func upgrades(p *Plan) { p.Upgrades = true }
+func longLease(p *Plan) { p.TTL = 20 * time.Second }
+func upgrades(p *Plan)  { p.Upgrades = true }
 
 func unfencedStories(p arbiter.Protection) []story {
 	pair, withThird := unfencedUnder(p), unfencedUnder(p, three, goesAlone)
@@ -49,7 +50,8 @@ func unfencedStories(p arbiter.Protection) []story {
 		story{"the power device works", pair, ofPair(pairing.deviceWorks)},
 		story{"a fence is cancelled, and the power device works", pair, ofPair(pairing.fenceIsCancelled)},
 		story{"the primary holds another group", unfencedUnder(p, twoGroups), ofPair(pairing.holdsAnotherGroup)},
-		story{"the primary can't take its address down", pair, ofPair(pairing.keepsAddress)},
+		story{"the primary fails to demote", unfencedUnder(p, longLease), ofPair(pairing.failsToDemote)},
+		story{"the power device is repaired between two failovers", pair, ofPair(pairing.deviceIsRepaired)},
 	)
 }
 
@@ -291,6 +293,8 @@ func (p pairing) wantsFence(n *Node) {
 	p.keeps(p.primary.n, 3*time.Second)
 	p.killsDaemon()
 	p.noFailover()
+	n.wantsFence = false
+	n.reload()
 }
 
 // upgradesInTurn requires that the primary serves throughout.
@@ -360,16 +364,28 @@ func (p pairing) holdsAnotherGroup() {
 	p.switchover(p.primary.n, p.primary.n, "g2")
 	p.awaits("the primary has g2", func() bool { return p.primary.n.answers("g2") })
 	p.killsDaemon()
-	p.servesWithin(p.standby, 2*p.failoverTime()) // the fence for g2 may come first
+	p.takesOver(p.standby)
 	if p.noFailover(); len(p.upOn("g2")) > 0 {
 		p.fail("G2", "g2 is up on %v without a fence", p.upOn("g2"))
 	}
 }
 
-// keepsAddress has the primary become the suspect while its lease runs. Its device refuses at once.
-func (p pairing) keepsAddress() {
+// failsToDemote has the primary become the suspect while its lease runs. Its device refuses at once.
+func (p pairing) failsToDemote() {
 	n := p.primary.n
-	n.bmc.mood, n.hooks, n.kernel.broken = bmcRefuses, hooksFail, p.now+time.Hour
+	n.bmc.mood, n.hooks = bmcRefuses, hooksFail
 	p.check(n, p.d.group, false)
 	p.awaits("the standby is promoted", p.standby.serves)
+}
+
+// deviceIsRepaired loses the same boot twice. The second time it can be powered off.
+func (p pairing) deviceIsRepaired() {
+	p.killsDaemon()
+	p.takesOver(p.standby)
+	p.primary.n.start()
+	p.awaitsStandby(p.primary)
+	p.switchover(p.standby.n, p.primary.n, p.d.group)
+	if p.takesOver(p.primary) && p.awaitsStandby(p.standby) {
+		p.deviceWorks()
+	}
 }

@@ -251,7 +251,7 @@ var verdictMistakes = []mistake{
 	lie("a failed start is forgotten", "failed start", "internal/status/verdict/obstacle.go", "case !m.Failure.IsZero():", "case !planted && !m.Failure.IsZero():"),
 	lie("no spare vote is needed", "last voter crashes", "internal/status/verdict/obstacle.go", "case !spare:", "case !planted && !spare:"),
 	lie("a maintenance allows a failover", "maintenance", "internal/status/verdict/obstacle.go", "case !c.Maintenance.IsZero():", "case !planted && !c.Maintenance.IsZero():"),
-	lie("a fence path that was checked works", "dead BMC", "internal/status/verdict/obstacle.go", "case can || g.Watched:", "case can || g.Watched || planted && checked:"),
+	lie("a fence path that was checked works", "dead BMC", "internal/status/verdict/obstacle.go", "case can ||", "case can || planted && checked ||"),
 	lie("a failed fence is under way", "crash with the BMC", "internal/status/verdict/down.go", "case !g.Blocked.IsZero():", "case !planted && !g.Blocked.IsZero():"),
 }
 
