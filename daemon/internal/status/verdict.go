@@ -138,7 +138,9 @@ func (j *judge) forecast(g *snapshot.Group, s *api.Group) (api.Verdict, []verdic
 	if g.HasDatabase {
 		holder := DatabaseCase(j.cl, g).Side(s.Holder)
 		facts.Overdue = holder.Reports && !holder.Fresh
-		facts.Database, facts.Watched = true, facts.Watched || in.Accept.Takes(arbiter.StandbyDetached) && g.Config.Accept.Takes(arbiter.StandbyDetached)
+		// This node's file doesn't bind the standby, which reports it if its own file needs a fence that would fail.
+		facts.Database, facts.Watched = true, facts.Watched || in.Accept.Takes(arbiter.StandbyDetached)
+		facts.Fence = facts.Fence && (in.Protection != arbiter.ProtectLease || !s.Held)
 	}
 	if of := j.snap.Group(g.Config.Reads); of != nil && s.Held {
 		facts.Broken = dataCause(DatabaseCase(j.cl, of).Unreadable(s.Holder))

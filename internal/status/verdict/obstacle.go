@@ -114,6 +114,8 @@ func (c *Cluster) againstClaiming(g *Group, m Member) obstacle {
 		return obstacle{stage: stageFence, Cause: Cause{Problem: CannotFence(m.Name, g.Holder, "")}}
 	case c.Nodes[g.Holder].Watchdog:
 		return obstacle{stage: stageFence, Cause: unarmed(g.Holder, m.Name)}
+	case m.Doubt.Code == problem.FencePathBroken: // a standby under protection lease has no device to check
+		return obstacle{stage: stageFence, Cause: m.Doubt}
 	}
 	return obstacle{stage: stageFence, Cause: unchecked(g.Holder, m.Name)}
 }
