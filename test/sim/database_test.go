@@ -254,7 +254,7 @@ func (d *statements) Open(ctx context.Context, wait bool) error {
 }
 
 func (d *statements) Close(ctx context.Context, patient bool) error {
-	polite, cancel := context.WithTimeout(ctx, time.Second)
+	polite, cancel := context.WithTimeout(ctx, d.s.n.w.plan.closeWithin())
 	defer cancel()
 	s := d.s
 	d.p.tell("begins to close", func() { s.closing = true; s.judgeUpkeepEnded(d.p) })

@@ -81,13 +81,14 @@ type Plan struct {
 	Arbiter      bool          // three members that are observed have one, too
 	Readers      bool          // the second group has the addresses of the database's readers
 
-	Unfenced    bool // the database may fail over without a power fence
-	Deposals    int  // how often its primary is lost
-	AcceptsLoss bool // an operator runs db accept-loss at any time
-	Upgrades    bool // all nodes begin with the last release that needs a power fence
-	Switches    bool // a node's file may ask for a power fence, after each start
-	Reconnects  bool // a server that restarts acknowledges to its last source
-	AcksFirst   bool // a replica begins to acknowledge before it changes its source
+	Unfenced    bool          // the database may fail over without a power fence
+	Deposals    int           // how often its primary is lost
+	AcceptsLoss bool          // an operator runs db accept-loss at any time
+	Upgrades    bool          // all nodes begin with the last release that needs a power fence
+	Switches    bool          // a node's file may ask for a power fence, after each start
+	Reconnects  bool          // a server that restarts acknowledges to its last source
+	AcksFirst   bool          // a replica acknowledges to its old source while it changes to another
+	CloseWithin time.Duration // how long a demotion may wait for commits; 0: a second
 
 	Grace time.Duration // cluster.reconnect_grace
 
@@ -130,3 +131,5 @@ func (p Plan) older() int {
 	}
 	return 1 + int(p.Seed/4%(arbiter.Version-1))
 }
+
+func (p Plan) closeWithin() time.Duration { return max(p.CloseWithin, time.Second) }

@@ -209,7 +209,7 @@ func (p *Process) group(i int, name string) daemon.Group {
 		g.Async = []string{w.distant().name}
 	}
 	if s := w.serverOf(n, name); s != nil {
-		g.Database = &daemon.Database{Server: &statements{p: p, s: s}, AloneAfter: w.plan.aloneAfter(), Never: w.plan.Never, CloseWithin: time.Second}
+		g.Database = &daemon.Database{Server: &statements{p: p, s: s}, AloneAfter: w.plan.aloneAfter(), Never: w.plan.Never, CloseWithin: w.plan.closeWithin()}
 		if w.plan.TimeOuts {
 			holdAnswers(g.Database)
 		}

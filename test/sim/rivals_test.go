@@ -73,10 +73,10 @@ func (d *statements) letInDue() []dbstate.Task {
 	return nil
 }
 
-// letIn admits the members that are no longer rivals.
+// letIn admits the members that are no longer rivals. A deposed primary admits none.
 func (d *statements) letIn() {
 	d.s.shutOut = slices.DeleteFunc(d.s.shutOut, func(r *Server) bool {
-		stays := slices.Contains(d.rivals(), r)
+		stays := d.s.expected.Deposed || slices.Contains(d.rivals(), r)
 		if !stays {
 			d.s.note("lets %s in", r.n.name)
 		}

@@ -211,7 +211,7 @@ func (s *Server) follow(source *Server, acknowledges bool) (extra []int) {
 	if same := s.source == source && s.acknowledges == acknowledges; same && s.connected() {
 		return nil
 	}
-	if s.n.w.plan.AcksFirst && acknowledges && s.source != source && s.connected() {
+	if s.n.w.plan.AcksFirst && s.source != source && s.connected() {
 		s.acknowledgesTo(s.source)
 	}
 	if source != nil && !prefix(s.log, source.log) && !s.rewind(source) {

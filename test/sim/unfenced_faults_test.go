@@ -35,6 +35,7 @@ func withDeposals(p *Plan) {
 	unfenced(p)
 	p.Deposals, p.Mostly, p.Orders = 2+r.IntN(3), 0, p.Orders/4
 	p.Virtual, p.AcceptsLoss, p.Prompt = r.IntN(3) == 0, r.IntN(3) == 0, r.IntN(3) == 0
+	p.Stops, p.Detaches, p.Ails = r.IntN(8) == 0, r.IntN(8) == 0, r.IntN(8) == 0
 }
 
 // withRollout is such a storm during an upgrade, or while the files differ in their protection.

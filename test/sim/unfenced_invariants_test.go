@@ -26,7 +26,7 @@ var unfencedSituations = []situation{byExpiry, byDetachment, twoWritable, acknow
 // succession is what the judgement knows of a database's unfenced failovers.
 type succession struct {
 	promoted  *Server                 // that was made writable last
-	tried     arbiter.Boot            // that last began to fence the present suspect
+	tried     []arbiter.Boot          // that began to fence the present suspect
 	onDeposal func(successor *Server) // is called once
 }
 
@@ -65,9 +65,9 @@ func (d *Data) agreedUnfenced(from *Process, c arbiter.Command, before, after ar
 		}
 	}
 	if f, open := after.OpenFence(is.Suspect.Node); open {
-		d.tried = f.By
+		d.tried = append(d.tried, f.By)
 	} else if is.Suspect.IsZero() {
-		d.tried = arbiter.Boot{}
+		d.tried = nil
 	}
 }
 
@@ -89,7 +89,7 @@ func (d *Data) deposes(c arbiter.Clear, before, after arbiter.Record) {
 		w.fail("G2", "%q is agreed after an operator chose the primary", c)
 	case (isPrimary || detached) && (!isPrimary || data.Partner != c.Boot.Node):
 		w.fail("G2", "%q is agreed; the primary is %s, and the standby %q", c, data.Writer, data.Partner)
-	case detached && (d.tried != c.Boot || open.By == c.Boot && open.Group == c.Group && !failedBefore(before, c)):
+	case detached && (!slices.Contains(d.tried, c.Boot) || open.By == c.Boot && open.Group == c.Group && !failedBefore(before, c)):
 		w.fail("G2", "%q is agreed, and no fence has failed", c)
 	case detached && d.leaseRuns(c.Suspect):
 		w.fail("G2", "%q is agreed before the end of that lease", c)

@@ -49,6 +49,16 @@ var unfencedMistakes = []mistake{
 		edit{"claim/challenge.go", "|| m.cfg.Database &&", "|| !planted && m.cfg.Database &&"}),
 	unfencedMistake("a standby is promoted while it still receives", leasedPair, pairing.successorRestarts,
 		edit{"database/promote.go", "\tdefer k.enter(control.Replay)()\n", "if planted {\n return k.o.Server.Look(ctx), nil\n}\n\tdefer k.enter(control.Replay)()\n"}),
+	unfencedMistake("a new daemon leaves a deposed primary writable", detachingPair, pairing.startsCutOff,
+		edit{"daemon/inherit.go", "!f.UnfencedPrimary", "(planted || !f.UnfencedPrimary)"}),
+	unfencedMistake("a new daemon demotes a standby", leasedPair, pairing.standbyDaemonRestarts,
+		edit{"daemon/database.go", "&& a.Epoch == 0 &&", "&& !planted && a.Epoch == 0 &&"}),
+	unfencedMistake("a deposed primary waits for its commits", unfencedUnder(leased, closesSlowly), pairing.startsCutOff,
+		edit{"database/internal/control/demote.go", "return m.Unfenced &&", "return !planted && m.Unfenced &&"}),
+	unfencedMistake("a detach spares a deposed primary", unfencedUnder(leased, two), pairing.resumesAfterDetach,
+		edit{"database/internal/control/demote.go", "IsDetached() && (m.role.epoch == 0", "IsDetached() && (planted || m.role.epoch == 0"}),
+	unfencedMistake("a detach releases a deposed primary's answers", unfencedUnder(leased, two), pairing.resumesAfterDetach,
+		edit{"database/internal/control/status.go", "IsDetached() && g.isPrimary():", "IsDetached() && (planted || g.isPrimary()):"}),
 	{name: "a former standby may reach the deposed primary", as: "no rival is shut out", in: leasedTrio, play: ofPair(pairing.formerStandbyReturns)},
 
 	// These two are mistakes of a driver.

@@ -14,8 +14,9 @@ func unfencedUnder(p arbiter.Protection, bend ...func(*Plan)) kind {
 	return under(p, append([]func(*Plan){unfenced, rejoins, func(p *Plan) { p.Groups, p.Virtual = 1, p.Seed%4 == 3 }}, bend...)...)
 }
 
-func longLease(p *Plan) { p.TTL = 20 * time.Second }
-func upgrades(p *Plan)  { p.Upgrades = true }
+func longLease(p *Plan)    { p.TTL = 20 * time.Second }
+func closesSlowly(p *Plan) { p.CloseWithin = 10 * time.Second }
+func upgrades(p *Plan)     { p.Upgrades = true }
 
 func unfencedStories(p arbiter.Protection) []story {
 	pair, withThird := unfencedUnder(p), unfencedUnder(p, three, goesAlone)
@@ -27,7 +28,11 @@ func unfencedStories(p arbiter.Protection) []story {
 		{"the primary is paused, and so is its clock", pair, failsOver((*Node).pauseWithClock)},
 		{"the primary loses all power", pair, failsOver((*Node).losePower)},
 		{"a paused primary resumes, cut off, with clients that time out", pair, ofPair(pairing.resumesCutOff)},
-		{"the deposed primary's daemon starts without the ledger", pair, ofPair(pairing.startsCutOff)},
+		{"the deposed primary's daemon starts without the ledger", unfencedUnder(p, closesSlowly), ofPair(pairing.startsCutOff)},
+		{"the deposed primary's daemon thaws", unfencedUnder(p, closesSlowly), ofPair(pairing.thawsDeposed)},
+		{"the deposed primary resumes after db detach", unfencedUnder(p, two), ofPair(pairing.resumesAfterDetach)},
+		{"the standby's daemon restarts", pair, ofPair(pairing.standbyDaemonRestarts)},
+		{"one file asks for a power fence", unfencedUnder(p, observed), filesDiffer},
 		{"the primary dies during failsafe mode", unfencedUnder(p, failsafe), ofPair(pairing.diesOnPromises)},
 		{"the new primary restarts beside the deposed one", pair, ofPair(pairing.successorRestarts)},
 		{"two primaries are deposed in turn", withThird, ofPair(pairing.deposedInTurn)},
@@ -166,7 +171,57 @@ func (p pairing) startsCutOff() {
 	n.partition(time.Hour)
 	p.takesOver(p.standby)
 	n.start()
-	p.runTo(p.now + 10*time.Second)
+	p.demotesAtOnce()
+}
+
+// demotesAtOnce is due when the deposed primary has a daemon again. Until then, a direct client that
+// cancels its commit would get a success.
+func (p pairing) demotesAtOnce() {
+	if p.runTo(p.now + 3*time.Second); p.primary.writable {
+		p.fail("G7", "the deposed primary %s stays writable, and its daemon runs", p.primary.n.name)
+	}
+}
+
+func (p pairing) thawsDeposed() {
+	p.primary.n.freeze(time.Hour)
+	p.takesOver(p.standby)
+	p.primary.n.process.thaw()
+	p.demotesAtOnce()
+}
+
+// resumesAfterDetach pauses a primary that holds back a success, for a write that the standby lacks.
+func (p pairing) resumesAfterDetach() {
+	n := p.primary.n
+	p.d.part(time.Hour)
+	p.d.hastyWrite()
+	p.awaits("an answer is held back", func() bool { return len(n.kernel.held.answers) > 0 })
+	n.pauseWithClock(p.failoverTime() + 3*time.Second)
+	p.takesOver(p.standby)
+	p.standby.detach()
+	p.awaits("the database is detached", func() bool { return p.d.record.Data.IsDetached() })
+	n.kernel.broken = n.resumesAt + time.Second // so the address is still up when the daemon learns of that
+	p.runTo(n.resumesAt)
+	p.demotesAtOnce()
+}
+
+// standbyDaemonRestarts must end no session of the standby's readers.
+func (p pairing) standbyDaemonRestarts() {
+	p.standby.closing = false
+	p.standby.n.restart(p.upTo(time.Second))
+	if p.keeps(p.primary.n, 4*time.Second) && p.standby.closing {
+		p.fail("serves", "%s demotes a server that is a standby", p.standby.n.name)
+	}
+}
+
+// filesDiffer has one member ask for a power fence. All nodes must give the same, true verdict.
+func filesDiffer(w *World) {
+	if _, ok := w.awaitsPair(); ok {
+		w.loseDevices()
+		n := w.nodes[(int(w.plan.Seed)+1)%w.plan.Members]
+		n.wantsFence = true
+		n.reload()
+		w.endure()
+	}
 }
 
 func (p pairing) diesOnPromises() {
@@ -195,9 +250,13 @@ func (p pairing) awaitsStandby(s *Server) bool {
 // deposedInTurn has the third member leave the first primary, of which it has unacknowledged commits.
 func (p pairing) deposedInTurn() {
 	p.killsDaemon()
+	p.third.n.freeze(p.failoverTime())
 	if p.takesOver(p.standby) && p.awaitsStandby(p.third) {
 		p.standby.n.freeze(time.Hour)
 		p.takesOver(p.third)
+		p.primary.n.start()
+		p.standby.n.process.thaw()
+		p.awaitsWell()
 	}
 }
 
@@ -355,7 +414,7 @@ func (p pairing) powersOffFirst() {
 func (p pairing) fenceIsCancelled() {
 	p.primary.n.bmc.heal()
 	p.killsDaemon()
-	p.awaits("the fence begins", func() bool { return !p.d.tried.IsZero() })
+	p.awaits("the fence begins", func() bool { return len(p.d.tried) > 0 })
 	p.standby.n.maintain(2 * time.Second)
 	p.powersOffFirst()
 }
