@@ -207,6 +207,14 @@ func TestNodePort(t *testing.T) {
 			t.Errorf("the port left something behind:\n%s", left)
 		}
 	})
+	play("passes the manual's firewall rule", func(t *testing.T, s portStage) {
+		s.onNode("nft", `table inet fw { chain in { type filter hook input priority 0; policy drop;
+			ct state established,related accept; iif lo accept; meta l4proto icmpv6 accept; ct status dnat tcp dport 5432 accept; }; }`)
+		k := s.kernel(nodePortAt(5000), withoutVIPs)
+		s.refused("5000")
+		s.bind(k, "db", time.Hour)
+		s.accepted("5000")
+	})
 	play("needs no IPv6", func(t *testing.T, s portStage) {
 		s.onNode("sh", "-c", "echo 1 >/proc/sys/net/ipv6/conf/all/disable_ipv6")
 		s.hosts = map[namespace][]string{s.clientFile: {"10.99.0.1"}}

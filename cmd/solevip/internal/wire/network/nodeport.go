@@ -41,7 +41,7 @@ func NodePortFault(conf config.Config, g config.Group) string {
 func TakenPorts(ports map[string]vip.NodePort, node string) (all []api.Problem) {
 	for _, group := range slices.Sorted(maps.Keys(ports)) {
 		for _, p := range ports[group].Taken(group) {
-			p.Node, p.What = node, "on "+node+", "+p.What
+			p.Node = node
 			all = append(all, p)
 		}
 	}

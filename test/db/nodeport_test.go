@@ -1,0 +1,218 @@
+//go:build linux
+
+package db_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/postgres"
+	"github.com/solevip/solevip/test/tier"
+)
+
+// zoneRouter connects the three subnets of docs/node-port.md.
+const zoneRouter = "web1"
+
+var zoneAddress = map[string]string{"db1": "10.0.1.5", "db2": "10.0.2.5", "arb": "10.0.3.5", appHost: "10.0.3.9"}
+
+// behindHAProxy has each node in its own subnet, and node ports instead of a VIP. HAProxy runs on
+// the clients' host, at the address that is the VIP of other beds.
+type behindHAProxy struct{ builtIn }
+
+func (m behindHAProxy) options(lo *lab.Options, e engine, o options) {
+	m.builtIn.options(lo, e, o)
+	lo.Init = []string{"sh", "-e", private + "/network"}
+}
+
+func (behindHAProxy) prepare(b *bed) error {
+	for _, host := range []string{zoneRouter, appHost, "arb"} {
+		b.must(os.MkdirAll(b.file(host), 0o755))
+	}
+	b.shell(zoneRouter, `cd /proc/sys/net/ipv4; echo 1 >ip_forward; echo 0 | tee conf/*/send_redirects
+		for n in 1 2 3; do ip address add 10.0.$n.1/24 dev eth0; done`)
+	for host, address := range zoneAddress {
+		script := fmt.Sprintf("ip address add %s/24 dev eth0 && ip route add default via %s1", address, address[:len(address)-1])
+		if slices.Contains(members, host) {
+			b.must(os.WriteFile(b.file(host, "network"), []byte(script), 0o644))
+		} else {
+			b.shell(host, script)
+		}
+		if n, is := lab.NodeNamed(host); is {
+			b.replaceInConfig(n.Addr.String(), address)
+			b.must(b.Cut(b.FromPeers(host)...)) // only the router connects them
+		}
+	}
+	b.replaceInConfig(`instances:\n.*`, "node_port: 5000")
+	b.replaceInConfig(`\z`, "  readers: {protection: lease, reads: "+group+", node_port: 5001}\n")
+	b.shell(appHost, `ip address add "$0" dev lo`, lab.VIP.String())
+	b.startHAProxy(appHost, net.JoinHostPort(lab.VIP.String(), b.engine.port()))
+	return nil
+}
+
+func (b *bed) replaceInConfig(pattern, with string) {
+	text, err := os.ReadFile(b.ConfigFile())
+	b.must(err)
+	b.must(os.WriteFile(b.ConfigFile(), regexp.MustCompile(pattern).ReplaceAll(text, []byte(with)), 0o600))
+}
+
+// startHAProxy changes nothing in the manual's configuration but the address to bind.
+func (b *bed) startHAProxy(host, bind string) {
+	program, err := postgres.HAProxy()
+	need.Available(b.t, err)
+	manual, err := os.ReadFile("../../docs/node-port.md")
+	b.must(err)
+	recipe := regexp.MustCompile("listen orders[^`]*").FindString(string(manual))
+	file := b.t.TempDir() + "/haproxy.cfg"
+	b.must(os.WriteFile(file, []byte(strings.Replace(recipe, ":6000", bind, 1)), 0o644))
+	b.shell(host, `"$0" -D -n 500 -f "$1"`, program, file) // it ends with its machine
+}
+
+// serverBehind returns the node whose server a client on a host reaches at an address.
+func (b *bed) serverBehind(host, address string) (node string, err error) {
+	ctx, cancel := context.WithTimeout(b.t.Context(), b.patience())
+	defer cancel()
+	db := b.engine.open("app", func(ctx context.Context) (net.Conn, error) { return b.Dial(ctx, host, address) })
+	defer db.Close()
+	err = db.QueryRowContext(ctx, b.engine.say(whoAreYou)[0]).Scan(&node)
+	return node, err
+}
+
+func (b *bed) leadsTo(host, address, node string) {
+	b.t.Helper()
+	b.await(address+" leads from "+host+" to "+node, func() bool { is, _ := b.serverBehind(host, address); return is == node })
+}
+
+func (b *bed) portIsOnlyOn(node, port string) {
+	b.t.Helper()
+	b.leadsTo(appHost, zoneAddress[node]+port, node)
+	if _, err := b.serverBehind(appHost, zoneAddress[lab.Other(node)]+port); !errors.Is(err, syscall.ECONNREFUSED) {
+		b.t.Errorf("%s%s: got %v, want a refusal", lab.Other(node), port, err)
+	}
+}
+
+// playBehindHAProxy plays on all kinds of server. The scene returns the last primary.
+func playBehindHAProxy(t *testing.T, scene func(b *bed, o options, primary string) string) {
+	for _, o := range []options{{}, {mysql: true}, {postgresql: true}} {
+		t.Run(o.kind(), func(t *testing.T) {
+			t.Parallel()
+			o.protection = underLease
+			b := newBed(t, behindHAProxy{}, o)
+			last := scene(b, o, b.writer())
+			b.load.end()
+			acks := slices.DeleteFunc(b.acked(), func(a ack) bool { return a.past })
+			lost := b.rows(last).lost(acks)
+			if t.Logf("%d of %d acknowledged writes lost", len(lost), len(acks)); len(lost) > 0 {
+				t.Fail()
+			}
+		})
+	}
+}
+
+func TestHAProxyFollowsTheNodePort(t *testing.T) {
+	tier.Long(t)
+	playBehindHAProxy(t, func(b *bed, _ options, primary string) string {
+		b.startHAProxy("db2", ":6000")
+		for range 20 {
+			primary = lab.Other(primary)
+			b.switchover(primary)
+			b.takenBy(primary)
+			b.portIsOnlyOn(primary, ":5000")
+			b.leadsTo("db2", "127.0.0.1:6000", primary)
+			b.must(b.by.paired(b))
+		}
+		standby := lab.Other(primary)
+		b.portIsOnlyOn(standby, ":5001")
+		b.must(b.PowerOff(primary))
+		b.takenBy(standby)
+		b.leadsTo(appHost, zoneAddress[standby]+":5001", standby)
+		return standby
+	})
+}
+
+func TestNodePortAcknowledgesNoCancelledCommit(t *testing.T) {
+	tier.Long(t)
+	playBehindHAProxy(t, func(b *bed, o options, primary string) string {
+		b.hastyClients(o, primary)
+		b.more(200)
+		standby := lab.Other(primary)
+		b.shell(zoneRouter, `for peer; do ip rule add from $0 to $peer blackhole && ip rule add from $peer to $0 blackhole; done`,
+			zoneAddress[primary], zoneAddress[standby], zoneAddress["arb"])
+		b.takenBy(standby)
+		b.portIsOnlyOn(standby, ":5000")
+		return standby
+	})
+}
+
+func TestOperatingANodePort(t *testing.T) {
+	tier.Long(t)
+	b := newBed(t, behindHAProxy{}, options{postgresql: true, protection: underLease})
+	b.load.end()
+	primary := b.writer()
+	standby := lab.Other(primary)
+	b.portIsOnlyOn(standby, ":5001")
+	for _, args := range [][]string{{"status"}, {"doctor", "-c", b.ConfigFile(), "--node", primary}, {"check", "-c", b.ConfigFile(), "--node", primary}} {
+		out, _ := b.ask(primary, args...)
+		if t.Log(out); !strings.Contains(out, "port 5000") || regexp.MustCompile(`247\.86|VRRP|ARP|gateway`).MatchString(out) {
+			t.Errorf("%s must name the port, and nothing that only a VIP needs", args[0])
+		}
+	}
+	hosts := "postgresql://app@" + zoneAddress[standby] + ":5000," + zoneAddress[primary] + ":5000/postgres"
+	b.shell(appHost, `"$0" -X "$1" -c "INSERT INTO shop.orders VALUES (1)"`, postgreSQL{}.programs()+"/psql", hosts)
+	reload := func(pattern, with string) {
+		b.replaceInConfig(pattern, with)
+		for _, node := range []string{"arb", standby, primary} {
+			b.must(b.command(node, "reload"))
+		}
+	}
+
+	other, err := b.Listen(primary, ":5002")
+	b.must(err)
+	b.replaceInConfig("port: 5000", "port: 5002")
+	if out, err := b.ask(primary, "reload"); err == nil || !strings.Contains(out+err.Error(), "a program listens") {
+		t.Errorf("a reload took another program's port: %v\n%s", err, out)
+	}
+	b.must(other.Close())
+	reload("port: 5002", "port: 5003")
+	b.await("the new port is open", func() bool {
+		primary = b.writer()
+		is, _ := b.serverBehind(appHost, zoneAddress[primary]+":5003")
+		return is == primary
+	})
+	b.must(b.by.paired(b))
+	standby = lab.Other(primary)
+
+	epoch := b.epoch(primary)
+	reload("node_port: 5003", "node_port: 5003\n    instances: [{interface: eth0, vrid: 50, addresses: [10.77.0.51/24]}]")
+	b.leadsTo(appHost, "10.77.0.51:"+b.engine.port(), primary)
+	reload("node_port: 5003", "# no port")
+	if _, err := b.serverBehind(appHost, zoneAddress[primary]+":5003"); !errors.Is(err, syscall.ECONNREFUSED) {
+		t.Errorf("the removed port: got %v, want a refusal", err)
+	}
+	reload("# no port", "node_port: 5000")
+	b.portIsOnlyOn(primary, ":5000")
+	reload("instances:.*", "")
+	b.leadsTo(primary, "127.0.0.1:5000", primary)
+	b.sameEpoch(primary, epoch)
+
+	b.must(b.by.paired(b))
+	b.must(b.SignalDaemon(primary, syscall.SIGSTOP))
+	b.portIsOnlyOn(standby, ":5000")
+	b.must(b.SignalDaemon(primary, syscall.SIGCONT))
+	b.must(b.by.paired(b))
+	primary, standby = standby, primary
+
+	_, err = b.do(standby, "ALTER SYSTEM SET listen_addresses = '"+zoneAddress[standby]+"'")
+	b.must(err)
+	b.signalServer(standby, syscall.SIGINT)
+	b.tells(primary, "needs a database server that listens on all addresses")
+}
