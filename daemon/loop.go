@@ -188,6 +188,13 @@ func (l *eventLoop) deliver(now time.Duration) {
 	routine := claim.Routine(was, cl.Record)
 	var concerned []*group
 	for _, g := range l.groups.all {
+		for _, at := range cl.Returned { // a primary that was paused has answered old ARP requests
+			if at > g.contestedAt && g.last.Up && g.keeper != nil && arbiter.Unfenced(g.o.Protection, g.o.Accept) {
+				g.contestedAt = now
+				g.bursts.Start(now)
+				l.groups.reschedule(g)
+			}
+		}
 		if routine && g.maySkip(cl.Record) {
 			g.behind = true
 		} else {

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/hold"
 )
 
@@ -64,8 +66,10 @@ type replyHold struct {
 	verdict  hold.Verdict    // that the guard follows
 	changed  time.Duration   // when it began to
 	logged   hold.Verdict
-	answers  bool   // the last step had a sample
-	failed   string // the guard's last error; it is logged once
+	answers  bool           // the last step had a sample
+	failed   string         // the guard's last error; it is logged once
+	standby  dbstate.Stream // the connection that the guard watches
+	seenAt   time.Duration  // when the server last listed it
 }
 
 // newReplyHold is nil unless the server is a [Meter] with a guard, or a [BacklogMeter].
@@ -98,6 +102,7 @@ func (h *replyHold) begin() {
 		return
 	}
 	h.watching, h.machine = true, hold.Machine{}
+	_ = h.watchStandby(0, hold.Alone, nil) // ends the hold of an earlier term; each step retries
 	h.term++
 	h.wake.send()
 }
@@ -223,7 +228,9 @@ func (h *replyHold) step(term uint64, s *hold.Sample) bool {
 		h.slow()
 	}
 	h.answers = s != nil
-	switch err := h.apply(now, h.machine.Step(now, ledger, s)); {
+	err := h.apply(now, h.machine.Step(now, ledger, s))
+	h.behind.Store(h.machine.NeedsBacklog(now))
+	switch err = errors.Join(err, h.watchStandby(now, ledger, s)); {
 	case err == nil:
 		h.failed = ""
 	case err.Error() != h.failed:
@@ -231,13 +238,29 @@ func (h *replyHold) step(term uint64, s *hold.Sample) bool {
 		h.log.Error("the firewall rules can't hold or release replies to clients; retrying", "error", err)
 	}
 	h.state.Transfer = h.machine.Transfer()
-	h.behind.Store(h.machine.NeedsBacklog(now))
 	if s != nil || h.state.Held { // a poll without an answer doesn't show that anybody still waits
 		h.state.Owed, h.state.ClientWaited = h.machine.Waited(now)
 	} else if ledger == hold.Detached {
 		h.state.Owed, h.state.ClientWaited = 0, 0
 	}
 	return true
+}
+
+// watchStandby names the standby's connection to the guard of a group without a power fence. After a
+// pause, clients' cancels arrive before any poll, so only the kernel can start the hold in time.
+func (h *replyHold) watchStandby(now time.Duration, ledger hold.Ledger, s *hold.Sample) error {
+	guard, watches := h.guard.(interface{ WatchStandby(netip.AddrPort) error })
+	switch {
+	case !watches:
+		return nil
+	case ledger != hold.Paired:
+		h.standby = dbstate.Stream{}
+	case s != nil && s.Stream.To.IsValid():
+		h.standby, h.seenAt = s.Stream, now
+	case now-h.seenAt >= control.CheckEvery || !h.view().StreamToStandby([]dbstate.Stream{h.standby}).To.IsValid():
+		h.behind.Store(true) // the backlog lists the connections
+	}
+	return guard.WatchStandby(h.standby.To)
 }
 
 // apply holds all clients if the guard can't single out the waiting ones.

@@ -5,6 +5,7 @@ package vip
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"time"
 
 	"github.com/solevip/solevip/claim"
@@ -42,6 +43,9 @@ func (*Kernel) Unbind(...string) error { return errNotLinux }
 
 // Hold fails: see Kernel.
 func (*Kernel) Hold(string) error { return errNotLinux }
+
+// WatchStandby fails: see Kernel.
+func (*Kernel) WatchStandby(string, netip.AddrPort, time.Duration) error { return errNotLinux }
 
 // HoldOnly fails: see Kernel.
 func (*Kernel) HoldOnly(string, []uint16, time.Duration) error { return errNotLinux }

@@ -48,6 +48,9 @@ func (b *batch) addSet(s *nftables.Set) {
 	if s.HasTimeout {
 		flags |= unix.NFT_SET_TIMEOUT
 	}
+	if s.Dynamic {
+		flags |= unix.NFT_SET_EVAL
+	}
 	if s.Concatenation {
 		flags |= nftables.NFT_SET_CONCAT
 		// Both fields have 16 bytes: the name of a link, and an IPv6 address.

@@ -74,7 +74,7 @@ func Dial(o Options) (*Guard, error) {
 	return &Guard{
 		log: o.Log, clock: o.Clock, conn: c, layout: l, baseline: b,
 		live:  &liveSets{conn: c, layout: l, baseline: b, clock: o.Clock},
-		ports: &Ports{conn: c, layout: l, baseline: b, narrowed: map[uint16][]uint16{}, holds: map[uint16][]netip.Addr{}, refusals: map[string][]uint64{}},
+		ports: &Ports{conn: c, layout: l, baseline: b, narrowed: map[uint16][]uint16{}, holds: map[uint16][]netip.Addr{}, refusals: map[string][]uint64{}, standbys: map[uint16]netip.AddrPort{}},
 	}, nil
 }
 
@@ -268,7 +268,7 @@ func (g *Guard) replace(p Plan) error {
 func (g *Guard) use(p Plan) {
 	g.layout.use(p)
 	g.baseline.invalidate()
-	g.ports.forgetRefusals()
+	g.ports.forgetTemporary()
 }
 
 // claimTables commits a transaction that creates the tables or takes them over. It does so as their

@@ -163,8 +163,8 @@ func (l *layout) natChains() []*nftables.Chain {
 	return []*nftables.Chain{l.translatedIn, l.translatedOut}
 }
 
-// holdPrefix and a port make the name of a hold's chain. The port survives the renaming of a group.
-const holdPrefix = "hold_"
+// A prefix and a port name the chains of a hold or a watch. The port survives the renaming of a group.
+const holdPrefix, standbyPrefix = "hold_", "standby_"
 
 func (l *layout) holdChain(port uint16) *nftables.Chain {
 	c := *l.output

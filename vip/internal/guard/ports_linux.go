@@ -30,9 +30,10 @@ type Ports struct {
 	layout   *layout
 	baseline *baseline
 
-	holds    map[uint16][]netip.Addr // the source addresses of each held port
-	narrowed map[uint16][]uint16     // the clients' ports of each narrowed hold
-	refusals map[string][]uint64     // the handles of each refusal's rules
+	holds    map[uint16][]netip.Addr   // the source addresses of each held port
+	narrowed map[uint16][]uint16       // the clients' ports of each narrowed hold
+	refusals map[string][]uint64       // the handles of each refusal's rules
+	standbys map[uint16]netip.AddrPort // see WatchStandby
 }
 
 // Held returns the addresses of a port's hold, if it has one.
@@ -50,7 +51,7 @@ func (p *Ports) Hold(port uint16, addrs []netip.Addr) error {
 	c := p.layout.holdChain(port)
 	delete(p.narrowed, port)
 	b.emptyChain(c)
-	ruleWriter{p.layout, &b}.addHoldRules(port, addrs)
+	ruleWriter{p.layout, &b}.addHoldRules(c, port, addrs)
 	if err := p.commit(c, &b); err != nil {
 		return err
 	}
@@ -71,7 +72,7 @@ func (p *Ports) Narrow(port uint16, addrs []netip.Addr, clients []uint16, timeou
 		b.flushSet(waiting)
 		b.emptyChain(c)
 		ruleWriter{p.layout, &b}.addNarrowRule(port)
-		ruleWriter{p.layout, &b}.addHoldRules(port, addrs)
+		ruleWriter{p.layout, &b}.addHoldRules(c, port, addrs)
 	}
 	// A port that stays is never deleted and added again: a packet could miss it in between.
 	gone := slices.DeleteFunc(slices.Clone(before), func(c uint16) bool { return slices.Contains(clients, c) })
@@ -101,6 +102,20 @@ func (p *Ports) Release(port uint16) error {
 	delete(p.narrowed, port)
 	p.baseline.forgetChain(c)
 	return nil
+}
+
+// WatchStandby makes the kernel hold a port for a time, once the standby closes its connection to it.
+// Another connection, or none, ends that hold. An installation ends the watch, so repeat the call.
+func (p *Ports) WatchStandby(port uint16, addrs []netip.Addr, standby netip.AddrPort, lasts time.Duration) (changed bool, err error) {
+	if p.standbys[port] == standby {
+		return false, nil
+	}
+	var b batch
+	ruleWriter{p.layout, &b}.replaceStandbyRules(port, addrs, standby, lasts)
+	if err = p.conn.commit(&b); err == nil {
+		p.standbys[port] = standby
+	}
+	return true, err
 }
 
 // DropSYNs starts a refusal. PassSYNs with the same name ends it.
@@ -136,7 +151,7 @@ func (p *Ports) PassSYNs(name string) {
 	}
 }
 
-func (p *Ports) forgetRefusals() { clear(p.refusals) }
+func (p *Ports) forgetTemporary() { clear(p.refusals); clear(p.standbys) }
 
 func (p *Ports) commit(c *nftables.Chain, b *batch) error {
 	if err := p.conn.commit(b); err != nil {
@@ -148,37 +163,29 @@ func (p *Ports) commit(c *nftables.Chain, b *batch) error {
 // adoptHolds keeps the holds of an earlier process. The configuration may have changed, so each one
 // covers all guarded addresses until the caller narrows or ends it.
 func (p *Ports) adoptHolds(guarded []subject.Key) error {
-	ports, err := p.readHolds()
-	for _, port := range ports {
-		var addrs []netip.Addr
-		for _, s := range guarded {
-			if s.Addr.IsValid() {
-				addrs = append(addrs, s.Addr)
-			}
+	var addrs []netip.Addr
+	for _, s := range guarded {
+		if s.Addr.IsValid() {
+			addrs = append(addrs, s.Addr)
 		}
-		p.holds[port] = addrs
 	}
-	return err
-}
-
-// readHolds lists the ports that have a hold's chain in the kernel.
-func (p *Ports) readHolds() (ports []uint16, err error) {
 	chains, err := p.conn.inetChains()
 	for _, name := range chains {
 		number, is := strings.CutPrefix(name, holdPrefix)
 		if port, err := strconv.ParseUint(number, 10, 16); is && err == nil {
-			ports = append(ports, uint16(port))
+			p.holds[uint16(port)] = addrs
 		}
 	}
-	return ports, err
+	return err
 }
 
-// removeStaleHolds queues the removal of ended holds that came back with a saved ruleset.
+// removeStaleHolds queues the removal of all watches, and of ended holds that came back with a saved ruleset.
 func (p *Ports) removeStaleHolds(b *batch) error {
-	ports, err := p.readHolds()
-	for _, port := range ports {
-		if _, held := p.holds[port]; !held {
-			b.deleteChain(p.layout.holdChain(port))
+	chains, err := p.conn.inetChains()
+	for _, name := range chains {
+		held := slices.ContainsFunc(p.holdChains(), func(c *nftables.Chain) bool { return c.Name == name })
+		if strings.HasPrefix(name, standbyPrefix) || strings.HasPrefix(name, holdPrefix) && !held {
+			b.deleteChain(&nftables.Chain{Table: p.layout.inet, Name: name})
 		}
 	}
 	return err
@@ -194,6 +201,6 @@ func (p *Ports) holdChains() (all []*nftables.Chain) {
 func (p *Ports) addHoldRules(b *batch) {
 	clear(p.narrowed)
 	for port, addrs := range p.holds {
-		ruleWriter{p.layout, b}.addHoldRules(port, addrs)
+		ruleWriter{p.layout, b}.addHoldRules(p.layout.holdChain(port), port, addrs)
 	}
 }

@@ -2,8 +2,10 @@ package guard
 
 import (
 	"encoding/binary"
+	"fmt"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -231,11 +233,10 @@ func (w ruleWriter) natRules() [][]expr.Any {
 
 // addHoldRules queues a hold's rules. Older kernels can't test whether a segment has data. So the
 // usual empty segments are recognised by their length, and all others are dropped.
-func (w ruleWriter) addHoldRules(port uint16, addrs []netip.Addr) {
+func (w ruleWriter) addHoldRules(c *nftables.Chain, port uint16, addrs []netip.Addr) {
 	from := tcpPort(header.TCPSourcePort, port)
 	add := func(verdict expr.VerdictKind, matches ...[]expr.Any) {
-		rule := append(slices.Concat(matches...), &expr.Counter{}, &expr.Verdict{Kind: verdict})
-		w.batch.addRule(w.layout.holdChain(port), rule)
+		w.batch.addRule(c, append(slices.Concat(matches...), &expr.Counter{}, &expr.Verdict{Kind: verdict}))
 	}
 	add(expr.VerdictAccept, from, tcpBits(header.TCPFlags, header.SYN|header.RST, expr.CmpOpNeq, 0))
 	for _, length := range []uint32{header.TCPLength, header.TCPLengthWithTimestamps} {
@@ -246,6 +247,25 @@ func (w ruleWriter) addHoldRules(port uint16, addrs []netip.Addr) {
 	for _, a := range addrs {
 		family, _, source := w.sourceField(a)
 		add(expr.VerdictDrop, family, []expr.Any{source, equal(a.AsSlice())}, from)
+	}
+}
+
+// replaceStandbyRules queues a hold that applies while a set has the port. A FIN or RST puts it there.
+func (w ruleWriter) replaceStandbyRules(port uint16, addrs []netip.Addr, standby netip.AddrPort, lasts time.Duration) {
+	in, out := *w.layout.input, *w.layout.output
+	left := &nftables.Set{Table: in.Table, Name: fmt.Sprint(standbyPrefix, port), KeyType: nftables.TypeInetService, HasTimeout: true, Dynamic: true}
+	in.Name, out.Name = left.Name+"_in", left.Name+"_out"
+	w.batch.addSet(left)
+	w.batch.flushSet(left)
+	w.batch.emptyChain(&in)
+	w.batch.emptyChain(&out)
+	if family, _, source := w.sourceField(standby.Addr()); standby.IsValid() {
+		w.batch.addRule(&in, slices.Concat(family, []expr.Any{source, equal(standby.Addr().AsSlice())},
+			tcpPort(header.TCPSourcePort, standby.Port()), tcpBits(header.TCPFlags, header.FIN|header.RST, expr.CmpOpNeq, 0),
+			[]expr.Any{load(transportHeader, header.TCPTargetPort, 2), &expr.Dynset{SrcRegKey: firstRegister, SetName: left.Name, Timeout: lasts}}))
+		w.batch.addRule(&out, slices.Concat(carries(expr.CmpOpEq, unix.IPPROTO_TCP),
+			fieldNotIn(left, transportHeader, header.TCPSourcePort), []expr.Any{&expr.Verdict{Kind: expr.VerdictAccept}}))
+		w.addHoldRules(&out, port, addrs)
 	}
 }
 

@@ -27,7 +27,7 @@ const (
 )
 
 // These are flags of TCP.
-const SYN, RST, ACK = 0x02, 0x04, 0x10
+const FIN, SYN, RST, ACK = 0x01, 0x02, 0x04, 0x10
 
 // These are the ICMPv6 types of neighbour discovery.
 const NeighbourSolicit, NeighbourAdvertise = 135, 136

@@ -3,6 +3,7 @@ package databases
 import (
 	"cmp"
 	"context"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -68,7 +69,9 @@ func (b *Builder) ForGroup(g config.Group, kernel *vip.Kernel) (*daemon.Database
 	if r := c.RebuildCommand; r.Path != "" {
 		s.options.Rebuild = &database.RestoreCommand{Path: r.Path, Args: r.Args, User: r.User}
 	}
-	if c.HoldAnswers {
+	if g.FailsOverUnfenced() {
+		s.options.Guard = unfencedGuard{answerGuard{kernel: kernel, group: g.Name}, b.env.Conf.Timing.TTL}
+	} else if c.HoldAnswers {
 		s.options.Guard = answerGuard{kernel: kernel, group: g.Name}
 	}
 	err := s.err
@@ -111,4 +114,13 @@ func (a answerGuard) Holds() bool    { return a.kernel.Holds(a.group) }
 
 func (a answerGuard) HoldOnly(ports []uint16, until time.Duration) error {
 	return a.kernel.HoldOnly(a.group, ports, until)
+}
+
+type unfencedGuard struct {
+	answerGuard
+	ttl time.Duration // a deposed primary's lease ends within it, by its own clock
+}
+
+func (u unfencedGuard) WatchStandby(at netip.AddrPort) error {
+	return u.kernel.WatchStandby(u.group, at, u.ttl)
 }

@@ -1,0 +1,72 @@
+package database
+
+import (
+	"context"
+	"log/slog"
+	"net/netip"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/hold"
+)
+
+// watchedServer lists its standby's connection, and has the guard of a group without a power fence.
+type watchedServer struct {
+	*heldServer
+	streams []dbstate.Stream
+	watched netip.AddrPort
+}
+
+func (s *watchedServer) Backlog(context.Context) (b dbstate.Backlog, _ error) {
+	s.set(func() { b.Streams = s.streams })
+	return b, nil
+}
+
+func (s *watchedServer) WatchStandby(at netip.AddrPort) error {
+	s.set(func() { s.watched = at })
+	return nil
+}
+
+func TestTheGuardLearnsTheStandbysConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		s := &watchedServer{heldServer: &heldServer{server: &server{tape: &tape{}}, progress: Progress{Waits: true}}}
+		k := NewKeeper(Options{Server: s, Guard: s, Clock: func() time.Duration { return time.Since(start) }, Log: slog.New(slog.DiscardHandler)})
+		k.Inherit(1)
+		go k.hold.run(t.Context())
+		at, none := netip.MustParseAddrPort, netip.AddrPort{}
+		b, again, c := at("192.0.2.2:40000"), at("192.0.2.2:40001"), at("192.0.2.3:40000")
+		members := make([]Member, 3)
+		members[0].Node, members[1].Node, members[2].Node = "a", "b", "c"
+		members[1].Address, members[2].Address = b, c
+		for _, step := range []struct {
+			name, standby string
+			listed, want  netip.AddrPort
+			polls         time.Duration
+		}{
+			{"paired", "b", b, b, 2},
+			{"disconnected", "b", none, b, 100},
+			{"back", "b", again, again, 1},
+			{"reconnected", "b", b, b, 9},
+			{"replaced", "c", c, c, 2},
+			{"dropped", "", c, none, 1},
+			{"paired again", "b", b, b, 2},
+		} {
+			k.Tell(Standing{Self: "a", Epoch: 1, Members: members, Data: arbiter.Data{Writer: "a", Epoch: 1, Partner: step.standby}})
+			s.set(func() { s.streams = []dbstate.Stream{{To: step.listed}} })
+			time.Sleep(step.polls * hold.Every)
+			if synctest.Wait(); s.watched != step.want {
+				t.Errorf("%s: the guard watches %v, want %v", step.name, s.watched, step.want)
+			}
+		}
+		if k.hold.end(); s.watched != b {
+			t.Error("the demotion has released the replies")
+		}
+		if k.hold.begin(); s.watched != none {
+			t.Error("the next promotion has kept the hold")
+		}
+	})
+}
