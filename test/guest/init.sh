@@ -23,6 +23,7 @@ if [ -e "$dir/disk" ]; then
 	modprobe -a virtio_blk ext4
 	mount -t ext4 /dev/vda /disk
 fi
+[ ! -e "$dir/host.sh" ] || . "$dir/host.sh"
 sh -e "$dir/boot.sh"
 if [ ! -e "$dir/system" ]; then
 	/jobs

@@ -26,6 +26,7 @@ type Machine struct {
 	Disk     bool             // it has a disk, mounted at /disk, which keeps what was synced
 	System   string           // in place of Disk: it boots systemd from its own copy of this [SystemDisk]
 	SAN      []string         // files that other guests may have as disks too: /dev/disk/by-id/virtio-BASENAME
+	HostDirs []string         // directories with programs, such as /usr, that it reads from the host; it then has the host's users and PATH
 	MemoryMB int              // 512 unless given
 	MAC      net.HardwareAddr // of its network card, if it has one
 }
@@ -67,6 +68,7 @@ func (m Machine) Prepare(tap *os.File) (*exec.Cmd, error) {
 		"-virtfs", "local,mount_tag=modules,security_model=none,readonly=on,path="+m.Modules,
 		"-virtfs", "local,mount_tag=shared,security_model=none,multidevs=remap,path="+m.Shared)
 	cmd.Args = append(cmd.Args, m.diskOptions()...)
+	cmd.Args = append(cmd.Args, m.hostDirOptions()...)
 	if tap != nil {
 		cmd.ExtraFiles = []*os.File{tap}
 		cmd.Args = append(cmd.Args, "-netdev", "tap,id=net,fd=3", "-device", "virtio-net-pci,netdev=net,romfile=,mac="+m.MAC.String())
@@ -97,7 +99,7 @@ func (m Machine) prepareFiles() error {
 		return err
 	}
 	return errors.Join(syscall.Mkfifo(m.path("jobs.in"), 0o600), os.Symlink(os.DevNull, m.path("jobs.out")),
-		os.WriteFile(m.path("boot.sh"), []byte(m.Boot), 0o600))
+		m.writeHostScript(), os.WriteFile(m.path("boot.sh"), []byte(m.Boot), 0o600))
 }
 
 // BootID is the kernel's id of the last boot that was completed since the power came on, or "".

@@ -29,14 +29,28 @@ func (m Machine) Monitor(ctx context.Context) (*Monitor, error) {
 		return nil, fmt.Errorf("emulator's monitor: %w", err)
 	}
 	monitor := &Monitor{conn: conn, messages: json.NewDecoder(conn)}
-	if _, err = fmt.Fprintln(conn, `{"execute": "qmp_capabilities"}`); err == nil {
-		_, err = monitor.await(ctx, func(m message) bool { return m.Return != nil })
-	}
-	if err != nil {
+	if err := monitor.execute(ctx, "qmp_capabilities"); err != nil {
 		conn.Close()
 		return nil, err
 	}
 	return monitor, nil
+}
+
+// PauseDuring stops the guest and its clocks for as long as a function runs. Packets wait in its tap.
+func (m *Monitor) PauseDuring(ctx context.Context, f func()) error {
+	if err := m.execute(ctx, "stop"); err != nil {
+		return err
+	}
+	f()
+	return m.execute(ctx, "cont")
+}
+
+func (m *Monitor) execute(ctx context.Context, command string) error {
+	_, err := fmt.Fprintf(m.conn, "{\"execute\": %q}\n", command)
+	if err == nil {
+		_, err = m.await(ctx, func(m message) bool { return m.Return != nil })
+	}
+	return err
 }
 
 // AwaitWatchdog returns the time, by the host's clock, at which the watchdog reset the guest.

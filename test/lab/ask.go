@@ -22,7 +22,7 @@ func (l *Lab) Ask(ctx context.Context, node, input string, args ...string) (stri
 	if err := l.known(node); err != nil {
 		return "", err
 	}
-	if l.Virtual() {
+	if l.isGuest(node) {
 		return l.runInGuest(ctx, node, input, append([]string{filepath.Base(l.Binary)}, args...))
 	}
 	cmd := exec.CommandContext(ctx, l.Binary, append(args, "--run-dir", l.RunDir(node))...)

@@ -22,6 +22,10 @@ import (
 // the only process in the machine's namespace, so its power is cut like that of any other machine.
 func (o Options) Virtual() bool { return o.Kernel != "" }
 
+func (o Options) isGuest(part string) bool {
+	return o.Virtual() && isMachine(part) && (o.OnlyGuest == "" || o.OnlyGuest == part)
+}
+
 // guestPatience limits a step in a guest when the caller gives no context. It may include a boot.
 const guestPatience = 3 * time.Minute
 
@@ -34,8 +38,8 @@ func (o Options) checkGuests() error {
 		return nil
 	case o.PDU:
 		return errors.New("virtual machines have no power strip")
-	case len(o.Etcd)+len(o.OwnDirs)+len(o.Init) > 0:
-		return errors.New("virtual machines can't use the host's etcd, directories or init program")
+	case len(o.Etcd)+len(o.Init) > 0:
+		return errors.New("virtual machines can't use the host's etcd or init program")
 	}
 	return o.Kernel.Available()
 }
@@ -56,7 +60,11 @@ func (l *Lab) buildImage() (err error) {
 func (l *Lab) Guest(node string) guest.Machine {
 	n, _ := NodeNamed(node)
 	boot := fmt.Sprintf(guestBoot, node, nodeLink, n.Addr.String()+nodeBits, bmcNet)
+	for _, dir := range l.OwnDirs {
+		boot += fmt.Sprintf(guestOwnDir, guest.Quote(l.Own(node, dir)), guest.Quote(dir))
+	}
 	m := guest.Machine{Image: l.Image, Shared: l.Dir, Dir: l.path(node), Boot: boot, System: l.System, MAC: macOf(n.Addr)}
+	m.HostDirs, m.MemoryMB = l.HostDirs, l.MemoryMB
 	if l.System == "" {
 		m.Disk, m.Boot = true, boot+l.guestStart(n)
 	}
@@ -73,6 +81,12 @@ modprobe -a virtio_net i6300esb
 ip address add %[3]s dev %[2]s
 ip link set %[2]s up
 ip route add %[4]s dev %[2]s
+`
+
+// guestOwnDir copies one of a machine's own directories into its memory, so a power cut loses the changes.
+const guestOwnDir = `mkdir -p %[2]s
+mount -t tmpfs -o size=8G own %[2]s
+cp -a %[1]s/. %[2]s
 `
 
 // guestStart is the script that starts the daemon, in a process group of its own.
@@ -154,7 +168,7 @@ func (l *Lab) inGuest(node, event, script string) error {
 // Hang makes a guest's kernel panic within a second. The machine keeps its power, and does nothing
 // until it is reset.
 func (l *Lab) Hang(node string) error {
-	if !l.Virtual() {
+	if !l.isGuest(node) {
 		return errors.New("only virtual machines have a kernel that can hang: use `solevip-lab up --machines`")
 	}
 	if err := l.mustBeOn(node); err != nil {
@@ -165,9 +179,16 @@ func (l *Lab) Hang(node string) error {
 
 // Pause stops a guest's emulator for a while, as a busy host does. The guest's clocks go on.
 func (l *Lab) Pause(node string, d time.Duration) error {
-	err := signalAll(l.Namespace(node), syscall.SIGSTOP)
-	time.Sleep(d)
-	return errors.Join(err, signalAll(l.Namespace(node), syscall.SIGCONT))
+	return l.PauseDuring(node, func() { time.Sleep(d) })
+}
+
+// PauseDuring is [Lab.Pause] for as long as a function runs.
+func (l *Lab) PauseDuring(node string, f func()) error {
+	if err := signalAll(l.Namespace(node), syscall.SIGSTOP); err != nil {
+		return err
+	}
+	f()
+	return signalAll(l.Namespace(node), syscall.SIGCONT)
 }
 
 // runInGuest runs a program and returns its standard output.

@@ -70,7 +70,7 @@ func (l *Lab) PowerOn(node string) error { return l.powerOn(node, l.plugIn) }
 // whose switch port comes up only when the daemon has swept that away: a leftover that is
 // reachable for a moment would be two holders whatever the daemon does.
 func (l *Lab) PowerOnWithLeftover(ctx context.Context, node string) error {
-	if l.Virtual() {
+	if l.isGuest(node) {
 		return errors.New("a virtual machine can't boot with a leftover address")
 	}
 	return l.powerOn(node, func(n Node) error {
@@ -136,7 +136,7 @@ func (l *Lab) powerOn(node string, start func(Node) error) error {
 
 // bootMachine gives a namespace what a boot would, and calls start. A guest boots by itself.
 func (l *Lab) bootMachine(n Node, start func(Node) error) error {
-	if l.Virtual() {
+	if l.isGuest(n.Name) {
 		return l.startGuest(n)
 	}
 	if err := os.WriteFile(l.path(n.Name, "boot"), []byte(newBootID()), 0o600); err != nil {
@@ -193,7 +193,7 @@ func (l *Lab) HasVIP(node string) (bool, error) {
 
 // Holds lists which of the addresses that move the interfaces of a machine have, as its kernel says.
 func (l *Lab) Holds(node string) (held []netip.Addr, err error) {
-	if l.Virtual() {
+	if l.isGuest(node) {
 		return l.guestHolds(node)
 	}
 	err = inside(l.Namespace(node), func() error {
@@ -223,7 +223,7 @@ func (l *Lab) signal(node, verb string, sig syscall.Signal) error {
 		return err
 	}
 	event := verb + " the daemon on " + node
-	if l.Virtual() {
+	if l.isGuest(node) {
 		return l.inGuest(node, event, fmt.Sprintf("kill -%d -%s", sig, guestPID))
 	}
 	l.tell(node, event)
@@ -240,7 +240,7 @@ func (l *Lab) Start(node string) error {
 		return err
 	}
 	n, _ := NodeNamed(node)
-	if l.Virtual() {
+	if l.isGuest(node) {
 		return l.inGuest(node, "start the daemon on "+node, guestMustIdle+l.guestStart(n))
 	}
 	if pids, err := l.platform().processes(node); err != nil || len(pids) > 0 {
@@ -255,7 +255,7 @@ func (l *Lab) Stop(ctx context.Context, node string) error {
 	if err := l.mustBeOn(node); err != nil {
 		return err
 	}
-	if l.Virtual() {
+	if l.isGuest(node) {
 		return l.inGuest(node, "stop (SIGTERM) the daemon on "+node, guestStop)
 	}
 	text, err := os.ReadFile(l.path(node, "pid"))

@@ -52,7 +52,7 @@ func (l *Lab) On(ctx context.Context, node string, argv ...string) *exec.Cmd {
 
 // RunOn runs a command on a machine and returns what it prints.
 func (l *Lab) RunOn(ctx context.Context, node string, argv ...string) (string, error) {
-	if l.Virtual() && isMachine(node) {
+	if l.isGuest(node) {
 		return l.runInGuest(ctx, node, "", argv)
 	}
 	out, err := l.On(ctx, node, argv...).CombinedOutput()
@@ -106,7 +106,7 @@ func (l *Lab) SignalDaemon(node string, sig syscall.Signal) error {
 		return err
 	}
 	event := fmt.Sprintf("%v for the daemon on %s", sig, node)
-	if l.Virtual() {
+	if l.isGuest(node) {
 		return l.inGuest(node, event, fmt.Sprintf("kill -%d %s", sig, guestPID))
 	}
 	pid, err := l.daemonPID(node)

@@ -30,7 +30,7 @@ func (l *Lab) wire() error {
 		if err := makeNamespace(ns); err != nil {
 			return err
 		}
-		if l.Virtual() && isMachine(p.name) {
+		if l.isGuest(p.name) {
 			if err := inside(sw, func() error { return plugGuest(p) }); err != nil {
 				return fmt.Errorf("cable of %s: %w", p.name, err)
 			}

@@ -23,6 +23,7 @@ import (
 	"github.com/solevip/solevip/test/guest/guesttest"
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/postgres"
 )
 
 // patience limits each wait. On a quiet host the longest takes half a minute.
@@ -45,6 +46,7 @@ var build = sync.OnceValue(func() (err error) {
 func TestMain(m *testing.M) {
 	m.Run()
 	os.RemoveAll(binaries)
+	postgres.Remove()
 }
 
 // cluster is a lab of guests whose methods end the test when they fail.
@@ -58,6 +60,22 @@ type cluster struct {
 // never had two holders.
 func newCluster(t *testing.T, o lab.Options) cluster {
 	t.Helper()
+	c := newUnobservedCluster(t, o)
+	var err error
+	began := time.Now()
+	c.observer, err = c.Observe(t.Context(), 0)
+	c.must(err)
+	t.Cleanup(func() {
+		c.must(c.observer.Stop())
+		if r := c.observer.Report(began, time.Now()); r.TwoHolders > 0 && c.Program == lab.Solevip {
+			t.Errorf("two holders: %+v", r.Overlaps)
+		}
+	})
+	return c
+}
+
+func newUnobservedCluster(t *testing.T, o lab.Options) cluster {
+	t.Helper()
 	o.Kernel = guesttest.Kernel()
 	for _, err := range []error{o.Kernel.Available(), lab.Available(o.Program)} {
 		need.Available(t, err)
@@ -70,18 +88,11 @@ func newCluster(t *testing.T, o lab.Options) cluster {
 	var err error
 	c.Lab, err = lab.Create(c.ctx(), o)
 	c.must(err)
-	t.Cleanup(func() { c.must(c.Destroy()) })
-	began := time.Now()
-	c.observer, err = c.Observe(t.Context(), 0)
-	c.must(err)
 	t.Cleanup(func() {
-		c.must(c.observer.Stop())
-		if r := c.observer.Report(began, time.Now()); r.TwoHolders > 0 && c.Program == lab.Solevip {
-			t.Errorf("two holders: %+v", r.Overlaps)
-		}
 		if t.Failed() {
 			c.printLogs()
 		}
+		c.must(c.Destroy())
 	})
 	return c
 }

@@ -70,7 +70,7 @@ func parts() []suite {
 			step{packages: db, flags: "-parallel=3"}),
 	}
 	for _, kernel := range []string{"bookworm", "trixie"} {
-		all = append(all, part("kernel-"+kernel, "virtual machines with the kernel of Debian "+kernel, []string{"setup-machines.sh " + kernel},
+		all = append(all, part("kernel-"+kernel, "virtual machines with the kernel of Debian "+kernel, []string{"setup-machines.sh " + kernel, "setup-mysql.sh"},
 			step{packages: everyPackage, only: guests, flags: "-p=1", env: []string{"SOLEVIP_KERNEL=" + kernel}}))
 	}
 	for _, kind := range dbkind.Names() {
