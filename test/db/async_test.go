@@ -81,7 +81,10 @@ func asyncLosesPackets(b *bed, primary, standby string) {
 	b.must(b.PowerOn(standby))
 	b.tells(third, "and that node is not responding")
 	promote := []string{"db", "accept-loss", group, "--to", third, "--reason", "the primary is lost"}
-	b.refusesAlike(third, "run this command on "+standby, promote...)
+	if b.protection != underLease {
+		b.refusesAlike(third, "run this command on "+standby, promote...)
+	}
+	b.confirmUnderLease(primary, standby)
 	b.succeeds(standby, promote...)
 	b.takenBy(third)
 }
@@ -136,6 +139,7 @@ func asyncIsPromoted(b *bed, primary, standby string) {
 	b.must(b.PowerOff(primary))
 	b.must(b.Heal())
 	b.must(b.PowerOn(standby))
+	b.confirmUnderLease(primary, standby)
 	b.tells(third, "and that node is powered off")
 	b.still(ttl, "before accept-loss")
 	b.prints(third, []string{"db", "accept-loss", group, "--to", third, "--reason", "the site is lost"}, "continues with the data of "+third)

@@ -77,12 +77,17 @@ func filterWhileNeverAlone(b *bed, writer, partner string) {
 // reconfigure changes the file that all machines share, and reloads their daemons.
 func (b *bed) reconfigure(from, to string) {
 	b.t.Helper()
-	text, err := os.ReadFile(b.ConfigFile())
-	b.must(err)
-	b.must(os.WriteFile(b.ConfigFile(), []byte(strings.Replace(string(text), from, to, 1)), 0o600))
+	b.editFile(from, to)
 	for _, n := range b.Machines() {
 		b.succeeds(n.Name, "reload", "-o=json")
 	}
+}
+
+func (b *bed) editFile(from, to string) {
+	b.t.Helper()
+	text, err := os.ReadFile(b.ConfigFile())
+	b.must(err)
+	b.must(os.WriteFile(b.ConfigFile(), []byte(strings.Replace(string(text), from, to, 1)), 0o600))
 }
 
 // syncIsSwitchedOff does that on each server in turn. Either solevip mends it, or the partner may not

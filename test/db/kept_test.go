@@ -71,6 +71,16 @@ func markRows(wanted map[int64]bool, text []byte) {
 // them any more, and they are in files beside its data.
 func (b *bed) tailIsKept(node, writer string) {
 	b.t.Helper()
+	have := b.hasSameRows(node, writer)
+	removed := slices.DeleteFunc(b.unanswered(), func(id int64) bool { return have[id] > 0 })
+	if len(b.keptRows(node, removed)) == 0 {
+		b.t.Errorf("none of the %d unanswered writes is in the files that %s kept", len(removed), node)
+	}
+}
+
+// hasSameRows checks that a replica has every acknowledged row, and only rows of the primary. It returns the primary's.
+func (b *bed) hasSameRows(node, writer string) rows {
+	b.t.Helper()
 	b.hasAll(node)
 	there := b.rows(node)
 	have := b.rows(writer)
@@ -79,10 +89,7 @@ func (b *bed) tailIsKept(node, writer string) {
 			b.t.Fatalf("%s follows with row %d, which %s lacks", node, id, writer)
 		}
 	}
-	removed := slices.DeleteFunc(b.unanswered(), func(id int64) bool { return have[id] > 0 })
-	if len(b.keptRows(node, removed)) == 0 {
-		b.t.Errorf("none of the %d unanswered writes is in the files that %s kept", len(removed), node)
-	}
+	return have
 }
 
 // diesWithTail leaves the writer without power, and with commits that the partner lacks.

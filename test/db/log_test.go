@@ -31,7 +31,11 @@ func logsEachStage(product string) befall {
 		takes = b.watchLog(first)
 		b.must(b.PowerOff(second))
 		b.takenBy(first)
-		takes(second+" stopped responding; starting failover", "lease acquired", second+" fenced: confirmed powered off", promoted, "VIP is up", "failover complete")
+		cleared := second + " fenced: confirmed powered off"
+		if b.protection == underLease {
+			cleared = second + "'s lease has expired; this group is configured to fail over without fencing"
+		}
+		takes(second+" stopped responding; starting failover", "lease acquired", cleared, promoted, "VIP is up", "failover complete")
 	}
 }
 

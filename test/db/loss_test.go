@@ -48,6 +48,7 @@ func (b *bed) acceptsLoss(primary, standby string, patterns ...string) {
 	b.await(standby+" reports its server", func() bool { s := b.standing(standby).Server; return s != nil && s.Up })
 	b.refusesAlike(standby, "not a member", to("arb")...)
 	b.refusesAlike(standby, "the primary "+primary+" is not responding", "db", "rebuild", group)
+	b.confirmUnderLease(primary, standby)
 	b.prints(standby, to(standby, "--dry-run"), append(patterns, "nothing was changed")...)
 	b.prints(standby, to(standby, "--dry-run", "-o", "json"), `"to": "`+standby, `"dry_run": true`, `"previous_primary": "`+primary)
 	if d := b.standing(standby); d.Writer != primary {

@@ -46,6 +46,10 @@ func TestMemberTable(t *testing.T) {
 			}
 			timeline := b.member(primary).Timeline
 			b.must(b.PowerOff(primary))
+			if b.protection == underLease {
+				b.opens(standby)
+				b.confirmOff(primary, standby)
+			}
 			b.showsRows("arb", map[string]string{
 				primary: `replica powered off unknown (\? )?unknown no`,
 				standby: "primary running - " + at + " -",

@@ -18,15 +18,26 @@ import (
 // released is the commit of 0.2.0, the oldest version whose pairs must keep working.
 const released = "f0a0e30"
 
-// releasedProgram builds solevip of that commit.
-var releasedProgram = sync.OnceValues(func() (string, error) {
-	const script = `mkdir "$0" && git -C ../.. archive -o "$0.tar" "$1" && cd "$0" && tar -xf "$0.tar" && CGO_ENABLED=0 go build -buildvcs=false -o solevip ./cmd/solevip`
-	dir := filepath.Join(workshop, released)
-	if out, err := exec.Command("sh", "-c", script, dir, released).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build %s: %w: %s", released, err, out)
+var releasedProgram = programOf(released)
+
+// programOf returns a function that builds solevip of a commit once.
+func programOf(commit string) func() (string, error) {
+	return sync.OnceValues(func() (string, error) {
+		const script = `mkdir "$0" && git -C ../.. archive -o "$0.tar" "$1" && cd "$0" && tar -xf "$0.tar" && CGO_ENABLED=0 go build -buildvcs=false -o solevip ./cmd/solevip`
+		dir := filepath.Join(workshop, commit)
+		if out, err := exec.Command("sh", "-c", script, dir, commit).CombinedOutput(); err != nil {
+			return "", fmt.Errorf("build %s: %w: %s", commit, err, out)
+		}
+		return filepath.Join(dir, "solevip"), nil
+	})
+}
+
+func needCommit(t *testing.T, commit string) {
+	t.Helper()
+	if exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run() != nil {
+		need.Missing(t, "needs commit %s; run git fetch --unshallow", commit)
 	}
-	return filepath.Join(dir, "solevip"), nil
-})
+}
 
 // fromRelease is solevip as released, until a scenario installs the one under test.
 type fromRelease struct{ builtIn }
@@ -105,9 +116,7 @@ func (b *bed) relaySyncIsSettled(node string) {
 // After the failover the former writer becomes the partner, without a new copy.
 func TestUpgrade(t *testing.T) {
 	tier.Long(t)
-	if exec.Command("git", "cat-file", "-e", released+"^{commit}").Run() != nil {
-		need.Missing(t, "needs commit %s; run git fetch --unshallow", released)
-	}
+	needCommit(t, released)
 	t.Parallel()
 	fenced := options{protection: underFence}
 	playOn(t, onAll, onMariaDB, fromRelease{}, scenario{name: "upgrade by reload, the writer last", o: fenced, befall: func(b *bed, writer, partner string) {
