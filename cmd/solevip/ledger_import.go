@@ -270,12 +270,15 @@ func (i *importer) source() string {
 func (i *importer) report(out io.Writer, r arbiter.Record, next string) {
 	for _, name := range slices.Sorted(maps.Keys(r.Groups)) {
 		g := r.Groups[name]
+		_, fenceable := i.conf.FencingOf(g.Suspect.Node)
 		switch was := g.Suspect.Node; {
 		case was == "" || was == i.node && i.restores():
 		case r.Awaits(g) && !i.restores():
 			fmt.Fprintf(out, "%s was on %[2]s: no node fences %[2]s or takes over %[1]s until the daemon of %[2]s is restarted\n", name, was)
 		case r.Awaits(g):
 			fmt.Fprintf(out, "%s was on %[2]s, which is still powered on: no node fences %[2]s or takes over %[1]s until the daemon of %[2]s is started\n", name, was)
+		case slices.Contains(i.off, was) && !fenceable:
+			fmt.Fprintf(out, "%s was on %[2]s, which you declared powered off: it has no fence device, so once there is a quorum, run solevip fence confirm %[2]s\n", name, was)
 		case r.Nodes[was].Fenced || slices.Contains(i.off, was):
 			fmt.Fprintf(out, "%s was on %[2]s, which you declared powered off: %[2]s will be fenced to make sure\n", name, was)
 		default:

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -240,7 +241,9 @@ func ledgerIsRestored(b *bed, primary, standby string) {
 	b.must(b.PowerOff(primary))
 	b.hasAll(standby)
 	b.halt(standby)
-	b.t.Log(b.importOn("arb", export, "--off", primary))
+	if said := b.importOn("arb", export, "--off", primary); !strings.Contains(said, "solevip fence confirm "+primary) {
+		b.t.Errorf("the import doesn't name fence confirm:\n%s", said)
+	}
 	b.must(b.Respawn("arb"))
 	admit := func(node string, start func(string) error) {
 		b.must(os.RemoveAll(filepath.Join(b.Dir, node, "state", "raft")))
@@ -249,12 +252,12 @@ func ledgerIsRestored(b *bed, primary, standby string) {
 	}
 	admit(standby, b.Respawn)
 	b.tells(standby, "cluster state was restored from a backup")
-	b.succeeds(standby, "db", "accept-loss", group, "--to", standby, "--reason", "it has every commit")
 	for _, node := range []string{standby, "arb"} {
 		b.awaitVerdict(false, "solevip fence confirm "+primary, node)
 	}
 	b.still(2*ttl, "before the last holder is confirmed off")
-	b.confirmOff(primary, standby)
+	b.confirmUnderLease(primary, standby)
+	b.succeeds(standby, "db", "accept-loss", group, "--to", standby, "--reason", "it has every commit")
 	b.takenBy(standby)
 	b.isInForce(underLease)
 	admit(primary, b.PowerOn)
