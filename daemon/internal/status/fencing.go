@@ -21,10 +21,24 @@ func obstacles(cl *snapshot.Cluster, g *snapshot.Group) (out []api.Problem) {
 	for _, p := range unprotected(cl, g) {
 		out = append(out, OfGroup(g.Name, "group "+g.Name+" is unprotected", p))
 	}
-	if p := Blocked(cl, agreed(cl, g)); !p.IsZero() {
+	if p := cmp.Or(Blocked(cl, agreed(cl, g)), unconfirmed(cl, g)); !p.IsZero() {
 		out = append(out, OfGroup(g.Name, "group "+g.Name+" is blocked", p))
 	}
 	return out
+}
+
+// unconfirmed names the silent last holder of a lease database in a restored ledger. No node takes
+// such a group before accept-loss, so there is no failed fence for [Blocked] to report.
+func unconfirmed(cl *snapshot.Cluster, g *snapshot.Group) api.Problem {
+	in := agreed(cl, g)
+	node, restored := in.Suspect.Node, in.Data.Writer == "" && in.Data.Former != ""
+	if !restored || g.Config.Protection != arbiter.ProtectLease || node == "" || !cl.Silent(node) {
+		return api.Problem{}
+	}
+	return api.Problem{
+		Code: problem.NotProvedOff, Node: node, What: "the database server on " + node + " may still accept writes",
+		Remedy: "start solevip on " + node + "; or power off that machine, and then", Command: problem.Solevip("fence", "confirm", node),
+	}
 }
 
 // unprotected has one problem for each peer from which this node could not take a group over.
