@@ -191,6 +191,8 @@ func (m Machine) Firewall(ruleset string, n Node) []Finding {
 	switch {
 	case len(out) > 0:
 		return joinDrops(out)
+	case len(n.NodePorts) > 0 && len(m.traffic(n)) == 0:
+		return []Finding{passed("firewall", "no nftables rule on this node was found to block the node ports")}
 	case len(unproved) > 0:
 		return []Finding{unchecked("firewall", "not seen to pass in both directions: "+strings.Join(unproved, " and "), "no rule on this node was found to be the cause")}
 	}
@@ -199,7 +201,7 @@ func (m Machine) Firewall(ruleset string, n Node) []Finding {
 
 // concerns reports whether a node's packets pass the table, and it isn't our own guard.
 func (t filter) concerns(n Node) bool {
-	four, six := n.Address.Is4(), n.Address.Is6()
+	four, six := n.Address.Is4() || !n.Address.IsValid() && len(n.NodePorts) > 0, n.Address.Is6()
 	for _, v := range n.Virtual {
 		four, six = four || v.Address.Is4(), six || v.Address.Is6()
 	}

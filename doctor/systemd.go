@@ -135,7 +135,7 @@ func Unit(show string, n Node, stop time.Duration) []Finding {
 		rights = "AmbientCapabilities"
 	}
 	for _, c := range []string{"cap_net_admin", "cap_net_raw"} {
-		if has, set := unit[rights]; set && len(n.Virtual) > 0 && !slices.Contains(strings.Fields(has), c) {
+		if has, set := unit[rights]; set && len(n.Virtual)+len(n.NodePorts) > 0 && !slices.Contains(strings.Fields(has), c) {
 			out = append(out, fault(Problem, problem.UnitSetting, about, "the daemon may not change the network ("+rights+" lacks "+c+")", "add "+strings.ToUpper(c)+" to it"))
 		}
 	}

@@ -154,7 +154,7 @@ func (k *Kernel) prepare(groups []*group) error {
 	if len(closed) == 0 {
 		return nil
 	}
-	if err := k.deleteAddresses(closed); err != nil {
+	if err := errors.Join(k.ports.resetNodePorts(fresh), k.deleteAddresses(closed)); err != nil {
 		return err
 	}
 	return k.cleaner.End(connsOf(fresh))
@@ -504,10 +504,8 @@ func (k *Kernel) sweepFormer() error {
 		return err
 	}
 	// NAT would go on translating the connections of a former node port, past the guard.
-	if maps.DeleteFunc(isFormer, func(s subject.Key, _ bool) bool { return !subject.IsNodePort(s.Addr) }); len(isFormer) > 0 {
-		if err := k.cleaner.EndAddresses(isFormer); err != nil {
-			return err
-		}
+	if err := k.cleaner.EndInBackground(nodePortConns(former)); err != nil {
+		return err
 	}
 	return k.guard.ForgetFormer()
 }

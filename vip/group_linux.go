@@ -55,7 +55,8 @@ func newGroup(name string, o Options) *group {
 	var local []conns.Address
 	for _, a := range g.addrs {
 		g.subjects = append(g.subjects, a.subject())
-		local = append(local, conns.Address{Key: a.subject(), KeepTracked: a.Lenient})
+		// The tracked connections of a node port only lead to its guarded address, so they may stay.
+		local = append(local, conns.Address{Key: a.subject(), KeepTracked: a.Lenient || subject.IsNodePort(a.IP())})
 	}
 	for _, l := range g.links {
 		g.subjects = append(g.subjects, subject.Key{Link: l.Name})

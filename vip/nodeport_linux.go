@@ -25,6 +25,16 @@ func (p NodePort) addresses() []Address {
 
 func hasNodePort(g *group) bool { return g.nodePort.Port != 0 }
 
+// nodePortConns returns the connections of the subjects that stand for node ports.
+func nodePortConns(subjects []subject.Key) (all []*conns.Group) {
+	for _, s := range subjects {
+		if subject.IsNodePort(s.Addr) {
+			all = append(all, conns.NewGroup([]conns.Address{{Key: s}}))
+		}
+	}
+	return all
+}
+
 // isOptional reports whether a group comes up without an address on a node that has IPv6 turned off.
 func isOptional(a netip.Addr) bool { return a.Is6() && subject.IsNodePort(a) }
 

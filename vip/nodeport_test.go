@@ -198,11 +198,11 @@ func TestNodePort(t *testing.T) {
 		s.arrives(patience, clients...)
 		reload(nodePortAt(5002))
 		s.refused("5000")
-		s.wereReset(s.send(clients))
+		s.wereReset(clients)
 		clients = s.accepted("5002")
 		reload(withPort)
 		s.refused("5002")
-		s.wereReset(s.send(clients))
+		s.wereReset(clients)
 		if left := s.onNode("nft", "list", "ruleset") + s.onNode("ip", "addr"); strings.Contains(left, "247.86.") {
 			t.Errorf("the port left something behind:\n%s", left)
 		}

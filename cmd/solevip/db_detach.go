@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -164,6 +165,9 @@ func (f *client) planDetach(ctx context.Context, s api.Status, p *detachPlan) er
 	}
 	p.after = fmt.Sprintf("%s: the database server on %s is no longer managed by solevip, and is %s\n"+
 		"next: run this on every member; then remove database: from every node's configuration, and run solevip reload", group, s.Node, is)
+	if slices.ContainsFunc(s.Groups, func(g api.Group) bool { return g.Name == group && g.NodePort != 0 }) {
+		p.after += "\nnode_port needs a database: first move the clients to the server's own port; see docs/node-port.md"
+	}
 	return nil
 }
 

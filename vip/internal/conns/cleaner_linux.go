@@ -2,6 +2,7 @@ package conns
 
 import (
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -104,6 +105,8 @@ func (c *Cleaner) EndAddresses(gone map[subject.Key]bool) error {
 	if _, err := c.destroy(gone); err != nil || c.conntrack.empty() {
 		return err
 	}
+	// The tracked connections of a node port are harmless, and the search would delay a renewal.
+	maps.DeleteFunc(gone, func(s subject.Key, _ bool) bool { return subject.IsNodePort(s.Addr) })
 	return c.conntrack.deleteFlows(gone)
 }
 

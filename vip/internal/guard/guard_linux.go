@@ -21,6 +21,8 @@ type Options struct {
 	Own   bool   // lock the tables against other processes, if the kernel can
 	Clock func() time.Duration
 	Log   *slog.Logger
+	// OnFormer gets the result of [Guard.Former] while the earlier rules still apply. It may be nil.
+	OnFormer func([]subject.Key)
 }
 
 // Plan is the content of the tables that does not depend on time.
@@ -57,6 +59,7 @@ type Guard struct {
 
 	configured Plan
 	former     []subject.Key // see Former
+	onFormer   func([]subject.Key)
 
 	tracking  func() bool   // reports whether the kernel tracks any connection
 	guardsNAT bool          // the rules for translated connections are installed
@@ -72,7 +75,7 @@ func Dial(o Options) (*Guard, error) {
 	l := newLayout(o.Table, o.Own)
 	b := &baseline{conn: c, layout: l}
 	return &Guard{
-		log: o.Log, clock: o.Clock, conn: c, layout: l, baseline: b,
+		log: o.Log, clock: o.Clock, onFormer: o.OnFormer, conn: c, layout: l, baseline: b,
 		live:  &liveSets{conn: c, layout: l, baseline: b, clock: o.Clock},
 		ports: &Ports{conn: c, layout: l, baseline: b, narrowed: map[uint16][]uint16{}, holds: map[uint16][]netip.Addr{}, refusals: map[string][]uint64{}, standbys: map[uint16]netip.AddrPort{}},
 	}, nil
@@ -124,6 +127,9 @@ func (g *Guard) Start(p Plan, tracking func() bool) (adopted bool, err error) {
 func (g *Guard) adopt() (err error) {
 	if g.former, err = g.readFormer(); err != nil {
 		g.log.Warn("can't read the previous daemon's nftables guard; VIPs that are no longer configured are not removed", "err", err)
+	}
+	if g.onFormer != nil {
+		g.onFormer(g.Former())
 	}
 	if err := g.ports.adoptHolds(g.plan().Guarded); err != nil {
 		return err

@@ -136,14 +136,14 @@ func (e *clusterExam) judgePaths(t *trials) (peers, ports, adverts []doctor.Find
 }
 
 func (e *clusterExam) checkFirewall(ctx context.Context, tried doctor.Tried) []doctor.Finding {
-	if tried.Adverts == "" && e.wants.Port == 0 {
+	if tried.Adverts == "" && e.wants.Port == 0 && len(e.wants.NodePorts) == 0 {
 		return nil
 	}
 	m := e.machine
 	m.Tried = tried
 	rules, err := commandOutput(ctx, "nft", "list", "ruleset")
 	found := m.Firewall(rules, e.wants)
-	if err != nil && (doctor.Worst(found) != doctor.OK || tried.Unicast) {
+	if err != nil && (doctor.Worst(found) != doctor.OK || tried.Unicast || len(e.wants.NodePorts) > 0) {
 		return []doctor.Finding{{Level: doctor.Unknown, Code: problem.NotChecked, About: "firewall", What: "can't read the firewall rules: " + err.Error(), Remedy: "run as root, with nft installed"}}
 	}
 	return found
