@@ -45,6 +45,8 @@ type server struct {
 	cancel   string // interrupts the statement of the session with an id
 	// cancelCommits says that a cancel ends a commit's wait for the standby with a success.
 	cancelCommits bool
+	// cancelDiverges says that only a rebuild removes such a commit.
+	cancelDiverges bool
 }
 
 const controlScript = `#!/bin/sh
@@ -113,7 +115,7 @@ sync_binlog = 1
 slave_net_timeout = 10
 rpl_semi_sync_master_timeout = 31536000000
 rpl_semi_sync_master_wait_point = AFTER_SYNC`)
-	s.hostDirs, s.cancelCommits = []string{filepath.Join(program, "../..")}, true
+	s.hostDirs, s.cancelCommits, s.cancelDiverges = []string{filepath.Join(program, "../..")}, true, true
 	return s
 }
 

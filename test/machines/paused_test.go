@@ -56,7 +56,7 @@ func TestGuestPausedThroughFailover(t *testing.T) {
 			c := newDatabaseCluster(t, s)
 			c.sh(viaOldMAC.from, fmt.Sprintf("ip neighbour replace %s lladdr %s dev eth0 nud permanent", lab.VIP, c.Guest("db1").MAC))
 			for _, p := range pauses {
-				t.Run(p.name, func(t *testing.T) { (&pausedPrimary{cluster: cluster{Lab: c.Lab, t: t}, pause: p, server: s}).play() })
+				c.story(p.name, func(c cluster) { (&pausedPrimary{cluster: c, pause: p, server: s}).play() })
 			}
 		})
 	}
@@ -98,6 +98,9 @@ func (p *pausedPrimary) play() {
 		p.sh(bystander, fmt.Sprintf("ip neighbour replace %s lladdr %s dev eth0 nud stale", lab.VIP, p.Guest("db1").MAC))
 		p.must(p.SignalDaemon("db1", syscall.SIGCONT))
 	}
+	if p.timeOuts && p.server.cancelDiverges {
+		p.rebuildIfDiverged()
+	}
 	if primary := p.awaitPair(); primary != "db2" {
 		p.t.Fatalf("the primary is %s after the resume", primary)
 	}
@@ -110,6 +113,18 @@ func (p *pausedPrimary) play() {
 	hangUp()
 	p.clients.Wait()
 	p.expectNoLoss(kept)
+}
+
+func (p *pausedPrimary) rebuildIfDiverged() {
+	var guest api.DatabaseNode
+	p.awaitStatus("db2", func(s api.Status) bool {
+		nodes := lab.GroupOf(s).Database.Nodes
+		guest = nodes[slices.IndexFunc(nodes, func(n api.DatabaseNode) bool { return n.Node == "db1" })]
+		return guest.MayTakeOver || guest.State == api.DatabaseDiverged
+	})
+	if !guest.MayTakeOver {
+		p.t.Log(p.sh("db1", "solevip db rebuild db"))
+	}
 }
 
 func (p *pausedPrimary) makeGuestPrimary() {
