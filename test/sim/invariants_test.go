@@ -370,7 +370,8 @@ func (a *Audit) permitted(p *Process, permit claim.Permit) {
 	sealed := r.Suspect == boot && r.Epoch>>32 > permit.Epoch()>>32 // the rest of a lease from before an import
 	// Another boot has taken its name, and nobody the group: the heirs still outwait their promises.
 	superseded := p.failsafe() && r.Suspect == boot && r.Holder.IsZero() && r.Epoch == permit.Epoch() && !n.ledger.record.Current(boot)
-	if !sealed && !superseded && (r.Holder != boot || r.Epoch != permit.Epoch()) {
+	resumed := n.mayOverrun() && r.Suspect == boot // with a clock that stood still; its successor waits for a fence
+	if !sealed && !superseded && !resumed && (r.Holder != boot || r.Epoch != permit.Epoch()) {
 		a.w.fail("G1", "%v has %v; in the ledger %v holds it at epoch %d", boot, permit, r.Holder, r.Epoch)
 	}
 	if last := a.granted[boot] - a.w.plan.Margin; permit.Until() > last {

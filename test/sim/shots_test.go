@@ -181,14 +181,11 @@ func (a *Audit) revived(p *Process, s fence.Shot) {
 	}
 }
 
-// calledOff reports whether a daemon fenced a boot in vain that no group suspects any more.
+// calledOff reports whether a daemon fenced a boot in vain that no group suspects any more. The ledger
+// may lack that fence: an intent for another group replaces its entry, and so does fence confirm.
 func (a *Audit) calledOff(p *Process, s fence.Shot, r arbiter.Record) bool {
-	return slices.ContainsFunc(r.Fences, func(f arbiter.Fence) bool {
-		covers := f.Epoch == s.Epoch || f.Times > 1 && f.Epoch > s.Epoch // the ledger merges repeated failures
-		if f.Group != plain(s.Group) {
-			// An intent for another group replaces an open entry, and epochs of two groups don't compare.
-			covers = a.fired[lease{f.Target, epochOf{plain(s.Group), s.Epoch}}] == p.boot
-		}
-		return f.Target.String() == s.Boot && f.By == p.boot && covers && s.Group != "" && !r.Involves(f.Target)
+	return s.Group != "" && slices.ContainsFunc(r.Fences, func(f arbiter.Fence) bool {
+		fired := a.fired[lease{f.Target, epochOf{plain(s.Group), s.Epoch}}] == p.boot
+		return f.Target.String() == s.Boot && fired && !r.Involves(f.Target) && (f.By == p.boot || !r.Nodes[s.Target].Fenced)
 	})
 }

@@ -9,6 +9,7 @@ func TestRareStatuses(t *testing.T) {
 		"databases":              {2916, 3588},
 		"virtual databases":      {4136},
 		"databases and blunders": {3442, 3959, 590051},
+		"a rollout of lease":     {2147},
 	}
 	for _, k := range kinds {
 		for _, seed := range rare[k.name] {
