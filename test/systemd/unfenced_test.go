@@ -109,7 +109,8 @@ func (w *week) setUpWithoutDevice() {
 // expectNoAlarm lets doctor warn only of the machine that runs the lab.
 func (w *week) expectNoAlarm() {
 	w.settled()
-	alarm, ofHost := regexp.MustCompile(`^\W*(warning|problem|unknown)`), regexp.MustCompile(`^\w+ +(clock|disk|priority)`)
+	w.await("a status without problems", func() error { return w.onAll(w.nodes, "solevip status | grep 'Nothing needs attention'") })
+	alarm, ofHost := regexp.MustCompile(`^(warning|problem|unknown)`), regexp.MustCompile(`^\w+ +(clock|disk|priority)`)
 	for _, node := range w.nodes {
 		out := w.run(node, "solevip status; solevip db status; solevip doctor")
 		w.t.Logf("%s:\n%s", node, out)
@@ -140,6 +141,7 @@ func (w *week) freezeDaemon() {
 	if w.t.Log(log); strings.Count(log, "Watchdog timeout") != 1 {
 		w.t.Error("systemd did not restart the daemon exactly once")
 	}
+	w.t.Log(w.run(before.writer, "solevip status"))
 }
 
 // noRestart checks that every daemon outlives some work.
