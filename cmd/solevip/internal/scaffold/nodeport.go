@@ -25,10 +25,10 @@ func (s *setup) clientAdvice() string {
 	url := map[string]string{
 		"postgresql": "postgresql://%s/DATABASE?connect_timeout=2",
 		"mariadb":    "jdbc:mariadb:sequential://%s/DATABASE?connectTimeout=2000",
-		"mysql":      "jdbc:mysql://%s/DATABASE?connectTimeout=2000&failOverReadOnly=false",
+		"mysql":      "jdbc:mysql://%s/DATABASE?connectTimeout=2000&failOverReadOnly=false&queriesBeforeRetrySource=0&secondsBeforeRetrySource=0",
 	}[s.Database.Name]
-	return fmt.Sprintf(`Clients must use port %d, which is open only on the primary. On port %d, a cancelled commit can be
-acknowledged and then lost. Give them a load balancer (see docs/node-port.md), or all members:
+	return fmt.Sprintf(`Clients must use port %d, which is open only on the primary. On port %d, an interrupted commit
+can be acknowledged and then lost. Set up a load balancer as in docs/node-port.md, or list all members:
 
   %s
 
