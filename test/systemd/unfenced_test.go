@@ -141,7 +141,7 @@ func (w *week) freezeDaemon() {
 	if w.t.Log(log); strings.Count(log, "Watchdog timeout") != 1 {
 		w.t.Error("systemd did not restart the daemon exactly once")
 	}
-	w.t.Log(w.run(before.writer, "solevip status"))
+	w.settled() // doctor rightly warns of the unacknowledged commits that were set aside
 }
 
 // noRestart checks that every daemon outlives some work.
