@@ -65,6 +65,7 @@ func TestMemberTable(t *testing.T) {
 			for _, asked := range []string{"arb", standby, replica} {
 				b.showsRows(asked, map[string]string{replica: `replica [a-z ]+ ([3-9]|\d\d+) s, [1-9]\S* .B .* no.*`})
 				out, _ := b.ask(asked, "db", "status")
+				out = regexp.MustCompile(`(?m)^  protection: .*`).ReplaceAllString(out, "") // it names no problem
 				remedies := strings.Count(out, "on the delayed replica:")
 				if strings.Count(out, "powered off") > 2 || strings.Count(out, "delayed")-remedies > 1 || remedies > 1 {
 					t.Errorf("%s repeats a problem:\n%s", asked, out)
