@@ -79,12 +79,18 @@ func (b *bed) depose(primary, standby string, fault func() error, repair func())
 		b.t.Fatalf("%s was powered off", primary)
 	}
 	repair()
+	b.acknowledgedNothing(primary, promoted)
 	b.rejoins(primary, standby)
-	if late := slices.DeleteFunc(b.ackedBy(primary), func(a ack) bool { return a.sent.Before(promoted) }); len(late) > 0 {
-		b.t.Errorf("%s acknowledged %d writes that began after the failover", primary, len(late))
-	}
+	b.acknowledgedNothing(primary, promoted)
 	if both := lab.TwoAtOnce(b.judge.Report(began, now()).Holders); both > 0 {
 		b.t.Errorf("two nodes answered for the VIP for %v", both)
+	}
+}
+
+func (b *bed) acknowledgedNothing(primary string, promoted time.Time) {
+	b.t.Helper()
+	if late := slices.DeleteFunc(b.ackedBy(primary), func(a ack) bool { return a.sent.Before(promoted) }); len(late) > 0 {
+		b.t.Fatalf("%s acknowledged %d writes that began after the failover", primary, len(late))
 	}
 }
 
