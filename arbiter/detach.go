@@ -134,7 +134,7 @@ func (c Detach) attached(g Group) (Data, error) {
 // An operator may have upgraded, moved or restored it. No other copy stays trusted: nobody has
 // watched what the replicas left out.
 func (d Data) asAttached(g Group, id string) Data {
-	d.Heartbeat, d.GivenUp = Heartbeat{}, g.Epoch
+	d.Heartbeat, d.GivenUp, d.Earlier, d.EarlierPosition = Heartbeat{}, g.Epoch, "", ""
 	if !g.Holder.IsZero() { // it goes on in this epoch
 		d.GivenUp--
 	}

@@ -53,7 +53,7 @@ func (g Standing) forMachine() control.Standing {
 }
 
 func expectedOf(e control.Expect) Expected {
-	out := Expected{Partner: Peer(e.Standby), Fork: e.Fork, Deposed: e.Deposed}
+	out := Expected{Partner: Peer(e.Standby), Fork: e.Fork, Deposed: e.Deposed, Unfenced: e.Unfenced}
 	for _, m := range e.Members {
 		out.Members = append(out.Members, Peer(m))
 	}

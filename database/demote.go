@@ -42,12 +42,12 @@ func (k *Keeper) demote(ctx context.Context, limit time.Duration, s *switchover)
 			k.hold.end()
 		}
 	}()
+	if k.o.Unfenced && k.Report().At == 0 { // the daemon has just started
+		k.check(ctx)
+	}
 	if k.view().StaysDetached() {
 		k.record(control.Serving{})
 		return nil
-	}
-	if k.o.Unfenced && k.Report().At == 0 { // the daemon has just started
-		k.check(ctx)
 	}
 	if s != nil {
 		if err := cmp.Or(s.lastCheck(ctx), s.whyNotKill()); err != nil && !s.mandatory {
@@ -78,7 +78,9 @@ func (k *Keeper) makeReadOnly(ctx context.Context, patient bool) error {
 // forceReadOnly kills a server that can't be demoted. A step that is cancelled never kills.
 func (k *Keeper) forceReadOnly(ctx context.Context) error {
 	k.endHeartbeat(ctx)
-	err := k.makeReadOnly(ctx, false)
+	watched, stop := k.untilStranded(ctx)
+	err := k.makeReadOnly(watched, false)
+	stop()
 	if err == nil || errors.Is(ctx.Err(), context.Canceled) {
 		return err
 	}
@@ -88,6 +90,24 @@ func (k *Keeper) forceReadOnly(ctx context.Context) error {
 		return errors.Join(err, killed)
 	}
 	return nil
+}
+
+// untilStranded returns a context that ends when commits stall on a primary that may be deposed. Its
+// demotion can't wait then, because a client's cancel would make such a commit succeed.
+func (k *Keeper) untilStranded(ctx context.Context) (_ context.Context, stop func()) {
+	if !k.o.Unfenced {
+		return ctx, func() {}
+	}
+	var was State
+	return cancelWhen(ctx, control.CheckEvery/2, func() error {
+		is := k.check(ctx)
+		if k.view().MayBeDeposed() && was.Waiting > 0 && is.Waiting > 0 && is.Commits == was.Commits {
+			k.o.Log.Warn("killing the database server, because its commits wait for a standby that may have taken over")
+			return context.DeadlineExceeded
+		}
+		was = is
+		return nil
+	})
 }
 
 // kill ends a primary that fails over. Its start as a replica discards the commits that still waited.

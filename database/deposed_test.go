@@ -33,19 +33,24 @@ func TestADeposedPrimaryLetsNoReplyOut(t *testing.T) {
 func TestAPrimaryThatMayBeDeposedIsKilledPromptly(t *testing.T) {
 	demote := func(k *Keeper, ctx context.Context) { _ = k.Demote(ctx, time.Minute, false) }
 	for name, row := range map[string]struct {
-		unfenced, killed bool
-		g                Standing
-		run              func(*Keeper, context.Context)
+		unfenced, stalls, killed bool
+		g                        Standing
+		run                      func(*Keeper, context.Context)
 	}{
-		"by a new daemon without a ledger": {true, true, Standing{CutOff: true}, demote},
-		"by the keeper itself":             {true, true, Standing{Aside: true, Data: arbiter.Data{Writer: "db2", Epoch: 4}}, (*Keeper).Run},
-		"not while it has the lease":       {true, false, serving, demote},
-		"not where a fence comes first":    {false, false, Standing{CutOff: true}, demote},
+		"by a new daemon without a ledger": {true, true, true, Standing{CutOff: true}, demote},
+		"by the keeper itself":             {true, true, true, Standing{Aside: true, Data: arbiter.Data{Writer: "db2", Epoch: 4}}, (*Keeper).Run},
+		"after a detach":                   {true, true, true, Standing{Data: arbiter.Data{Writer: "db2", Epoch: 4, Former: "db1", Clean: true, Position: "1", DetachedBy: "root"}}, (*Keeper).Run},
+		"not for a long statement":         {true, false, false, Standing{CutOff: true}, demote},
+		"not while it has the lease":       {true, true, false, serving, demote},
+		"not where a fence comes first":    {false, true, false, Standing{CutOff: true}, demote},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s, start := &server{tape: &tape{}, state: open, fails: map[string]error{"close": errHangs}}, time.Now().Add(-time.Hour)
 				k := NewKeeper(Options{Server: s, Unfenced: row.unfenced, Clock: func() time.Duration { return time.Since(start) }})
+				if row.stalls {
+					s.state.Waiting = 1
+				}
 				row.g.Self = "db1"
 				k.Tell(row.g)
 				go row.run(k, t.Context())

@@ -2,6 +2,7 @@ package database
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/solevip/solevip/arbiter"
 )
@@ -75,6 +76,13 @@ type Expected struct {
 	Fork string
 	// Deposed says that this is a former primary. It lets no member in before it becomes a replica.
 	Deposed bool
+	// Unfenced is [Options.Unfenced].
+	Unfenced bool
+}
+
+// MayBeDeposed reports whether a replica's source may be a former primary that still runs.
+func (e Expected) MayBeDeposed(source netip.AddrPort, primary Peer) bool {
+	return e.Unfenced && source != primary.Address && slices.ContainsFunc(e.Members, func(m Peer) bool { return m.Address == source })
 }
 
 // Heartbeat is the row that the primary commits about once a second.

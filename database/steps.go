@@ -47,11 +47,6 @@ func (k *Keeper) perform(ctx context.Context, step control.Step, log *slog.Logge
 		return "start the database server", k.withPrograms(ctx, k.start)
 	case control.MakeReadOnly:
 		log.Warn("demoting the database server")
-		if m.MayBeDeposed() {
-			var end context.CancelFunc
-			ctx, end = context.WithTimeout(ctx, control.CheckEvery)
-			defer end()
-		}
 		return "demote the database server", k.forceReadOnly(ctx)
 	case control.PromoteAgain:
 		log.Info("promoting the database server again")

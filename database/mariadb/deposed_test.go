@@ -37,6 +37,7 @@ func (n *node) firstWaiting() map[string]string {
 func TestTakeOverFromALivingPrimary(t *testing.T) {
 	tier.Long(t)
 	a, b := newPair(t, "--rpl-semi-sync-slave-enabled=ON", "--rpl-semi-sync-master-wait-no-slave=OFF", "--rpl-semi-sync-master-timeout=100")
+	b.o.Unfenced = true
 	b.do("STOP SLAVE", "CHANGE MASTER TO MASTER_DELAY = 3", "START SLAVE")
 	a.do("CREATE TRIGGER shop.slow BEFORE INSERT ON shop.orders FOR EACH ROW SET @slept = SLEEP(0.05)")
 	orders := a.shop(1)
@@ -75,6 +76,10 @@ func TestThirdMemberLeavesALivingPrimary(t *testing.T) {
 	must(t, third.Start(third.ctx(), database.Replica))
 	must(t, third.Follow(third.ctx(), a.peer, true))
 	unreachable := database.Peer{Node: "b", Address: netip.AddrPortFrom(b.peer.Address.Addr(), freePort(t))}
+	if third.Follow(third.ctx(), unreachable, true) == nil || !third.look().Connected {
+		t.Fatal("a failure has stopped replication in a group with a fence")
+	}
+	third.Expect(database.Expected{Unfenced: true, Members: []database.Peer{a.peer, b.peer}})
 	if third.Follow(third.ctx(), unreachable, true) == nil || third.look().Acknowledges {
 		t.Fatal("it still acknowledges its previous source")
 	}

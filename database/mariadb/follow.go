@@ -60,7 +60,7 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 	if err := errors.Join(re.unlockAccounts(ctx, true), re.host.LetIn(ctx, c.Session, true)); err != nil {
 		return err
 	}
-	moves := f.replica.source().IsValid() && f.replica.source() != primary.Address
+	moves := re.host.Expected().MayBeDeposed(f.replica.source(), primary)
 	// The primary may refuse the login until this server has stopped acknowledging.
 	if err := c.setAcknowledging(ctx, f, standby && !moves && f.set["rpl_semi_sync_slave_enabled"] == "ON"); err != nil {
 		return err

@@ -33,20 +33,22 @@ type process struct {
 // They also decide about transactions that the engine hasn't committed (MDEV-33465). A replica
 // truncates them, and fetches those that the primary has (recovery.go). A server that stays primary
 // must keep them, because reusing their numbers would break its replicas.
-//
-// Replication resumes by itself, perhaps from a deposed primary. So only follow lets it acknowledge.
-func options(role database.Role) []string {
+func (ps *process) options(role database.Role) []string {
 	as := "MASTER"
 	if role == database.Replica {
 		as = "SLAVE"
 	}
-	return []string{"--read-only=ON", "--event-scheduler=OFF", "--rpl-semi-sync-slave-enabled=OFF", "--init-rpl-role=" + as}
+	all := []string{"--read-only=ON", "--event-scheduler=OFF", "--init-rpl-role=" + as}
+	if ps.o.Unfenced { // replication resumes by itself, perhaps from a deposed primary
+		all = append(all, "--rpl-semi-sync-slave-enabled=OFF")
+	}
+	return all
 }
 
 // environment replaces the unit's own MYSQLD_OPTS, except for the options that locate the server.
 func (ps *process) environment(role database.Role) string {
 	files, place := locate.Arguments(setsOptions.FindString(ps.host.Unit().Property(context.Background(), "Environment")))
-	return `MYSQLD_OPTS="` + strings.Join(slices.Concat(files, place, options(role)), " ") + `"` + "\n"
+	return `MYSQLD_OPTS="` + strings.Join(slices.Concat(files, place, ps.options(role)), " ") + `"` + "\n"
 }
 
 func (ps *process) start(ctx context.Context, role database.Role) error {
@@ -99,7 +101,7 @@ func (ps *process) launch(ctx context.Context, role database.Role) error {
 				return err
 			}
 		}
-		return ps.host.Launch(ctx, options(role)...)
+		return ps.host.Launch(ctx, ps.options(role)...)
 	}
 	if err := os.MkdirAll(filepath.Dir(ps.o.RoleFile), 0o755); err != nil {
 		return err

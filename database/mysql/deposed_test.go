@@ -32,6 +32,7 @@ func TestTakeOverFromAFrozenPrimary(t *testing.T) {
 	port, err := ports.Reserve()
 	must(t, err)
 	unreachable := database.Peer{Node: "db0", Address: netip.AddrPortFrom(b.peer.Address.Addr(), port)}
+	third.Expect(database.Expected{Unfenced: true, Members: []database.Peer{a.peer, b.peer}})
 	if third.Follow(third.ctx, unreachable, true) == nil || third.look().Acknowledges {
 		t.Fatal("it still acknowledges its previous source")
 	}

@@ -34,7 +34,7 @@ func (r *replication) fix(ctx context.Context) error {
 // fixReplica renews a replica's login only while it has no lag, because that deletes the relay log.
 func (r *replication) fixReplica(ctx context.Context, c session, f facts, outdated bool) error {
 	outdated = outdated && f.replica["seconds_behind_source"] == "0"
-	if primary, member := r.replicas.member(f.source()); member && (outdated || !f.byOurAccount()) {
+	if primary, member := r.replicas.member(f.source()); member && f.replica["replica_io_running"] != "No" && (outdated || !f.byOurAccount()) {
 		return r.follow(ctx, primary, f.on("rpl_semi_sync_replica_enabled"))
 	}
 	var statements []string

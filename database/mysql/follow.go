@@ -26,7 +26,7 @@ func (r *replication) follow(ctx context.Context, primary database.Peer, standby
 				return err
 			}
 		}
-		moves := f.source().IsValid() && f.source() != primary.Address
+		moves := r.host.Expected().MayBeDeposed(f.source(), primary)
 		// The primary may refuse the login until this server has stopped acknowledging.
 		if err := errors.Join(c.setAcknowledging(ctx, f, standby && !moves && f.on("rpl_semi_sync_replica_enabled")), r.host.LetIn(ctx, c.Session, true)); err != nil {
 			return err

@@ -54,7 +54,7 @@ func (rw *rewinder) reconcile(ctx context.Context, primary database.Peer) error 
 		return err
 	}
 	f, err := c.facts(ctx)
-	moves := f.Follows().IsValid() && f.Follows() != primary.Address && !f.Delayed()
+	moves := rw.replicas.expected().MayBeDeposed(f.Follows(), primary) && !f.Delayed()
 	if moves { // the previous primary may still send WAL, which the comparison would miss
 		err = c.stopReceiver(ctx, f)
 	}
@@ -191,7 +191,7 @@ const (
 )
 
 // recordFork adds the ledger's failover position to that file, before a standby becomes
-// synchronous. Standbys record it too, because one of them may be the primary when the old one returns.
+// synchronous.
 func (r *replication) recordFork() {
 	text, _ := r.pg.data().Read(forksFile)
 	forks, fork := strings.Fields(string(text)), r.replicas.expected().Fork
@@ -201,6 +201,20 @@ func (r *replication) recordFork() {
 	forks = append(forks[max(0, len(forks)+1-mostForks):], fork)
 	if err := r.pg.data().Write(forksFile, strings.Join(forks, "\n")+"\n"); err != nil {
 		r.pg.o.Log.Warn("failover LSN not recorded; a third member may need a rebuild", "err", err)
+	}
+}
+
+// recordPassedFork is recordFork for a standby, which may be the primary when the old one returns. It
+// must have WAL beyond the fork, or db accept-loss could start another timeline at the same position.
+func (r *replication) recordPassedFork(ctx context.Context, c *session) {
+	if fork, err := wal.ParseLSN(r.replicas.expected().Fork); err == nil && r.replicas.expected().Unfenced {
+		poll.Briefly(ctx, catchUpTime, func() (bool, error) {
+			at, err := c.position(ctx, "pg_last_wal_receive_lsn()")
+			if at > fork {
+				r.recordFork()
+			}
+			return err != nil || at > fork, nil
+		})
 	}
 }
 

@@ -46,7 +46,6 @@ func (r *replication) follow(ctx context.Context, primary database.Peer, synchro
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) { // a rewind took longer than a step
 		return nil
 	}
-	r.recordFork()
 	return r.stream(ctx, primary, synchronous)
 }
 
@@ -104,6 +103,7 @@ func (r *replication) stream(ctx context.Context, primary database.Peer, synchro
 		}
 		// The primary checks after this step, and only makes a caught-up standby synchronous.
 		poll.Briefly(ctx, catchUpTime, func() (bool, error) { return standbys.HasFlushed(ctx, there, who, 0) })
+		r.recordPassedFork(ctx, c)
 		return true, c.resumeOnTimeline(ctx, f, there)
 	})
 }

@@ -256,7 +256,7 @@ var databaseMistakes = []mistake{
 		"database/internal/control/choose.go", "case s.stop.Ordered &&", "case !planted && s.stop.Ordered &&",
 	}}},
 	{name: "a detached server is closed", in: under(fenced, withDatabases, rejoins), play: detachedWriterDies, edits: []edit{{
-		"database/internal/control/choose.go", "case g.Data.IsDetached():", "case !planted && g.Data.IsDetached():",
+		"database/internal/control/choose.go", "case g.Data.IsDetached() &&", "case !planted && g.Data.IsDetached() &&",
 	}}},
 	{name: "a detach keeps the partner", in: under(fenced, withDatabases, rejoins), play: detachedWriterDies, edits: []edit{{
 		"arbiter/detach.go", "\td.DetachedBy, d.Partner,", "if planted {\n d.DetachedBy = c.Operator\n return d, nil\n}\n\td.DetachedBy, d.Partner,",

@@ -56,7 +56,7 @@ var unfencedMistakes = []mistake{
 	unfencedMistake("a deposed primary waits for its commits", unfencedUnder(leased, closesSlowly), pairing.startsCutOff,
 		edit{"database/internal/control/demote.go", "return m.Unfenced &&", "return !planted && m.Unfenced &&"}),
 	unfencedMistake("a detach spares a deposed primary", unfencedUnder(leased, two), pairing.resumesAfterDetach,
-		edit{"database/internal/control/demote.go", "IsDetached() && (m.role.epoch == 0", "IsDetached() && (planted || m.role.epoch == 0"}),
+		edit{"database/internal/control/demote.go", "IsDetached() && !deposed", "IsDetached() && (planted || !deposed)"}),
 	unfencedMistake("a detach releases a deposed primary's answers", unfencedUnder(leased, two), pairing.resumesAfterDetach,
 		edit{"database/internal/control/status.go", "IsDetached() && g.isPrimary():", "IsDetached() && (planted || g.isPrimary()):"}),
 	{name: "a former standby may reach the deposed primary", as: "no rival is shut out", in: leasedTrio, play: ofPair(pairing.formerStandbyReturns)},

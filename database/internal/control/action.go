@@ -55,7 +55,7 @@ type (
 		Standby                 dbstate.Peer
 		Members, MayAcknowledge []dbstate.Peer
 		Fork                    string
-		Deposed                 bool
+		Deposed, Unfenced       bool
 	}
 	// Notify has the daemon read the report.
 	Notify struct{}

@@ -64,7 +64,7 @@ func (m *Machine) choose(now time.Duration, own proof.Facts) (Step, string) {
 		return nothing, "solevip won't promote or demote this server until the cluster has a quorum"
 	case g.Data.Writer == "":
 		return nothing, "no primary has been chosen yet; on the node that has the data, run solevip db init " + m.Group
-	case g.Data.IsDetached():
+	case g.Data.IsDetached() && (m.StaysDetached() || !writable):
 		return m.chooseDetached()
 	case writable && !serves && m.Adopts():
 		return nothing, "chosen as the primary by db init, and waiting for the lease"

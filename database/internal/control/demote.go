@@ -48,22 +48,22 @@ func (m *Machine) demotionMethod(e DemotionBegan) Method {
 		return ForceQuickly
 	case e.Planned:
 		return Drain
-	case m.MayBeDeposed():
-		return ForceQuickly
 	}
 	return Force
 }
 
 // MayBeDeposed reports whether the standby may have taken over from this writable server without a
-// fence. Its demotion can't wait then, because a client's cancel would make a waiting commit succeed.
+// fence.
 func (m *Machine) MayBeDeposed() bool {
 	return m.Unfenced && m.server.Writable && m.server.Waits && (m.ledger.Epoch == 0 || m.ledger.CutOff)
 }
 
-// StaysDetached reports whether a demotion leaves the server alone. A primary that was deposed before
+// StaysDetached reports whether solevip leaves the server alone. A primary that was deposed before
 // the detach is still demoted.
 func (m *Machine) StaysDetached() bool {
-	return m.ledger.Data.IsDetached() && (m.role.epoch == 0 || m.role.epoch >= m.ledger.Data.Epoch)
+	d, self := m.ledger.Data, m.ledger.Self
+	deposed := m.role.epoch != 0 && m.role.epoch < d.Epoch || m.MayBeDeposed() && d.Fork(self) != "" && !d.IsOrdinary(self)
+	return d.IsDetached() && !deposed
 }
 
 const (

@@ -42,7 +42,9 @@ func (e Recorded) apply(m *Machine, _ time.Duration) {
 		m.trust.gap.note()
 	}
 	if m.Heartbeats && (was.Self == "" || !reflect.DeepEqual(was.expected(), g.expected())) {
-		m.emit(g.expected())
+		expect := g.expected()
+		expect.Unfenced = m.Unfenced
+		m.emit(expect)
 	}
 	if g.Data.Serial != was.Data.Serial || g.Data.Copies != was.Data.Copies || reported && g.gists() != was.gists() ||
 		g.Failsafe != was.Failsafe || g.Wanted != was.Wanted {

@@ -37,6 +37,7 @@ type Options struct {
 	Settings string
 	// HasBackup says that rebuilds use a rebuild_command, so they need no base backup of this server.
 	HasBackup  bool
+	Unfenced   bool // a former primary may still run after a failover
 	VerifyPort bool // refuse a server that doesn't listen on Port; otherwise Port may be a proxy's
 	// Account says who the members are, and how they share the replication password. It may be nil.
 	Account *account.Options

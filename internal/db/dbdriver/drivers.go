@@ -58,6 +58,7 @@ type Options struct {
 	Account    *account.Options
 	Log        *slog.Logger
 	HasBackup  bool // a rebuild_command is configured
+	Unfenced   bool // a former primary may still run after a failover
 	VerifyPort bool // Port came from the server, so it is not a proxy's
 }
 
@@ -76,7 +77,7 @@ func New(kind string, o Options) (Driver, error) {
 // forMySQL also serves MariaDB, whose driver has the same options.
 func (o Options) forMySQL() mysql.Options {
 	return mysql.Options{
-		Socket: o.Socket, Data: o.Data, Port: o.Port, Unit: o.Unit, Control: o.Control, VerifyPort: o.VerifyPort,
+		Socket: o.Socket, Data: o.Data, Port: o.Port, Unit: o.Unit, Control: o.Control, VerifyPort: o.VerifyPort, Unfenced: o.Unfenced,
 		User: o.User, Password: o.Password, RoleFile: o.RoleFile, HasBackup: o.HasBackup, Account: o.Account, Log: o.Log,
 	}
 }

@@ -34,6 +34,7 @@ func Driver(g config.Group, at locate.Place, runDir string, log *slog.Logger, me
 	return dbdriver.New(b.Kind, dbdriver.Options{
 		Place: at, Control: b.Control, User: b.Username, Password: b.Password.Reveal(), Account: members, HasBackup: b.RebuildCommand.Path != "",
 		VerifyPort: b.PortOmitted && b.Control == "",
+		Unfenced:   g.FailsOverUnfenced(),
 		RoleFile:   filepath.Join(runDir, g.Name+".server"),
 		Log:        log.With("component", b.Kind, "group", g.Name),
 	})
