@@ -71,3 +71,12 @@ func TestPlatform(t *testing.T) {
 	m.Links[1].InfiniBand, m.Links[2].Addresses = true, []netip.Prefix{netip.PrefixFrom(vip4, 32)}
 	says(t, m.Platform(member()), "problem interface eth0: is IP over InfiniBand...", "problem program kube-proxy: puts 10.0.0.100 on kube-ipvs0...")
 }
+
+// The primary leaves the readers' group to its standby, but takes it when that is gone.
+func TestPrimaryIsNotUnfitForReaders(t *testing.T) {
+	var r report
+	r.Node, r.Groups = "db1", []api.Group{{Name: "readers", Role: "fault", Reason: "db2 serves the readers"}}
+	says(t, r.unfit(), "warning group readers: this node can't take over now...")
+	r.Groups[0].Candidates = []api.Candidate{{Node: "db1", CanTakeOver: true}}
+	says(t, r.unfit())
+}

@@ -131,7 +131,7 @@ func (r report) about(p api.Problem) string {
 func (r report) unfit() []Finding {
 	var all byGroups
 	for _, g := range r.Groups {
-		if g.Role == "fault" && g.Verdict.Cause.Node != r.Node && g.Verdict.State != api.StateDown {
+		if g.Role == "fault" && !g.CanTakeOver(r.Node) && g.Verdict.Cause.Node != r.Node && g.Verdict.State != api.StateDown {
 			all.add(g.Name, fault(Warning, problem.NodeUnfit, "", "this node can't take over now: "+g.Reason, "").of(r.Node))
 		}
 	}

@@ -161,3 +161,16 @@ func TestDBStatusGivesAFailedStepANextStep(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestStatusShowsTheProtectionInForce(t *testing.T) {
+	for _, inForce := range []string{"fence", "fence+standby-detached", "lease"} {
+		g := threeMembers()
+		g.Protection, g.InForce = "lease", inForce
+		if got := dbStatusOn("arb", g); !strings.Contains(got, "\n  protection: "+inForce+" (a lost primary") {
+			t.Errorf("db status doesn't explain %s:\n%s", inForce, got)
+		}
+		if got := protection(g); got != inForce {
+			t.Errorf("status shows %s, want %s", got, inForce)
+		}
+	}
+}

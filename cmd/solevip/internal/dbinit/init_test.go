@@ -150,7 +150,7 @@ func TestInit(t *testing.T) {
 		"a server that stays down ends it":          {node{up: never}, "", "the database server is not responding", ""},
 		"it waits for the ledger's version":         {node{version: 20 * time.Second}, "drop-in", "", "waiting for the ledger"},
 		"an old ledger ends it before any step":     {node{version: never}, "", "still waiting for: [arb]", ""},
-		"it ends only when the group is held":       {node{held: time.Minute}, "drop-in", "", "3. still running after 55s: the VIP isn't up on the primary"},
+		"it ends only when the group is held":       {node{held: time.Minute}, "drop-in", "", "3. still running after 55s: the group isn't up on the primary"},
 		"it says why the group isn't held":          {node{held: never}, "drop-in", "db2 can't be fenced", ""},
 		"without a record the server is as ever":    {node{entrust: refuses}, "drop-in, undo drop-in", "refused", ""},
 		"a record in doubt keeps the drop-in":       {node{entrust: refuses, isolated: time.Second}, "drop-in", "may already have recorded", ""},
@@ -172,7 +172,7 @@ func TestInit(t *testing.T) {
 		"a restored ledger is named before the decision":    {node{restored: true}, "drop-in", "", "was restored from a backup"},
 		"a missed look is named before the decision":        {node{overloaded: true}, "drop-in", "", "whether this server is a replica could not be read"},
 		"a restart in vain is a failure":                    {node{restartsInVain: true}, "restart, undo restart", "doesn't have all", ""},
-		"a replica is named before it becomes the writer":   {node{closed: -time.Second, held: never}, "drop-in", "the VIP isn't up", "read-only or a replica"},
+		"a replica is named before it becomes the writer":   {node{closed: -time.Second, held: never}, "drop-in", "the group isn't up", "read-only or a replica"},
 		"the first plan shows the data":                     {node{}, "drop-in", "", "     db1 has: shop (3.0 MB), wiki (5.0 GB)\n  2. record db1"},
 		"a copy of an hour shows bytes, rate and time left": {
 			node{writer: "db2", closed: time.Second, copying: time.Hour}, "drop-in, copy", "", "of about 5.00 TB (50 %), 1.0 GB/s, 1m1s left",

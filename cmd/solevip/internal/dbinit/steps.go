@@ -50,7 +50,7 @@ func (i Init) record() database.Step {
 
 // held is the step that waits until clients can write through the group's addresses.
 func (i Init) held() database.Step {
-	step := waiting(fmt.Sprintf("wait until the VIP of %s is up, and the primary accepts writes", i.For.Group), heldWithin, func(ctx context.Context) error {
+	step := waiting(fmt.Sprintf("wait until %s is up, and the primary accepts writes", i.For.Group), heldWithin, func(ctx context.Context) error {
 		_, g, err := i.status(ctx)
 		if err != nil {
 			return err
@@ -72,7 +72,7 @@ func unheld(g api.Group, self string) error {
 	d := g.Database
 	switch {
 	case !g.Held || g.Holder != d.Writer:
-		return errors.New("the VIP isn't up on the primary: " + cmp.Or(g.Blocked, d.Server.Failed, g.Reason))
+		return errors.New("the group isn't up on the primary: " + cmp.Or(g.Blocked, d.Server.Failed, g.Reason))
 	case d.Unopened: // the group may have been held since before it had a database
 		return errors.New("solevip has not promoted the server yet: " + cmp.Or(d.Server.Failed, g.Reason))
 	case d.Writer == self && !d.Server.Writable:
