@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/control"
-	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/hold"
 )
 
@@ -68,8 +67,10 @@ type replyHold struct {
 	logged   hold.Verdict
 	answers  bool           // the last step had a sample
 	failed   string         // the guard's last error; it is logged once
-	standby  dbstate.Stream // the connection that the guard watches
-	seenAt   time.Duration  // when the server last listed it
+	standby  netip.AddrPort // the connection that the guard watches
+	left     bool           // it was closed, so the kernel holds the replies
+	askedAt  time.Duration  // when the server was last asked for that connection
+	askedFor string         // the standby at that time
 }
 
 // newReplyHold is nil unless the server is a [Meter] with a guard, or a [BacklogMeter].
@@ -249,18 +250,27 @@ func (h *replyHold) step(term uint64, s *hold.Sample) bool {
 // watchStandby names the standby's connection to the guard of a group without a power fence. After a
 // pause, clients' cancels arrive before any poll, so only the kernel can start the hold in time.
 func (h *replyHold) watchStandby(now time.Duration, ledger hold.Ledger, s *hold.Sample) error {
-	guard, watches := h.guard.(interface{ WatchStandby(netip.AddrPort) error })
+	guard, watches := h.guard.(interface {
+		WatchStandby(netip.AddrPort) (holds bool, err error)
+	})
 	switch {
 	case !watches:
 		return nil
 	case ledger != hold.Paired:
-		h.standby = dbstate.Stream{}
+		h.standby, h.askedFor = netip.AddrPort{}, ""
 	case s != nil && s.Stream.To.IsValid():
-		h.standby, h.seenAt = s.Stream, now
-	case now-h.seenAt >= control.CheckEvery || !h.view().StreamToStandby([]dbstate.Stream{h.standby}).To.IsValid():
+		h.standby = s.Stream.To
+	}
+	left, err := guard.WatchStandby(h.standby)
+	if left && !h.left {
+		h.log.Warn("the synchronous standby has disconnected; blocking replies to clients for up to one ttl, because it may be taking over")
+	}
+	h.left = left
+	if node := h.view().Standing().Data.Partner; ledger == hold.Paired && (left || node != h.askedFor || now-h.askedAt >= control.CheckEvery) {
+		h.askedAt, h.askedFor = now, node
 		h.behind.Store(true) // the backlog lists the connections
 	}
-	return guard.WatchStandby(h.standby.To)
+	return err
 }
 
 // apply holds all clients if the guard can't single out the waiting ones.

@@ -25,9 +25,9 @@ func (s *watchedServer) Backlog(context.Context) (b dbstate.Backlog, _ error) {
 	return b, nil
 }
 
-func (s *watchedServer) WatchStandby(at netip.AddrPort) error {
-	s.set(func() { s.watched = at })
-	return nil
+func (s *watchedServer) WatchStandby(at netip.AddrPort) (holds bool, _ error) {
+	s.set(func() { s.watched, holds = at, len(s.streams) > 0 && !s.streams[0].To.IsValid() })
+	return holds, nil
 }
 
 func TestTheGuardLearnsTheStandbysConnection(t *testing.T) {
@@ -50,7 +50,7 @@ func TestTheGuardLearnsTheStandbysConnection(t *testing.T) {
 			{"paired", "b", b, b, 2},
 			{"disconnected", "b", none, b, 100},
 			{"back", "b", again, again, 1},
-			{"reconnected", "b", b, b, 9},
+			{"reconnected without a FIN", "b", b, b, 9},
 			{"replaced", "c", c, c, 2},
 			{"dropped", "", c, none, 1},
 			{"paired again", "b", b, b, 2},

@@ -45,7 +45,9 @@ func (*Kernel) Unbind(...string) error { return errNotLinux }
 func (*Kernel) Hold(string) error { return errNotLinux }
 
 // WatchStandby fails: see Kernel.
-func (*Kernel) WatchStandby(string, netip.AddrPort, time.Duration) error { return errNotLinux }
+func (*Kernel) WatchStandby(string, netip.AddrPort, time.Duration) (bool, error) {
+	return false, errNotLinux
+}
 
 // HoldOnly fails: see Kernel.
 func (*Kernel) HoldOnly(string, []uint16, time.Duration) error { return errNotLinux }

@@ -58,7 +58,7 @@ func TestASavedRulesetLoads(t *testing.T) {
 				s.bindAll(k, 10*time.Minute, "db", "a", "b")
 			}
 			s.must(k.Hold("db"))
-			s.must(k.WatchStandby("db", netip.MustParseAddrPort("10.99.0.2:40000"), time.Minute))
+			must(k.WatchStandby("db", netip.MustParseAddrPort("10.99.0.2:40000"), time.Minute))
 			s.inside(s.nodeFile, func() { _ = k.Refuse("db", 3306) })
 			for _, nft := range nfts() {
 				file, saved := filepath.Join(t.TempDir(), "nftables.conf"), s.onNode(nft, "list", "ruleset")

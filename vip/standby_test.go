@@ -24,8 +24,8 @@ func TestAStandbyThatLeavesStartsAHold(t *testing.T) {
 		p.server.Read(make([]byte, 1)) // until the kernel has seen it
 		s.answer(clients...)
 	}
-	watch := func(p pair, lasts time.Duration) {
-		s.must(k.WatchStandby("db", netip.MustParseAddrPort(p.client.LocalAddr().String()), lasts))
+	watch := func(p pair, lasts time.Duration) (holds bool) {
+		return must(k.WatchStandby("db", netip.MustParseAddrPort(p.client.LocalAddr().String()), lasts))
 	}
 	own4, own6 := netip.MustParseAddr("10.99.0.1"), netip.MustParseAddr("fd99::1")
 	for own, linger := range map[netip.Addr]int{own4: -1, own6: 0} { // FIN and RST
@@ -41,12 +41,14 @@ func TestAStandbyThatLeavesStartsAHold(t *testing.T) {
 		s.arrives(patience, clients...)
 
 		leave(standby)
-		watch(standby, time.Hour)
+		if !watch(standby, time.Hour) {
+			t.Error("the hold is not reported")
+		}
 		if changes := s.reconcile(k); len(changes) > 0 {
 			t.Errorf("changes: %v", changes)
 		}
 		s.nothingArrives(clients...)
-		s.must(k.WatchStandby("db", netip.AddrPort{}, time.Hour))
+		must(k.WatchStandby("db", netip.AddrPort{}, time.Hour))
 		s.arrives(patience, clients...)
 	}
 
@@ -54,6 +56,19 @@ func TestAStandbyThatLeavesStartsAHold(t *testing.T) {
 	watch(standby, 100*time.Millisecond)
 	leave(standby)
 	s.arrives(patience, clients...)
+
+	for _, left := range []bool{false, true} {
+		standby = s.connect(s.clientFile, own4, heldPort)
+		if watch(standby, time.Hour); left {
+			leave(standby)
+		}
+		s.must(k.disconnect())
+		k = s.kernel(withPort, shared)
+		if s.must(k.Sweep([]string{"db"})); k.Holds("db") != left {
+			t.Errorf("the standby has left: %v, but the next process holds: %v", left, !left)
+		}
+	}
+	s.nothingArrives(clients...)
 }
 
 // A daemon that was frozen has started no hold, so only the expired guard stops the answers.

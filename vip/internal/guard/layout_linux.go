@@ -276,3 +276,7 @@ func (l *layout) narrowSets(port uint16) (waiting, timer *nftables.Set) {
 	return &nftables.Set{Table: l.inet, Name: "waiting_" + n, KeyType: nftables.TypeInetService},
 		&nftables.Set{Table: l.inet, Name: "narrowed_" + n, KeyType: nftables.TypeInetService, HasTimeout: true}
 }
+
+func (l *layout) standbySet(port uint16) *nftables.Set {
+	return &nftables.Set{Table: l.inet, Name: standbyPrefix + strconv.Itoa(int(port)), KeyType: nftables.TypeInetService, HasTimeout: true, Dynamic: true}
+}

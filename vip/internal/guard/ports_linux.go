@@ -118,6 +118,12 @@ func (p *Ports) WatchStandby(port uint16, addrs []netip.Addr, standby netip.Addr
 	return true, err
 }
 
+// StandbyLeft reports whether a watch has started a hold. The next process adopts it as an ordinary hold.
+func (p *Ports) StandbyLeft(port uint16) (left bool) {
+	err := p.conn.readOnce(p.layout.standbySet(port), func(subject.Key, time.Duration) { left = true })
+	return left || err != nil && !errors.Is(err, unix.ENOENT)
+}
+
 // DropSYNs starts a refusal. PassSYNs with the same name ends it.
 func (p *Ports) DropSYNs(name string, addrs []netip.Addr, port uint16) error {
 	if intact, err := p.baseline.intact(); !intact {
@@ -172,7 +178,7 @@ func (p *Ports) adoptHolds(guarded []subject.Key) error {
 	chains, err := p.conn.inetChains()
 	for _, name := range chains {
 		number, is := strings.CutPrefix(name, holdPrefix)
-		if port, err := strconv.ParseUint(number, 10, 16); is && err == nil {
+		if port, err := strconv.ParseUint(strings.TrimPrefix(number, standbyPrefix), 10, 16); err == nil && (is || p.StandbyLeft(uint16(port))) {
 			p.holds[uint16(port)] = addrs
 		}
 	}

@@ -2,7 +2,6 @@ package guard
 
 import (
 	"encoding/binary"
-	"fmt"
 	"net/netip"
 	"slices"
 	"time"
@@ -252,16 +251,15 @@ func (w ruleWriter) addHoldRules(c *nftables.Chain, port uint16, addrs []netip.A
 
 // replaceStandbyRules queues a hold that applies while a set has the port. A FIN or RST puts it there.
 func (w ruleWriter) replaceStandbyRules(port uint16, addrs []netip.Addr, standby netip.AddrPort, lasts time.Duration) {
-	in, out := *w.layout.input, *w.layout.output
-	left := &nftables.Set{Table: in.Table, Name: fmt.Sprint(standbyPrefix, port), KeyType: nftables.TypeInetService, HasTimeout: true, Dynamic: true}
-	in.Name, out.Name = left.Name+"_in", left.Name+"_out"
+	in, out, left := *w.layout.input, *w.layout.output, w.layout.standbySet(port)
+	in.Name, out.Name = left.Name+"_in", left.Name
 	w.batch.addSet(left)
 	w.batch.flushSet(left)
 	w.batch.emptyChain(&in)
 	w.batch.emptyChain(&out)
 	if family, _, source := w.sourceField(standby.Addr()); standby.IsValid() {
 		w.batch.addRule(&in, slices.Concat(family, []expr.Any{source, equal(standby.Addr().AsSlice())},
-			tcpPort(header.TCPSourcePort, standby.Port()), tcpBits(header.TCPFlags, header.FIN|header.RST, expr.CmpOpNeq, 0),
+			tcpPort(header.TCPSourcePort, standby.Port()), tcpPort(header.TCPTargetPort, port), tcpBits(header.TCPFlags, header.FIN|header.RST, expr.CmpOpNeq, 0),
 			[]expr.Any{load(transportHeader, header.TCPTargetPort, 2), &expr.Dynset{SrcRegKey: firstRegister, SetName: left.Name, Timeout: lasts}}))
 		w.batch.addRule(&out, slices.Concat(carries(expr.CmpOpEq, unix.IPPROTO_TCP),
 			fieldNotIn(left, transportHeader, header.TCPSourcePort), []expr.Any{&expr.Verdict{Kind: expr.VerdictAccept}}))

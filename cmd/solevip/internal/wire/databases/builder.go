@@ -121,6 +121,6 @@ type unfencedGuard struct {
 	ttl time.Duration // a deposed primary's lease ends within it, by its own clock
 }
 
-func (u unfencedGuard) WatchStandby(at netip.AddrPort) error {
+func (u unfencedGuard) WatchStandby(at netip.AddrPort) (holds bool, err error) {
 	return u.kernel.WatchStandby(u.group, at, u.ttl)
 }
