@@ -61,6 +61,18 @@ func (s *Server) rewind(source *Server) bool {
 	return true
 }
 
+// skipsHeartbeats lets a deposed primary follow if its errant writes are all heartbeats, as the
+// drivers of MariaDB and MySQL do.
+func (s *Server) skipsHeartbeats(source *Server) bool {
+	fork := common(s.log, source.log)
+	if !s.deposed || slices.ContainsFunc(s.log[fork:], func(id int) bool { return s.data.heartbeats[id].Number == 0 }) {
+		return false
+	}
+	s.note("skips the heartbeats %v", s.log[fork:])
+	s.log, s.ended = slices.Clip(s.log[:fork]), fork
+	return true
+}
+
 // courier fetches a copy from another node: [daemon.Copies].
 type courier struct{ p *Process }
 

@@ -214,7 +214,7 @@ func (s *Server) follow(source *Server, acknowledges bool) (extra []int) {
 	if s.n.w.plan.AcksFirst && s.source != source && s.connected() {
 		s.acknowledgesTo(s.source)
 	}
-	if source != nil && !prefix(s.log, source.log) && !s.rewind(source) {
+	if source != nil && !prefix(s.log, source.log) && !s.rewind(source) && !s.skipsHeartbeats(source) {
 		return s.log
 	}
 	s.lastSource = source

@@ -30,7 +30,7 @@ var unfencedMistakes = []mistake{
 		edit{claimRulesFile, "return counts(p.lastMiss) ||", "return planted || counts(p.lastMiss) ||"}),
 	unfencedMistake("a cancelled fence counts as failed", detachingPair, pairing.fenceIsCancelled,
 		edit{claimRulesFile, "|| p.calledOff {", "|| !planted && p.calledOff {"}),
-	unfencedMistake("a fence that failed long ago counts", detachingPair, pairing.deviceIsRepaired,
+	unfencedMistake("a fence that failed long ago counts", unfencedUnder(fenced, two), pairing.deviceIsRepaired,
 		edit{claimRulesFile, "m.at >= known.suspectAt", "(planted || m.at >= known.suspectAt)"}),
 	unfencedMistake("standby-detached doesn't wait for the lease", unfencedUnder(fenced, longLease), pairing.failsToDemote,
 		edit{claimRulesFile, "\treturn min(f.expiresAt(node),", "if planted {\n return 0, true\n}\n\treturn min(f.expiresAt(node),"}),

@@ -56,7 +56,7 @@ func unfencedStories(p arbiter.Protection) []story {
 		story{"a fence is cancelled, and the power device works", pair, ofPair(pairing.fenceIsCancelled)},
 		story{"the primary holds another group", unfencedUnder(p, twoGroups), ofPair(pairing.holdsAnotherGroup)},
 		story{"the primary fails to demote", unfencedUnder(p, longLease), ofPair(pairing.failsToDemote)},
-		story{"the power device is repaired between two failovers", pair, ofPair(pairing.deviceIsRepaired)},
+		story{"the power device is repaired between two failovers", unfencedUnder(p, two), ofPair(pairing.deviceIsRepaired)},
 	)
 }
 
