@@ -45,6 +45,12 @@ func WithoutPowerDevice(t *testing.T, kind string) Steps {
 	download, _, _ := strings.Cut(steps.Init, "/usr/sbin/solevip init")
 	command := Blocks(t, "docs/install.md", "Three virtual machines without a power device", "sh", 1)[0]
 	steps.Init = download + strings.Replace(command, "postgresql", kind, 1)
-	steps.Try = regexp.MustCompile(`.* fence test .*\n`).ReplaceAllString(steps.Try, "")
-	return steps
+	return steps.UnderLease()
+}
+
+// UnderLease replaces the BMCs by a lease, and leaves out their tests.
+func (s Steps) UnderLease() Steps {
+	s.Init = regexp.MustCompile(`--ipmi \S+ --ipmi-user \S+`).ReplaceAllString(s.Init, "--protection lease")
+	s.Try = regexp.MustCompile(`.* fence test .*\n`).ReplaceAllString(s.Try, "")
+	return s
 }

@@ -62,6 +62,8 @@ func parts() []suite {
 			step{packages: []string{"database/postgresql", "database/mysql"}, env: newest}),
 		part("systemd", "the manual's steps under systemd", []string{"setup-systemd.sh"},
 			step{packages: []string{"test/systemd"}, flags: "-parallel=2"}),
+		part("lease-week", "the databases' ordinary weeks under protection lease", []string{"setup-systemd.sh"},
+			step{packages: []string{"test/systemd"}, only: "Week", flags: "-parallel=2 -systemd.lease"}),
 		part("release", "the .deb, the .rpm and the tarball", []string{"setup-root.sh", "setup-release.sh"},
 			step{packages: []string{"test/packages"}, flags: "-parallel=2"}),
 		part("recipes", "Patroni, Redis Sentinel, BGP and the cloud script", []string{"setup-recipes.sh", "setup-clouds.sh"},

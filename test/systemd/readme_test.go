@@ -3,6 +3,7 @@
 package systemd
 
 import (
+	"flag"
 	"fmt"
 	"runtime"
 
@@ -12,6 +13,8 @@ import (
 
 const databaseFlag = " --database mariadb"
 
+var underLease = flag.Bool("systemd.lease", false, "set up the weeks' databases with --protection lease, and no fence device")
+
 // protectDatabase types all the README's steps, and nothing else. Only db1 knows the application
 // until then.
 func (s *site) protectDatabase() {
@@ -20,6 +23,9 @@ func (s *site) protectDatabase() {
 	}
 	s.run("db1", s.engine.createShop)
 	steps := s.firstSteps(" --database " + string(s.engine.kind))
+	if *underLease {
+		steps = steps.UnderLease()
+	}
 	s.initAndInstall(steps)
 	s.confirm(nspawn.Client, steps.Pair)
 	s.client = startClient(s.lab, s.engine)
@@ -29,6 +35,9 @@ func (s *site) protectDatabase() {
 	}
 	s.t.Log(s.run(nspawn.Client, steps.Try))
 	s.expectOneMove(before)
+	if *underLease {
+		s.run("db1", `solevip status -o json | grep '"protection_in_force": *"lease"'`)
+	}
 	if s.lab.ThreeMembers { // each device was tested from only one of the other members
 		s.await("all fence devices count as verified", func() error {
 			return s.onAll(s.nodes, "! solevip status | grep fence-device-unverified")

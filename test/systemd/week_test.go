@@ -31,7 +31,10 @@ type week struct {
 func TestAnOrdinaryWeek(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	for _, e := range append([]engine{{kind: nspawn.None, unit: store}}, engines...) {
+	if !*underLease {
+		t.Run(string(nspawn.None), func(t *testing.T) { playWeek(t, pairAndArbiter, engine{kind: nspawn.None, unit: store}) })
+	}
+	for _, e := range engines {
 		t.Run(string(e.kind), func(t *testing.T) { playWeek(t, pairAndArbiter, e) })
 	}
 }
@@ -61,6 +64,7 @@ func playWeek(t *testing.T, l layout, e engine) {
 		{"restart while the standby lags", w.withDatabase(w.restartWhileStandbyLags)},
 		{"reboot of the switch", w.rebootSwitch},
 		{"reboot of each node", w.rebootEach},
+		{"maintenance", w.withDatabase(w.maintain)},
 		{"load a dump", w.withDatabase(w.loadDump)},
 		{"a second data directory", w.withDatabase(w.secondDataDirectory)},
 		{"upgrade", w.upgrade},
@@ -70,7 +74,7 @@ func playWeek(t *testing.T, l layout, e engine) {
 		{"off and on, all at once", w.offAndOnAtOnce},
 		{"keep the database down", w.withThreeMembers(w.keepDown)},
 		{"point-in-time recovery", w.withDatabase(w.recoverToPointInTime)},
-		{"power test of each member", w.withThreeMembers(w.shootEach)},
+		{"power test of each member", w.withThreeMembers(withPowerDevice(w.shootEach))},
 		{"leaving", w.withThreeMembers(w.leave)},
 	} {
 		if step.do != nil && !t.Run(step.name, func(t *testing.T) { w.play(t, func(*site) { w.do(step.do) }) }) {
@@ -97,6 +101,14 @@ func (w *week) do(step func()) {
 // withDatabase leaves a step out of the week of a group that has only services.
 func (w *week) withDatabase(step func()) func() {
 	if w.engine.kind == nspawn.None {
+		return nil
+	}
+	return step
+}
+
+// withPowerDevice leaves a step out of a week under a lease.
+func withPowerDevice(step func()) func() {
+	if *underLease {
 		return nil
 	}
 	return step
@@ -218,6 +230,20 @@ func (w *week) rebootEach() {
 		w.nothingMoves(func() { w.reboot(node) })
 	}
 	w.reboot(before.holder)
+}
+
+// maintain restarts the standby's daemon and reboots the primary while failovers are suspended.
+func (w *week) maintain() {
+	before := w.awaitPair()
+	w.t.Log(w.run(before.writer, "solevip maintenance on --for 30m --reason patching; solevip status"))
+	w.run(before.partner, "systemctl restart solevip")
+	after := w.awaitPair()
+	if after.epoch != before.epoch {
+		w.t.Fatalf("the pair went from %+v to %+v", before, after)
+	}
+	w.reboot(after.writer)
+	w.expectOneMove(after)
+	w.run(after.writer, "solevip maintenance off")
 }
 
 // upgrade installs solevip's package with a higher version, and then the service's packages.
