@@ -127,7 +127,7 @@ func maintenanceProblem(snap *snapshot.Snapshot) api.Problem {
 		paused += ", no service is restarted"
 	}
 	return api.Problem{
-		Code: problem.Maintenance, What: fmt.Sprintf("maintenance mode was turned on by %s (%s): %s, and a group that needs fencing stays down if its node crashes", m.Entry.Operator, m.Entry.Reason, paused),
+		Code: problem.Maintenance, What: fmt.Sprintf("maintenance mode was turned on by %s (%s): %s, and a database or a group that needs fencing stays down if its node crashes", m.Entry.Operator, m.Entry.Reason, paused),
 		Remedy: "to end maintenance mode now", Command: problem.Solevip("maintenance", "off"),
 	}
 }
