@@ -30,7 +30,8 @@ func (w *week) workOnStandby() {
 			w.t.Errorf("commits became asynchronous during the %s: %t", work.name, async)
 		}
 		if log := w.journal(p.holder, since, "--unit=solevip"); !strings.Contains(log, "is being stopped") ||
-			strings.Contains(log, "has not acknowledged") || strings.Contains(log, "has stopped acknowledging") {
+			strings.Contains(log, "has not acknowledged") || strings.Contains(log, "has stopped acknowledging") ||
+			strings.Contains(log, "has disconnected; blocking replies") {
 			w.t.Errorf("the primary waited for the %s:\n%s", work.name, log)
 		}
 	}

@@ -242,8 +242,9 @@ func (w *week) maintain() {
 		w.t.Fatalf("the pair went from %+v to %+v", before, after)
 	}
 	w.reboot(after.writer)
+	w.awaitWrites()
+	w.run(after.partner, "solevip maintenance off") // only then do the others follow the new primary
 	w.expectOneMove(after)
-	w.run(after.writer, "solevip maintenance off")
 }
 
 // upgrade installs solevip's package with a higher version, and then the service's packages.
