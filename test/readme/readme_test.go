@@ -4,6 +4,8 @@ package readme
 
 import (
 	"bytes"
+	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -28,6 +30,33 @@ func documents(t *testing.T) map[string]string {
 	for _, name := range []string{"README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"} {
 		paths = append(paths, filepath.Join(root, name))
 	}
+	return read(t, paths)
+}
+
+// readmes are the README files of all folders, such as the protocol's notes beside the code.
+func readmes(t *testing.T) map[string]string {
+	t.Helper()
+	var paths []string
+	err := fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && (name == "bin" || name == "dist" || name != "." && name[0] == '.'):
+			return fs.SkipDir // build output and tools
+		case entry.Name() == "README.md":
+			paths = append(paths, filepath.Join(root, name))
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return read(t, paths)
+}
+
+// read returns the files' texts, by their paths in the repository.
+func read(t *testing.T, paths []string) map[string]string {
+	t.Helper()
 	out := map[string]string{}
 	for _, path := range paths {
 		b, err := os.ReadFile(path)
@@ -150,6 +179,7 @@ func TestMakeTargetsExist(t *testing.T) {
 func TestLinksLeadSomewhere(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^)#]*)#?([^)]*)\)`)
 	texts, anchors := documents(t), map[string][]string{}
+	maps.Copy(texts, readmes(t))
 	for name, text := range texts {
 		anchors[name] = headings(text)
 	}
