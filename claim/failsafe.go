@@ -11,7 +11,7 @@ import (
 
 // Failsafe renews a node's lease while its beats get no answer, by the promises of all its heirs.
 // A node has one. Call [Failsafe.Requests] at [Failsafe.Wake]. The heirs' side is in heir.go, and the
-// argument in docs/safety.md. The zero value is useless; see [NewFailsafe].
+// argument in README.md. The zero value is useless; see [NewFailsafe].
 type Failsafe struct {
 	self        arbiter.Boot
 	ttl, margin time.Duration
