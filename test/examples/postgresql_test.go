@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/need"
+	programs "github.com/solevip/solevip/test/postgres"
 	"github.com/solevip/solevip/test/tier"
 )
 
@@ -90,6 +91,7 @@ var base struct {
 func TestMain(m *testing.M) {
 	code := m.Run()
 	os.RemoveAll(base.dir)
+	programs.Remove()
 	os.Exit(code)
 }
 
