@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/solevip/solevip/database"
 	accounts "github.com/solevip/solevip/database/account"
@@ -26,6 +27,19 @@ type account struct {
 	conns     *connections
 	accounts  *accounts.Store
 	accepting sync.Mutex // one change of the account's rules and files at a time
+	derived   atomic.Pointer[verifier]
+}
+
+type verifier struct{ password, text string }
+
+// verifierOf caches the last result, because SCRAM is slow by design.
+func (a *account) verifierOf(password string) string {
+	v := a.derived.Load()
+	if v == nil || v.password != password {
+		v = &verifier{password, pgrole.Verifier(password)}
+		a.derived.Store(v)
+	}
+	return v.text
 }
 
 // hasOtherTLS reports whether a standby connects with other TLS parameters than the configured
@@ -119,7 +133,7 @@ func (a *account) compare(ctx context.Context, c *session) (is accounts.Standing
 		if !a.pg.data().HasPassword(password, a.pg.o.Port) {
 			todo = append(todo, func(ctx context.Context) error { return a.updatePassword(ctx, c, password) })
 		}
-		if want := pgrole.Verifier(password); is.Writer && r["verifier"] != "" && r["verifier"] != want {
+		if want := a.verifierOf(password); is.Writer && r["verifier"] != "" && r["verifier"] != want {
 			todo = append(todo, func(ctx context.Context) error { // the synchronous standby may need this to connect
 				return a.runUnlogged(ctx, "SET synchronous_commit = local", "ALTER ROLE "+pgrole.Name+" PASSWORD "+pgsql.Quote(want))
 			})

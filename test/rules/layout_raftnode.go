@@ -6,7 +6,6 @@ var raftnodeArea = area{
 		"raftnode":                   {may: []string{"raftnode/internal/...", "arbiter", "arbiter/feed", "cert", "arbiter/wire", "internal/cluster/rafttrace"}, why: adapter},
 		"raftnode/internal/paths":    {why: "it knows nothing of Raft"},
 		"raftnode/internal/proposal": {may: []string{"arbiter", "arbiter/wire", "internal/cluster/batch"}, why: "it knows nothing of Raft"},
-		"raftnode/internal/rawio":    {why: "it knows nothing of Raft"},
 		"raftnode/internal/reply":    {may: []string{"arbiter", "arbiter/wire", "raftnode/internal/proposal"}, why: "it knows nothing of Raft"},
 		"raftnode/internal/tenant":   {may: []string{"arbiter", "arbiter/wire", "internal/cluster/batch", "raftnode/internal/proposal", "raftnode/internal/reply"}, why: "it knows nothing of Raft"},
 
@@ -28,14 +27,14 @@ var raftnodeArea = area{
 		"raftnode/internal/replica":       {may: append(raftParts("disk", "hello", "lifecycle", "logging", "nodeconf", "raftconf", "reply"), "arbiter"), why: "it compares copies, and repairs none"},
 		"raftnode/internal/routing":       {why: "it sends nothing"},
 		"raftnode/internal/steering":      {may: append(raftParts("disk", "engine", "hello", "lifecycle", "logging", "mesh", "nodeconf", "raftconf", "routing"), "arbiter", "arbiter/wire"), why: "it chooses a leader, and leaves the hand-over to engine"},
-		"raftnode/internal/transport":     {may: append(raftParts("logging", "nodeconf", "paths", "proposal", "raftconf", "rawio", "tenant"), "arbiter", "arbiter/wire", "cert", "internal/network/limit", "internal/text/printable"), why: "it doesn't read what follows a greeting"},
+		"raftnode/internal/transport":     {may: append(raftParts("logging", "nodeconf", "paths", "proposal", "raftconf", "tenant"), "internal/network/rawio", "arbiter", "arbiter/wire", "cert", "internal/network/limit", "internal/text/printable"), why: "it doesn't read what follows a greeting"},
 	},
 	modules: []foreign{
 		{"github.com/hashicorp/raft", append(raftParts("commit", "disk", "election", "engine", "fsm", "hello", "lifecycle", "logging", "membership", "mesh", "raftconf", "raftrpc", "replica", "steering", "transport"), "raftnode"), "Raft's types stop at raftnode"},
 		{"github.com/hashicorp/raft-boltdb", raftParts("disk"), "Raft's types stop at raftnode"},
 		{"github.com/hashicorp/go-hclog", raftParts("logging", "raftrpc"), "Raft's types stop at raftnode"},
 		{"go.etcd.io/bbolt", raftParts("disk"), "the log's store stops at raftnode"},
-		{"golang.org/x/sys/unix", append(raftParts("rawio", "transport"), "raftnode"), "system calls are the adapters', and the clock is daemon's"},
+		{"golang.org/x/sys/unix", append(raftParts("transport"), "raftnode"), "system calls are the adapters', and the clock is daemon's"},
 	},
 }
 

@@ -10,14 +10,17 @@ import (
 	"time"
 
 	"github.com/go-sql-driver/mysql"
+
+	"github.com/solevip/solevip/internal/network/rawio"
 )
 
 // link is one connection to a server.
 type link struct {
-	conn *sql.Conn
-	db   *sql.DB // of this connection alone
-	id   int64   // of its session
-	hard bool    // it leads to another server, and its login was slow or was refused at first
+	socket net.Conn // to the local server; the driver can't check it, because it is wrapped
+	conn   *sql.Conn
+	db     *sql.DB // of this connection alone
+	id     int64   // of its session
+	hard   bool    // it leads to another server, and its login was slow or was refused at first
 
 	lane      *lane // that used it last
 	idleSince time.Time
@@ -52,15 +55,19 @@ func (h *Host) connect(ctx context.Context, c *mysql.Config) (*link, error) {
 func (h *Host) connectHere(ctx context.Context) (l *link, socket net.Conn, err error) {
 	c := mysql.NewConfig()
 	c.User, c.Passwd, c.Net, c.Addr = h.o.User, h.o.Password, "unix", h.o.Socket
+	var wrapped net.Conn
 	c.DialFunc = func(ctx context.Context, network, address string) (_ net.Conn, err error) {
 		if socket, err = new(net.Dialer).DialContext(ctx, network, address); err != nil {
 			err = cmp.Or(h.verify(h.inData()), err)
 		} else if err = h.meet(socket); err != nil {
 			socket.Close()
 		}
-		return socket, err
+		wrapped = rawio.Wrap(socket)
+		return wrapped, err
 	}
-	l, err = h.connect(ctx, c)
+	if l, err = h.connect(ctx, c); err == nil {
+		l.socket = wrapped
+	}
 	return l, socket, h.login.record(err)
 }
 
@@ -82,7 +89,7 @@ func (h *Host) logIn(ctx context.Context, widen bool) (l *link, err error) {
 
 // alive reports whether the server hasn't closed the connection. Nothing is sent.
 func (l *link) alive() bool {
-	return l.conn.Raw(func(c any) error { return c.(driver.SessionResetter).ResetSession(context.Background()) }) == nil
+	return !rawio.Broken(l.socket) && l.conn.Raw(func(c any) error { return c.(driver.SessionResetter).ResetSession(context.Background()) }) == nil
 }
 
 func (l *link) close() {

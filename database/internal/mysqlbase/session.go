@@ -147,17 +147,17 @@ func read(ctx context.Context, from *sql.Conn, query string, args ...any) ([]map
 		return nil, err
 	}
 	var out []map[string]string
+	names, values, into := make([]string, len(columns)), make([]sql.NullString, len(columns)), make([]any, len(columns))
+	for i := range values {
+		names[i], into[i] = strings.ToLower(columns[i]), &values[i]
+	}
 	for rows.Next() {
-		values, into := make([]sql.NullString, len(columns)), make([]any, len(columns))
-		for i := range values {
-			into[i] = &values[i]
-		}
 		if err := rows.Scan(into...); err != nil {
 			return nil, err
 		}
-		row := map[string]string{}
-		for i, name := range columns {
-			row[strings.ToLower(name)] = values[i].String
+		row := make(map[string]string, len(names))
+		for i, name := range names {
+			row[name] = values[i].String
 		}
 		withholdErrors(row)
 		out = append(out, row)

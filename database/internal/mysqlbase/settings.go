@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/setup"
@@ -25,6 +26,18 @@ var uncompared = regexp.MustCompile(`^(` +
 	`\w*(slave|replica)_(start|updates|net_timeout|exec_mode|skip_\w+)|sync_(binlog|relay_log)|innodb_flush_log_at_trx_commit|binlog_error_action|` +
 	// Commands, and values that follow from others.
 	`innodb_(\w+_(now|abort)|monitor_\w+)|(character_set|collation)_(client|connection|database|results|system))$`)
+
+// uncomparedNames caches the matches by name, because a server has hundreds of variables.
+var uncomparedNames sync.Map
+
+func isUncompared(name string) bool {
+	matches, known := uncomparedNames.Load(name)
+	if !known {
+		matches = uncompared.MatchString(name)
+		uncomparedNames.Store(name, matches)
+	}
+	return matches.(bool)
+}
 
 // untracked matches the variables that a server reports as defaults even if an option has set them.
 var untracked = regexp.MustCompile(`^((character_set|collation|lc)_\w+|\w+_storage_engine|time_zone|(tx|transaction)_isolation|autocommit|slave_parallel_mode|binlog_expire_logs_seconds)$`)
@@ -87,7 +100,7 @@ func (h *Host) Settings(ctx context.Context, explicitQuery, tlsQuestion string) 
 	newerName := strings.NewReplacer("slave", "replica", "master", "source", "tx_", "transaction_") // some variables have two names
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		newer := newerName.Replace(name)
-		if _, has := values[newer]; has && newer != name || uncompared.MatchString(name) {
+		if _, has := values[newer]; has && newer != name || isUncompared(name) {
 			continue
 		}
 		next, isSet := explicit[name]

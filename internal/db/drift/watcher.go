@@ -9,10 +9,12 @@ import (
 )
 
 const (
-	askEvery  = 4 * time.Second
+	// Listing all settings is the most expensive query of an idle node.
+	askEvery  = 10 * time.Second
+	askSoon   = 4 * time.Second // after a failure
 	askWithin = 3 * time.Second
 	// keepFor is how long an answer counts. A server that restarts keeps its warnings meanwhile.
-	keepFor = 30 * time.Second
+	keepFor = 40 * time.Second
 )
 
 // Watcher asks the servers of a group for their settings, in the background.
@@ -39,9 +41,12 @@ func (w *Watcher) Run(ctx context.Context) {
 	for _, node := range append([]string{w.Self}, w.Peers...) {
 		all.Go(func() {
 			for ctx.Err() == nil {
-				w.refresh(ctx, node)
+				pause := askEvery
+				if !w.refresh(ctx, node) {
+					pause = askSoon
+				}
 				select {
-				case <-time.After(askEvery):
+				case <-time.After(pause):
 				case <-ctx.Done():
 				}
 			}
@@ -50,12 +55,12 @@ func (w *Watcher) Run(ctx context.Context) {
 	all.Wait()
 }
 
-func (w *Watcher) refresh(ctx context.Context, node string) {
+func (w *Watcher) refresh(ctx context.Context, node string) (answered bool) {
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
 	settings, err := w.Ask(ctx, node)
 	if err != nil {
-		return
+		return false
 	}
 	fresh := answer{time.Now(), settings}
 	w.mu.Lock()
@@ -64,6 +69,7 @@ func (w *Watcher) refresh(ctx context.Context, node string) {
 		w.answers = map[string]answer{}
 	}
 	w.answers[node] = fresh
+	return true
 }
 
 // Problems are the warnings that follow from the latest answers. It never waits for a server.

@@ -11,10 +11,10 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/internal/network/rawio"
 	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/proposal"
 	"github.com/solevip/solevip/raftnode/internal/raftconf"
-	"github.com/solevip/solevip/raftnode/internal/rawio"
 )
 
 // DialOnce opens a request stream to a peer without a running node, and without a ledger.

@@ -23,11 +23,11 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/internal/network/rawio"
 	"github.com/solevip/solevip/raftnode/internal/logging"
 	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/paths"
 	"github.com/solevip/solevip/raftnode/internal/proposal"
-	"github.com/solevip/solevip/raftnode/internal/rawio"
 	"github.com/solevip/solevip/raftnode/internal/tenant"
 )
 

@@ -18,6 +18,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 	"github.com/solevip/solevip/internal/db/locate"
+	"github.com/solevip/solevip/internal/network/rawio"
 )
 
 // parameters are set in all of solevip's sessions, and override the server's configuration.
@@ -67,7 +68,7 @@ func (e Endpoint) dial(ctx context.Context, _, path string) (net.Conn, error) {
 			conn.Close()
 		}
 	}
-	return conn, err
+	return rawio.Wrap(conn), err
 }
 
 // Verify fails if a postmaster has another data directory, socket or port.

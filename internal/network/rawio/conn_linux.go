@@ -19,18 +19,30 @@ type conn struct {
 	raw syscall.RawConn
 }
 
-// Wrap returns a connection that behaves like c, with the same errors. Anything but a TCP connection
+// Wrap returns a connection that behaves like c, with the same errors. Anything but a socket
 // is returned as it is.
 func Wrap(c net.Conn) net.Conn {
-	tcp, is := c.(*net.TCPConn)
+	socket, is := c.(syscall.Conn)
 	if !is {
 		return c
 	}
-	raw, err := tcp.SyscallConn()
+	raw, err := socket.SyscallConn()
 	if err != nil {
 		return c
 	}
 	return &conn{c, raw}
+}
+
+// Broken reports whether a wrapped connection on which no data is expected was closed, or has
+// received data. It never waits, and is false for a connection that is not wrapped.
+func Broken(c net.Conn) bool {
+	wrapped, is := c.(*conn)
+	if !is {
+		return false
+	}
+	var errno unix.Errno
+	err := wrapped.raw.Control(func(fd uintptr) { _, errno = call(unix.SYS_READ, fd, make([]byte, 1)) })
+	return err != nil || errno != unix.EAGAIN
 }
 
 // Read implements net.Conn.
@@ -86,5 +98,5 @@ func (c *conn) errorOf(op string, wait error, errno unix.Errno) error {
 	if wait != nil || errno == 0 {
 		return wait
 	}
-	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: os.NewSyscallError(op, errno)}
+	return &net.OpError{Op: op, Net: c.LocalAddr().Network(), Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: os.NewSyscallError(op, errno)}
 }

@@ -1,4 +1,4 @@
-// Package rawio reads and writes a TCP connection without notifying Go's scheduler.
+// Package rawio reads and writes a TCP or unix socket without notifying Go's scheduler.
 //
 // An ordinary system call wakes the runtime's monitor thread, which then polls every 20 µs until
 // the process is idle again. On a node that mostly sleeps, that costs more than a heartbeat itself.
