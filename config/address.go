@@ -15,7 +15,7 @@ type Address struct {
 	// Interface has a name for each member of the group.
 	Interface map[string]string `mapstructure:"interface" computed:"the instance's interface" short:"*" entry:"NODE" hint:"write interface: eth1, or {db1: eth1, db2: ens4} where the nodes differ"`
 	// TrackInterface makes it a fault when that interface is down; see [Config.TrackedLinks].
-	TrackInterface bool `mapstructure:"track_interface" computed:"the instance's"`
+	TrackInterface bool `mapstructure:"track_interface" computed:"the instance's setting"`
 	// Label names an IPv4 address for ifconfig and similar tools.
 	Label string `mapstructure:"label"`
 	Scope string `mapstructure:"scope" default:"global" oneof:"global site link host"`

@@ -118,8 +118,8 @@ type Forwarding struct {
 type RealServer struct {
 	Address           Endpoint      `mapstructure:"address" required:"true" hint:"write address: 10.0.0.11, or with a port"`
 	Weight            int           `mapstructure:"weight" default:"1" range:"0-2147483647"`
-	Forwarding        *Forwarding   `mapstructure:"forwarding" short:"method" computed:"the virtual server's"`
-	Inhibit           bool          `mapstructure:"inhibit_on_failure" computed:"the virtual server's"`
+	Forwarding        *Forwarding   `mapstructure:"forwarding" short:"method" computed:"the virtual server's setting"`
+	Inhibit           bool          `mapstructure:"inhibit_on_failure" computed:"the virtual server's setting"`
 	MaxConnections    int           `mapstructure:"max_connections" computed:"no limit" range:"1-2147483647"`
 	ResumeConnections int           `mapstructure:"resume_connections" computed:"3/4 of max_connections" range:"1-2147483647"`
 	OnUp              *ScriptCheck  `mapstructure:"on_up" short:"path"`
@@ -130,7 +130,7 @@ type RealServer struct {
 // SorryServer answers while a virtual server has no quorum.
 type SorryServer struct {
 	Address    Endpoint    `mapstructure:"address" required:"true" hint:"write address: 10.0.0.19, or with a port"`
-	Forwarding *Forwarding `mapstructure:"forwarding" short:"method" computed:"the virtual server's"`
+	Forwarding *Forwarding `mapstructure:"forwarding" short:"method" computed:"the virtual server's setting"`
 	Inhibit    bool        `mapstructure:"inhibit" default:"false"`
 }
 

@@ -39,15 +39,15 @@ type Database struct {
 	// ReplicationTLS may be nil. Members then use TLS if the other server offers it, and verify
 	// nothing.
 	ReplicationTLS *ReplicationTLS `mapstructure:"replication_tls" short:"mode" hint:"write replication_tls: {mode: verify-full, ca_file: /etc/ssl/db-ca.crt}"`
-	Port           uint16          `mapstructure:"port" computed:"the server's; with control 3306, or 5432 for postgresql" range:"1-65535"`
+	Port           uint16          `mapstructure:"port" computed:"detected (with control: 3306 or 5432)" range:"1-65535"`
 	PortOmitted    bool            `mapstructure:"-"`                                                                  // Port is only the default of the kind
 	NodePort       uint16          `mapstructure:"node_port" range:"1024-65535" json:"-" hint:"write node_port: 5000"` // copied to [Group.NodePort]
-	Socket         string          `mapstructure:"socket" file:"true" computed:"the server's"`
-	Data           string          `mapstructure:"data" file:"true" computed:"the server's"`
-	Unit           string          `mapstructure:"unit" computed:"mariadb.service; mysql.service or mysqld.service; for postgresql the server's, such as postgresql@15-main"`
+	Socket         string          `mapstructure:"socket" file:"true" computed:"detected"`
+	Data           string          `mapstructure:"data" file:"true" computed:"detected"`
+	Unit           string          `mapstructure:"unit" computed:"detected"`
 	Control        string          `mapstructure:"control" file:"true"`
 	RebuildCommand RebuildCommand  `mapstructure:"rebuild_command" short:"path"`
-	Username       string          `mapstructure:"username" computed:"root; for postgresql who owns the data"`
+	Username       string          `mapstructure:"username" computed:"root (PostgreSQL: the data directory's owner)"`
 	PasswordFile   string          `mapstructure:"password_file"`
 	PasswordEnv    string          `mapstructure:"password_env"`
 	Password       Secret          `mapstructure:"-"`
@@ -65,7 +65,7 @@ func (b *Database) complete() {
 type RebuildCommand struct {
 	Path string   `mapstructure:"path" file:"true" required:"true" hint:"write the program's absolute path"`
 	Args []string `mapstructure:"args" hint:"write args: [...]"`
-	User string   `mapstructure:"user" computed:"who owns the data"`
+	User string   `mapstructure:"user" computed:"the data directory's owner"`
 }
 
 // ReplicationTLS says how a member verifies another member's server, and which certificate it

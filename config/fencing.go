@@ -16,7 +16,7 @@ type Fencing struct {
 	// Levels are tried in order until every device of one has proved the node off.
 	Levels [][]Device `mapstructure:"levels" required:"true" hint:"write levels: [[{ipmi: {...}}]]: a list of levels, each a list of devices"`
 	// Timeout is the budget of one attempt over all levels.
-	Timeout time.Duration `mapstructure:"timeout" computed:"enough for every level at its slowest" range:"1s-1h"`
+	Timeout time.Duration `mapstructure:"timeout" computed:"long enough to try every level" range:"1s-1h"`
 	// VerifyTimeout is how long a level has, after its last command, to prove the node off or on.
 	VerifyTimeout time.Duration `mapstructure:"verify_timeout" computed:"1m, or less to fit timeout" range:"500ms-10m"`
 	// VerifyPause is the least time between the two readings that prove a node off.

@@ -35,7 +35,7 @@ type Agent struct {
 	Variables map[string]Secret `mapstructure:"-"`
 	// Timeout limits one run. If the file sets none, a run that switches power gets the time that
 	// the agent asks for.
-	Timeout     time.Duration `mapstructure:"timeout" computed:"30s, or as long as the agent itself waits for the power" range:"1s-10m"`
+	Timeout     time.Duration `mapstructure:"timeout" computed:"30s, or the agent's own timeout if longer" range:"1s-10m"`
 	ReadTimeout time.Duration `mapstructure:"-"` // of a run that only reads the power
 }
 

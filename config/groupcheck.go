@@ -18,7 +18,7 @@ import (
 // Check is a health check of a group; exactly one of its kinds is set.
 type Check struct {
 	// Name is for people, in the log and the status.
-	Name       string           `mapstructure:"name" computed:"the kind, and what it looks at"`
+	Name       string           `mapstructure:"name" computed:"the check's kind and target"`
 	Script     *ScriptCheck     `mapstructure:"script"`
 	TCP        *TCPCheck        `mapstructure:"tcp"`
 	HTTP       *HTTPCheck       `mapstructure:"http"`

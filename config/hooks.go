@@ -22,7 +22,7 @@ type Hooks struct {
 type Hook struct {
 	Path    string        `mapstructure:"path" file:"true" required:"true" hint:"write the program's absolute path"`
 	Args    []string      `mapstructure:"args" hint:"write args: [...]"`
-	Timeout time.Duration `mapstructure:"timeout" computed:"30s; for demote under lease: ttl - renewal interval - margin" range:"10ms-1h"`
+	Timeout time.Duration `mapstructure:"timeout" computed:"30s (demote in a lease group: the slack)" range:"10ms-1h"`
 }
 
 // IsZero reports whether there is no hook.

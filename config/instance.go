@@ -15,7 +15,7 @@ import (
 // Instance is one virtual router: addresses on an interface, and the adverts that go with them.
 type Instance struct {
 	// Name is for notifications, and must be unique in the group.
-	Name string `mapstructure:"name" computed:"the group's name; in a group of several with -1, -2 ..." hint:"write a short name, such as VI_1"`
+	Name string `mapstructure:"name" computed:"GROUP (several instances: GROUP-1, GROUP-2, ...)" hint:"write a short name, such as VI_1"`
 	// Interface has a name for each member of the group.
 	Interface map[string]string `mapstructure:"interface" required:"true" short:"*" entry:"NODE" hint:"write interface: eth0, or {db1: eth0, db2: ens3} where the nodes differ"`
 	// TrackInterface makes it a fault when the interface is down, as an interface check would.
@@ -56,10 +56,10 @@ type Instance struct {
 	UnicastTTL    uint8            `mapstructure:"unicast_ttl" default:"255" range:"1-255"`
 	UnicastMinTTL map[string]uint8 `mapstructure:"unicast_min_ttl" computed:"255" short:"*" range:"1-255" entry:"NODE" hint:"write unicast_min_ttl: 254, or {db1: 254, db2: 255} where the nodes differ"`
 	// MulticastGroup is where adverts go without Unicast.
-	MulticastGroup netip.Addr `mapstructure:"multicast_group" computed:"224.0.0.18, or ff02::12"`
+	MulticastGroup netip.Addr `mapstructure:"multicast_group" computed:"224.0.0.18 (IPv6: ff02::12)"`
 	// Source has the source address of multicast adverts, for members that do not use the
 	// interface's first address.
-	Source map[string]netip.Addr `mapstructure:"source" computed:"the interface's first address, over IPv6 its link-local one" entry:"NODE" hint:"write source: {db1: 10.0.0.5, db2: 10.0.0.6}"`
+	Source map[string]netip.Addr `mapstructure:"source" computed:"the interface's first address (IPv6: link-local)" entry:"NODE" hint:"write source: {db1: 10.0.0.5, db2: 10.0.0.6}"`
 	// LinkLocalFirst applies RFC 9568 section 5.2.9 to sent and received IPv6 adverts.
 	LinkLocalFirst bool `mapstructure:"link_local_first" default:"true"`
 	// Checksum is the dialect of version 3 over IPv4 that is sent; both are understood.

@@ -12,9 +12,9 @@ import (
 // IPVS holds the kernel's settings that apply to all virtual servers.
 type IPVS struct {
 	Sync          *IPVSSync     `mapstructure:"sync" hint:"write sync: {interface: eth0, id: 50}"`
-	TCPTimeout    time.Duration `mapstructure:"tcp_timeout" computed:"the kernel's" range:"1s-576h"`
-	TCPFinTimeout time.Duration `mapstructure:"tcp_fin_timeout" computed:"the kernel's" range:"1s-576h"`
-	UDPTimeout    time.Duration `mapstructure:"udp_timeout" computed:"the kernel's" range:"1s-576h"`
+	TCPTimeout    time.Duration `mapstructure:"tcp_timeout" computed:"the kernel's setting" range:"1s-576h"`
+	TCPFinTimeout time.Duration `mapstructure:"tcp_fin_timeout" computed:"the kernel's setting" range:"1s-576h"`
+	UDPTimeout    time.Duration `mapstructure:"udp_timeout" computed:"the kernel's setting" range:"1s-576h"`
 }
 
 // IPVSSync makes the kernel copy the holder's connections to the other members.

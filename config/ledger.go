@@ -19,7 +19,7 @@ type Ledger struct {
 	// Margin is how long before a lease's deadline its addresses are down.
 	Margin time.Duration `mapstructure:"margin" computed:"50ms + ttl/60" range:"25ms-10s"`
 	// Failsafe lets a holder go on without the ledger while all its heirs promise not to take over.
-	Failsafe bool `mapstructure:"failsafe" computed:"true where it can work"`
+	Failsafe bool `mapstructure:"failsafe" computed:"true if possible"`
 	// Arbiters are the addresses of the nodes that keep the ledger with backend remote. Validation
 	// adds the default port.
 	Arbiters []string `mapstructure:"arbiters" hint:"list the address of every arbiter: arbiters: [10.0.9.1, 10.0.9.2, 10.0.9.3]"`

@@ -23,7 +23,7 @@ type Notify struct {
 	Mail       *NotifyMail       `mapstructure:"mail"`
 	Webhook    *NotifyWebhook    `mapstructure:"webhook" short:"url"`
 	// Groups selects events by group. Empty selects all, including events that concern no group.
-	Groups []string `mapstructure:"groups" computed:"every group, and what is about none" hint:"write groups: [mysql]"`
+	Groups []string `mapstructure:"groups" computed:"no filter" hint:"write groups: [mysql]"`
 	// Nodes selects the nodes that send. Empty selects all.
 	Nodes []string `mapstructure:"nodes" computed:"every node" hint:"write nodes: [db1]"`
 	// Events selects the kinds of events. Empty selects all.
@@ -61,7 +61,7 @@ func (n Notify) runsProgram(group string) bool {
 type NotifyScript struct {
 	Path    string        `mapstructure:"path" file:"true" required:"true" hint:"write the program's absolute path"`
 	Args    []string      `mapstructure:"args" hint:"write args: [...]"`
-	User    string        `mapstructure:"user" computed:"the daemon's"`
+	User    string        `mapstructure:"user" computed:"the daemon's user"`
 	Timeout time.Duration `mapstructure:"timeout" default:"30s" range:"100ms-1h"`
 }
 
@@ -74,9 +74,9 @@ type NotifyKeepalived struct {
 	Notify Program `mapstructure:"notify" short:"path"` // for every state
 	// As says whether the Notify script receives the state of an instance or of a group. If it is
 	// empty, that depends on the group.
-	As      string        `mapstructure:"as" computed:"group if the group has several instances, else instance" oneof:"instance group"`
+	As      string        `mapstructure:"as" computed:"instance (several instances: group)" oneof:"instance group"`
 	Name    string        `mapstructure:"name" computed:"the instance's name, or the group's"`
-	User    string        `mapstructure:"user" computed:"the daemon's"`
+	User    string        `mapstructure:"user" computed:"the daemon's user"`
 	Timeout time.Duration `mapstructure:"timeout" default:"30s" range:"0s-1h"` // 0 is no limit
 }
 
@@ -103,7 +103,7 @@ type NotifyFIFO struct {
 	Format string `mapstructure:"format" default:"json" oneof:"json keepalived"`
 	// Reader is an optional program that reads the pipe.
 	Reader Program `mapstructure:"reader" short:"path"`
-	User   string  `mapstructure:"user" computed:"the daemon's"`
+	User   string  `mapstructure:"user" computed:"the daemon's user"`
 }
 
 // NotifyMail sends mail by SMTP.

@@ -71,7 +71,7 @@ func (kinds checkKinds) resolve(rs *resolver, path string, build func() error) {
 type ScriptCheck struct {
 	Path string   `mapstructure:"path" file:"true" required:"true" hint:"write the program's absolute path"`
 	Args []string `mapstructure:"args" hint:"write args: [...]"`
-	User string   `mapstructure:"user" computed:"the daemon's"`
+	User string   `mapstructure:"user" computed:"the daemon's user"`
 }
 
 func (s *ScriptCheck) validate(rep *report.Report, path string) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-const keyTableHeader = "| key | value | default | meaning |\n|---|---|---|---|\n"
+const keyTableHeader = "| Key | Type | Default | Description |\n|---|---|---|---|\n"
 
 // documentedKeys expands the reference's tables to full paths. These are their conventions:
 //

@@ -14,7 +14,7 @@ type Route struct {
 	Via    netip.Addr   `mapstructure:"via"`
 	Source netip.Addr   `mapstructure:"source"`
 	// Interface has a name for each member of the group.
-	Interface map[string]string `mapstructure:"interface" computed:"the one that leads to via; without via the instance's" short:"*" entry:"NODE"`
+	Interface map[string]string `mapstructure:"interface" computed:"the interface that reaches via, else the instance's" short:"*" entry:"NODE"`
 	Table     uint32            `mapstructure:"table" default:"254" range:"1-2147483647"`
 	Metric    uint32            `mapstructure:"metric" default:"0" range:"0-2147483647"`
 	Type      string            `mapstructure:"type" default:"unicast" oneof:"unicast blackhole unreachable prohibit"`
@@ -28,7 +28,7 @@ type Route struct {
 type NextHop struct {
 	Via netip.Addr `mapstructure:"via" required:"true" hint:"write the address of the next hop"`
 	// Interface has a name for each member of the group.
-	Interface map[string]string `mapstructure:"interface" computed:"the one that leads to via" short:"*" entry:"NODE"`
+	Interface map[string]string `mapstructure:"interface" computed:"the interface that reaches via" short:"*" entry:"NODE"`
 	Weight    int               `mapstructure:"weight" default:"1" range:"1-256"`
 }
 

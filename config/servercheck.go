@@ -18,7 +18,7 @@ import (
 // ServerCheck is a health check of a real server; exactly one of its kinds is set. Unlike a [Check]
 // it needs no address, so that one can serve for all real servers.
 type ServerCheck struct {
-	Name   string        `mapstructure:"name" computed:"the kind"`
+	Name   string        `mapstructure:"name" computed:"the check's kind"`
 	TCP    *struct{}     `mapstructure:"tcp" hint:"write tcp: {}"`
 	HTTP   *ServerHTTP   `mapstructure:"http" short:"uri" hint:"write http: /health"`
 	TLS    *ServerTLS    `mapstructure:"tls" hint:"write tls: {server_name: www.example.net}"`
@@ -210,7 +210,7 @@ func (c *ServerDNS) validate(rep *report.Report, path string) {
 // ServerUDP sends a datagram. Send and Expect are hex digits.
 type ServerUDP struct {
 	Send      string `mapstructure:"send" plain:"true"`
-	Reply     bool   `mapstructure:"reply" computed:"true with expect or a length"`
+	Reply     bool   `mapstructure:"reply" computed:"true if expect or a length is set"`
 	Expect    string `mapstructure:"expect" plain:"true"`
 	MinLength int    `mapstructure:"min_length" range:"1-65535"`
 	MaxLength int    `mapstructure:"max_length" range:"1-65535"`
@@ -238,7 +238,7 @@ func (u *ServerUDP) validate(rep *report.Report, p string) {
 type ServerScript struct {
 	Path       string   `mapstructure:"path" file:"true" required:"true" hint:"write the program's absolute path"`
 	Args       []string `mapstructure:"args" hint:"write args: [...]"`
-	User       string   `mapstructure:"user" computed:"the daemon's"`
+	User       string   `mapstructure:"user" computed:"the daemon's user"`
 	SetsWeight bool     `mapstructure:"sets_weight" default:"false"`
 }
 

@@ -25,9 +25,9 @@ type Service struct {
 	StopTimeout  time.Duration `mapstructure:"stop_timeout" computed:"90s, or the unit's or agent's own" range:"100ms-2h"`
 	// LookTimeout limits one look at the item's state.
 	LookTimeout time.Duration `mapstructure:"-"`
-	Interval    time.Duration `mapstructure:"interval" computed:"2s; for an agent 10s" range:"100ms-1h"`
+	Interval    time.Duration `mapstructure:"interval" computed:"2s (agent: 10s)" range:"100ms-1h"`
 	// Restarts is how often the holder restarts the item within ten minutes before it hands over.
-	Restarts int `mapstructure:"restarts" computed:"2; for a mount 0" range:"0-100"`
+	Restarts int `mapstructure:"restarts" computed:"2 (mount: 0)" range:"0-100"`
 
 	// These say that the file sets no time-out for a unit; see [service.Timing].
 	ExtendStart, ExtendStop bool `mapstructure:"-"`

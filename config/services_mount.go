@@ -13,7 +13,7 @@ import (
 type Mount struct {
 	Device  string `mapstructure:"device" required:"true" hint:"write a name that is the same on every member, such as /dev/san/files or UUID=..."`
 	Path    string `mapstructure:"path" file:"true" required:"true" hint:"write the mount point, such as /srv/files"`
-	Type    string `mapstructure:"type" computed:"what mount detects"`
+	Type    string `mapstructure:"type" computed:"detected"`
 	Options string `mapstructure:"options" hint:"write them as one text: options: \"noatime,nodev\""`
 }
 

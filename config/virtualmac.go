@@ -12,9 +12,9 @@ import (
 // true in the file selects the defaults.
 type VirtualMAC struct {
 	Enabled bool   `mapstructure:"enabled" default:"true"`
-	Name    string `mapstructure:"name" computed:"vrrp.VRID, over IPv6 vrrp6.VRID"`
+	Name    string `mapstructure:"name" computed:"vrrp.VRID (IPv6: vrrp6.VRID)"`
 	// Adverts selects the source MAC address of adverts while the group is up.
-	Adverts string `mapstructure:"adverts" computed:"virtual, with unicast: true base" oneof:"virtual base"`
+	Adverts string `mapstructure:"adverts" computed:"virtual (unicast: base)" oneof:"virtual base"`
 }
 
 // The values of VirtualMAC.Adverts.

@@ -12,7 +12,7 @@ import (
 type Watchdog struct {
 	Device string `mapstructure:"device" required:"true" hint:"write device: /dev/watchdog"`
 	// Timeout is how long the watchdog waits to be fed before it resets the node, in whole seconds.
-	Timeout time.Duration `mapstructure:"timeout" computed:"the whole seconds in ttl / 2" range:"1s-30s"`
+	Timeout time.Duration `mapstructure:"timeout" computed:"ttl/2, rounded down to seconds" range:"1s-30s"`
 }
 
 // NodeWatchdog is the watchdog of one node. After validation exactly the members with a watchdog
