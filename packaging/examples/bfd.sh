@@ -1,10 +1,11 @@
 #!/bin/sh
-# Health check that is good while BIRD has a BFD session up with a neighbour. It takes the place of
-# keepalived's track_bfd; see docs/keepalived.md.
+# Health check that passes while BIRD's BFD session with a neighbour is up. It replaces keepalived's
+# track_bfd; see docs/keepalived.md.
 #
 #   checks: [{script: {path: /etc/solevip/bfd.sh, args: [192.0.2.254]}, interval: 200ms, timeout: 2s, fall: 1}]
 #
-# Run as: bfd.sh NEIGHBOUR [OPTION OF BIRDC...]. Write the address as "birdc show bfd sessions" does.
+# Usage: bfd.sh NEIGHBOUR [BIRDC-OPTION...]
+# Write the neighbour's address as "birdc show bfd sessions" prints it.
 set -eu
 neighbour=${1:?usage: bfd.sh NEIGHBOUR [OPTION OF BIRDC...]}
 shift

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Promote hook that has a cloud send a group's IPv4 addresses to this node, and health check that
-# finds out whether it still does. See docs/clouds.md.
+# Promote hook that moves a group's IPv4 addresses to this node through a cloud's API. As a health
+# check, it verifies that they are still here. See docs/clouds.md.
 #
 #   hooks: {promote: {path: /etc/solevip/cloud.sh, args: [aws, db1=eni-0a1, db2=eni-0b2], timeout: 2m}}
 #
@@ -9,20 +9,20 @@
 #   STAGE
 #   promote    moves the addresses here: all of them, or none
 #   compare    exits with 0 if they are here, with 3 if not, and with 1 if that is unknown
-#   check      is compare for a health check: unknown is good, and so is no answer within 20 s
+#   check      like compare, but also passes if the API fails or doesn't respond within 20 s
 #
 #   KIND       moves                            TARGET
 #   aws        a secondary private address      the id of the network interface
-#   aws-eip    an Elastic IP address            the same, and +PRIVATE for each address
+#   aws-eip    an Elastic IP address            the interface's id, and +PRIVATE for each address
 #   aws-route  the routes to an address         the id of the network interface
 #   azure      a secondary IP configuration     RESOURCE_GROUP/NIC
 #   gcp        an alias IP address of nic0      ZONE/INSTANCE
 #   openstack  a floating IP address            the id of the port, and +PRIVATE for each address
 #   hetzner    a floating IP address            the name or id of the server
 #
-# Without an ADDRESS it moves all of the group's. It needs no help from the former holder, and may
-# be run again at any time. Settings and credentials for the provider's command are read from
-# cloud.env beside this file, as lines of NAME=VALUE in the shell's syntax.
+# Without an ADDRESS, promote moves all of the group's addresses. It works even if the previous
+# holder is down, and is safe to repeat. Put credentials and settings for the provider's command
+# into cloud.env beside this file, as NAME=VALUE lines in shell syntax.
 #
 # Each kind has two functions. They run as conditions, where set -e has no effect, and return 1 with
 # $reason if another attempt may work.
@@ -49,8 +49,8 @@ call() {
 	return 1
 }
 
-# pick CONDITION FIELDS [OPTION...] prints from $rows with awk. In both, "ours" says that the row is
-# one of $addresses.
+# pick CONDITION FIELDS [OPTION...] prints from $rows with awk. CONDITION and FIELDS can use the
+# variable "ours", which is true if the row belongs to one of $addresses.
 pick() {
 	condition=$1 fields=$2
 	shift 2
@@ -74,8 +74,8 @@ absent() {
 	done
 }
 
-# all_known fails with the given words for an address without a row. That is no proof of anything:
-# the credentials of another account give the same answer.
+# all_known fails with the given message if an address has no row. A missing row doesn't prove that
+# the address has moved, because another account's credentials give the same result.
 all_known() {
 	for a in $addresses; do
 		[ -n "$(of "$a" '$1')" ] || refuse "$a $*"
@@ -91,8 +91,8 @@ note_origins() {
 	done
 }
 
-# AWS, OpenStack and Hetzner move an address in one step, so a refusal leaves it where it is. AWS
-# may answer a read with an older state, so no write is left out there because of a read.
+# AWS, OpenStack and Hetzner move an address in one step, so a refused move changes nothing. Reads
+# from AWS can be stale, so the script writes even if the address already seems to be here.
 
 ec2() { call aws ec2 "$@" --output text; }
 
@@ -101,8 +101,8 @@ permitted() {
 	ec2 "$@" --dry-run 2>/dev/null || case $reason in *UnauthorizedOperation*) refuse "$reason" ;; esac
 }
 
-# each_write FUNCTION gives it each row of $addresses, and a command to write with. Several writes
-# are all tried as dry runs first.
+# each_write FUNCTION calls FUNCTION with each row of $addresses, and the command to write with. If
+# there are several writes, it first makes a dry run of each.
 each_write() {
 	writes=$(pick ours '$1 "," $4')
 	if [ "$(echo "$writes" | wc -l)" -gt 1 ] && [ -z "$origins" ] && [ -z "$returning" ]; then
@@ -143,10 +143,10 @@ associate() {
 	"$1" associate-address --allocation-id "$3" --network-interface-id "$target" ${private:+--private-ip-address "$private"} --allow-reassociation
 }
 
-# A private address has one Elastic IP address, and AWS silently drops the one before.
+# A private address can have only one Elastic IP, and AWS silently replaces the previous one.
 move_aws_eip() {
 	own= primary=
-	if read_aws "$target"; then # this takes a permission that a plain setup can do without
+	if read_aws "$target"; then # a simple setup may lack the permission for this read
 		own=$(pick 1 '$1') primary=$(pick '$4 == "True"' '$1')
 	fi
 	read_aws_eip || return
@@ -161,7 +161,7 @@ move_aws_eip() {
 	each_write associate
 }
 
-# has_private ADDRESS TEXT refuses an address that is no word of the text.
+# has_private ADDRESS TEXT fails unless ADDRESS is one of the words in TEXT.
 has_private() { echo "$2" | grep -qwF "$1" || refuse "$target has no private address $1"; }
 
 # occupied ADDRESS RIVAL
@@ -234,15 +234,15 @@ move_hetzner() {
 	done
 }
 
-# Azure and Google give an address only to a machine if no other has it, and a write replaces a
-# machine's whole list. So each write follows a read of that machine at once. Their read_KIND also
-# sets $subnet, and they have three more functions, which work from $rows:
+# Azure and Google assign an address only if no other machine has it. A write replaces a machine's
+# whole list of addresses, so the script reads the list just before each write. For these kinds,
+# read_KIND also sets $subnet, and three more functions work from $rows:
 #
 #   rewrite_KIND          writes $target's list as it is
 #   remove_KIND TARGET    removes $addresses
 #   add_KIND ADDRESS...   adds them to $target
 
-# move_between_lists LIMIT is the move of both. A machine may have so many rows.
+# move_between_lists LIMIT moves addresses on Azure and Google. LIMIT is a machine's maximum rows.
 move_between_lists() {
 	"read_$kind" "$target" || return
 	wanted=$(absent) own_subnet=$subnet
@@ -277,8 +277,9 @@ ip_config() {
 }
 
 # The details are: primary or secondary, name, subnet, application security groups. Releases of az
-# spell the address differently. A configuration whose creation failed stays in the list, so promote
-# doesn't count it as here. The check does: any failed update of the NIC may leave that state.
+# spell the address field differently. promote ignores a failed IP configuration, because it may
+# never have been created. The check accepts one, because any failed NIC update can leave that
+# state.
 read_azure() {
 	[ -n "$logged_in" ] || call az account show 2>/dev/null || call az login --identity || return
 	logged_in=yes
@@ -337,8 +338,8 @@ remove_gcp() {
 	set_aliases "$1" $(pick '$4 == "secondary" && !ours' '$5')
 }
 
-# An address stays in the range that it came from. Another node's write may come as long after its
-# read as this write takes.
+# An address stays in its original range. The duration of this write is used as an estimate of how
+# long another node needs between its read and its write.
 add_gcp() {
 	list=$(pick '$4 == "secondary"' '$5')
 	for address; do
@@ -464,7 +465,7 @@ done
 [ -n "$addresses" ] || [ "${SOLEVIP_ADDRESSES+$stage}" != promote ] || exit 0 # a group without any
 [ -n "$addresses" ] || fail "list the group's addresses as the last arguments"
 
-# A bad check takes the group from this node, which an API that is down or slow must not cause.
+# A failed check moves the group, so the check must pass when the API is down or slow.
 if [ "$stage" = check ]; then
 	timeout --signal KILL 20 /bin/sh "$0" compare "$@" && exit
 	[ $? != 3 ] || exit 1
@@ -472,7 +473,7 @@ if [ "$stage" = check ]; then
 	exit 0
 fi
 
-: "${HOME:=$(getent passwd "$(id -u)" | cut -d: -f6)}" # hooks get none, and the commands keep their logins there
+: "${HOME:=$(getent passwd "$(id -u)" | cut -d: -f6)}" # hooks get no HOME, where the commands keep their logins
 export HOME
 read_settings "$(dirname "$0")/cloud.env"
 if [ "$stage" = compare ]; then

@@ -2,7 +2,7 @@
 """usage: fence-proxmox.py HOST[,HOST...] VMID TOKEN_FILE CA_FILE off|on|status
 
 Fence script for a virtual machine of Proxmox VE. It needs only Python 3; see docs/fencing.md.
-Exit status 0 means done, or on. 2 means off, and 1 unknown.
+Exit status 0 means success. For status, 0 means on, 2 means off, and 1 means unknown.
 """
 import http.client
 import json

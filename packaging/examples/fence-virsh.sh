@@ -3,15 +3,17 @@
 #
 #   fencing: {db1: {levels: [[{script: {path: /etc/solevip/fence-virsh.sh, args: [hypervisor1, db1-domain]}}]]}}
 #
-# Run as: fence-virsh.sh HOST DOMAIN off|on|status. Exit code 0: done (status: on); 2 from status: off; anything
-# else: unknown. "destroy" pulls the plug; a shutdown that the guest may refuse proves nothing. A guest that was
-# saved counts as on, and "off" discards what was saved of it. One that moved to another host is unknown here. What
-# somebody saved to a file with "virsh save" isn't seen: never restore it.
+# Usage: fence-virsh.sh HOST DOMAIN off|on|status
+# Exit status 0 means success. For status, 0 means on, 2 means off, and anything else unknown.
+#
+# "off" runs "virsh destroy", because a guest could ignore a shutdown. A guest with a managed save
+# image counts as on, and "off" discards the image. A guest that has migrated counts as unknown. The
+# script can't see files from "virsh save", so never restore a guest from such a file.
 set -eu
-[ $# = 3 ] || { echo "usage: fence-virsh.sh HOST DOMAIN off|on|status" >&2; exit 1; } # not 2, with which a shell ends by itself
+[ $# = 3 ] || { echo "usage: fence-virsh.sh HOST DOMAIN off|on|status" >&2; exit 1; } # not 2, which would mean off
 host=$1 domain=$2 action=$3
 
-# Without LC_ALL virsh answers in the language that ssh brings along.
+# Without LC_ALL, virsh would answer in the locale that ssh forwards.
 virsh() { ssh -o BatchMode=yes -o ConnectTimeout=3 "$host" env LC_ALL=C virsh --connect qemu:///system "$@"; }
 
 case $action in
@@ -30,7 +32,7 @@ status)
 		exit 1
 		;;
 	"shut off ("*)
-		# A saved guest goes on where it was, with its addresses up; libvirt-guests starts it when the host boots.
+		# A saved guest resumes with its VIPs up, and libvirt-guests resumes it when the host boots.
 		saved=$(virsh dominfo "$domain" | sed -n 's/^Managed save: *//p')
 		case $saved in no) exit 2 ;; yes) exit 0 ;; *) exit 1 ;; esac
 		;;

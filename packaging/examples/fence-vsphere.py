@@ -2,7 +2,7 @@
 """usage: fence-vsphere.py VCENTER VM_NAME USER PASSWORD_FILE CA_FILE off|on|status
 
 Fence script for a virtual machine of VMware vSphere. It needs only Python 3; see docs/fencing.md.
-Exit status 0 means done, or on. 2 means off, and 1 unknown.
+Exit status 0 means success. For status, 0 means on, 2 means off, and 1 means unknown.
 It uses the SOAP API, which reports whether vCenter is in contact with the machine.
 """
 import contextlib

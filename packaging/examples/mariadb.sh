@@ -4,30 +4,33 @@
 #
 # Promote and demote hook for a pair of MariaDB servers (10.6 or later) behind a solevip group.
 #
-# What it does NOT promise: nothing records which server is complete. When the primary crashes, what the replica had not received yet is lost,
-# though clients were told that it is committed. Semi-synchronous replication narrows this down to the time in which the primary goes on alone,
-# after rpl_semi_sync_master_timeout. A crashed primary may come back with rows that the new one lacks: copy it anew before you rely on it.
+# Nothing records which server has all commits. When the primary crashes, acknowledged commits that
+# the replica has not received are lost. With semi-synchronous replication, this affects only
+# commits made after rpl_semi_sync_master_timeout has expired. A crashed primary may return with
+# rows that the new primary lacks, so rebuild it before you rely on it.
 #
 #   hooks:
 #     promote: {path: /etc/solevip/mariadb.sh, args: [--defaults-extra-file=/etc/solevip/hook.cnf], timeout: 60s}
 #     demote: {path: /etc/solevip/mariadb.sh, args: [--defaults-extra-file=/etc/solevip/hook.cnf], timeout: 40s}
-#   checks:   # notices a link that is cut while the primary lives, which a crash would hide, and a restarted server that has the address and is read-only
+#   checks:   # detects broken replication, and a read-only server that has the VIP
 #     - name: replica
 #       script: {path: /etc/solevip/mariadb.sh, args: [check, --defaults-extra-file=/etc/solevip/hook.cnf]}
 #       interval: 5s
 #       timeout: 40s
 #
-# What follows the stage goes to the client, which must use the server's own socket. In my.cnf of both servers, beside server_id and log_bin:
+# Arguments after the stage are passed to the client, which must connect through the local socket.
+# Add these settings to my.cnf on both servers, beside server_id and log_bin:
 #
 #   read_only = ON                                  # a server that starts is never writable by itself
 #   log_slave_updates = ON
 #   gtid_strict_mode = ON
 #   slave_net_timeout = 10                          # seconds, after which a silent link counts as cut
-#   rpl_semi_sync_slave_enabled = ON                # the hook switches the master's side on and off: leave it out here
+#   rpl_semi_sync_slave_enabled = ON                # omit rpl_semi_sync_master_enabled, which the hook sets
 #   rpl_semi_sync_master_wait_point = AFTER_SYNC
 #
-# Each replicates from the other, with master_use_gtid = slave_pos, master_heartbeat_period = 1, master_connect_retry = 5. Clients have neither SUPER
-# nor READ_ONLY ADMIN. The hook's user, on both:
+# Let each server replicate from the other, with master_use_gtid = slave_pos,
+# master_heartbeat_period = 1 and master_connect_retry = 5. Clients must not have SUPER or READ_ONLY
+# ADMIN. Give the hook's user these privileges on both servers:
 #
 #   GRANT CONNECTION ADMIN, PROCESS, READ_ONLY ADMIN, REPLICATION MASTER ADMIN, REPLICATION SLAVE ADMIN, SLAVE MONITOR ON *.* TO solevip@localhost;
 #   GRANT ALL ON solevip.* TO solevip@localhost;
@@ -36,14 +39,15 @@ set -eu
 stage=${1:?usage: mariadb.sh promote|demote|check [client options]}
 shift
 solevip=${SOLEVIP:-solevip}    # with --run-dir, if yours is not /run/solevip
-patience=${PATIENCE:-10}       # seconds for a server to answer; more than the ttl, as a dead primary seems to live for so long
+patience=${PATIENCE:-10}       # seconds to wait for a server; keep it above the ttl
 node=${SOLEVIP_NODE:-$(printf '%s' "$*" | cksum | cut -d' ' -f1)} # called by hand: one name for each server
 files=${SOLEVIP_HOOK_FILES:-/run/solevip}/$SOLEVIP_GROUP.$node
 mkdir -p "${files%/*}" || true
 
 now() { read -r up _ </proc/uptime && echo "${up%.*}"; }
 
-# ask STATEMENTS OPTIONS: ends within 16 s, and with the hook (--foreground). What waits for a lock gives up, also in the server.
+# ask STATEMENTS OPTIONS runs SQL for at most 16 s. With --foreground, the client dies with the
+# hook. Lock waits also time out in the server.
 ask() {
 	query=$1
 	shift
@@ -51,8 +55,9 @@ ask() {
 }
 sql() { ask "$@" --skip-column-names; }
 
-# look OPTIONS: reads the server's state. field NAME is a line of it; last_epoch, mine and complete are about
-# the server that took writes last, as far as this one's data say: is it this one, or is at least its last word here?
+# look OPTIONS reads the server's state, and field NAME prints one value of it. Three values
+# describe the last primary recorded in this server's data. last_epoch is its epoch, mine is true if
+# it is this server, and complete is true if this server has its final write.
 look() {
 	[ -n "${known-}" ] ||
 		known=$(sql "SELECT 1 FROM information_schema.tables WHERE table_schema = 'solevip' AND table_name = 'writer'" "$@") || return
@@ -67,14 +72,15 @@ look() {
 }
 field() { printf '%s\n' "$state" | sed -n "s/^ *$1: //p"; }
 
-# tables, and mark CLOSED: SQL that keeps in the data who took writes last, and whether that server is closed again.
+# tables and mark CLOSED are SQL that records the last primary, and whether it has been demoted.
 tables="CREATE DATABASE IF NOT EXISTS solevip;
         CREATE TABLE IF NOT EXISTS solevip.epoch (name VARCHAR(64) PRIMARY KEY, epoch BIGINT UNSIGNED NOT NULL);
         CREATE TABLE IF NOT EXISTS solevip.writer (name VARCHAR(64) PRIMARY KEY, epoch BIGINT UNSIGNED NOT NULL,
                                                    server BIGINT UNSIGNED NOT NULL, closed TINYINT NOT NULL)"
 mark() { echo "SET @me = @@server_id; REPLACE INTO solevip.writer VALUES ('$SOLEVIP_GROUP', $SOLEVIP_EPOCH, @me, $1)"; }
 
-# accepted: has a person accepted a loss? For an hour only, or a forgotten file would accept one months later.
+# accepted reports whether an operator has accepted data loss. The file expires after an hour, so
+# that a forgotten one can't allow a later loss.
 accepted() { [ -n "$(find "$files.accept-loss" -mmin -60 2>/dev/null)" ]; }
 
 refuse() {
@@ -83,15 +89,17 @@ refuse() {
 	exit 1
 }
 
-# was_connected WHY: refuses when the check has noted that the primary lived on after the receiver had lost it.
+# was_connected WHY refuses if the check saw the primary running after replication had broken.
 was_connected() {
 	read -r connected alive 2>/dev/null <"$files.seen" || connected=0 alive=0
 	[ $((alive - connected)) -le "$patience" ] || refuse "the primary lived $((alive - connected)) s longer than the link to it: ${1:-no answer}"
 }
 
-# received: has this server got all that it can get? 1: not yet. Refuses where something may be missing.
+# received returns 0 when nothing more can be received, and 1 until then. It refuses the promotion
+# if commits may be missing.
 received() {
-	# The epoch grows by one with each holder. With none between, this server wrote last, or has the last word of the server that did.
+	# Each holder raises the epoch by one. If there was no holder in between, this server was the last
+	# primary, or has that primary's final write.
 	last_epoch=$(field last_epoch)
 	if [ "${last_epoch:-0}" -ge $((since - 1)) ] && [ "$(field complete)" = 1 ]; then
 		return 0
@@ -105,7 +113,7 @@ received() {
 		was_connected "its end was not noticed yet"
 		;;
 	*" Yes "*)
-		# The former primary is up, and closed. It sends heartbeats when it has nothing else to send.
+		# The previous primary is up and read-only. Its heartbeats show that it has sent everything.
 		if [ "$(field beat)" != 1.000 ]; then
 			! applied "$@" || sql "STOP SLAVE; CHANGE MASTER TO master_heartbeat_period = 1; START SLAVE" "$@"
 			return 1
@@ -117,12 +125,12 @@ received() {
 		[ "$beats" -ge $((first + 2)) ]
 		;;
 	*" Connecting "[02]*"econnect"*" after a failed master event read")
-		# It was connected, then the primary was gone.
+		# Replication was connected until the primary disappeared.
 		was_connected "$why"
 		case $evidence in
 		power-off-verified | watchdog-assumed | operator-attested) return 0 ;;
 		esac
-		# Its server may be up again, and the receiver in a pause. Once nothing is left to apply, have it try at once.
+		# The primary may be back while the receiver waits to retry. Reconnect once all is applied.
 		applied "$@" || return 1
 		lost=yes
 		sql "STOP SLAVE IO_THREAD; START SLAVE IO_THREAD" "$@"
@@ -133,13 +141,13 @@ received() {
 		yes*'(111 "'* | yes*'error: 104 "'*) return 0 ;; # the machine answers that no server listens there
 		esac
 		[ $waited -gt "$patience" ] || return 1
-		# After a release the machine is up, so a link that is dead was cut.
+		# A node that released the group is still up, so the link must have failed.
 		if [ "$lost" != yes ] || [ "$evidence" = released ]; then
 			refuse "the receiver is not connected: ${why:-no answer}"
 		fi
 		;;
 	*" Preparing "*)
-		# It has logged in, and not asked for the log yet.
+		# The receiver has logged in, but not yet requested the log.
 		[ $waited -gt "$patience" ] || return 1
 		refuse "the receiver is not connected: ${why:-no answer}"
 		;;
@@ -147,7 +155,8 @@ received() {
 	esac
 }
 
-# applied: is all applied that was received? Positions say so; a thread that "has read all" may have handed it to others that still work.
+# applied reports whether all received transactions are applied. It compares positions, because
+# workers may still be busy when the SQL thread "has read all".
 applied() {
 	[ -n "$(field Slave_SQL_Running)" ] || return 0
 	reached="MASTER_GTID_WAIT('$(field Gtid_IO_Pos)', 1)"
@@ -157,7 +166,8 @@ applied() {
 	refuse "the replica's applier does not run: $(field Last_SQL_Error)"
 }
 
-# runs [PID]: does this server process run; without an id, any? (A dead one that nobody waited for has no command line.)
+# runs [PID] reports whether that server process is running, or any server if PID is omitted. A
+# zombie has no command line, so it doesn't count.
 runs() {
 	for process in /proc/${1:-[0-9]*}; do
 		if grep -qsxE 'mariadbd|mysqld' "$process/comm" && grep -qs . "$process/cmdline"; then
@@ -167,7 +177,8 @@ runs() {
 	return 1
 }
 
-# cut_off: ends the clients' connections, but none whose commit waits for the replica: ended, it would stay on this server alone.
+# cut_off kills the clients' connections. It spares commits that wait for the replica, because a
+# killed commit would exist only on this server.
 cut_off() {
 	clients=$(sql "SELECT CONCAT('KILL ', id, ';') FROM information_schema.processlist
 	               WHERE user NOT IN ('system user', 'event_scheduler') AND command NOT LIKE 'Binlog Dump%' AND id <> CONNECTION_ID()
@@ -177,14 +188,15 @@ cut_off() {
 
 case $stage in
 promote)
-	# A failed attempt uses up an epoch, and its own release hides why the former primary is harmless. Attempts in a row count as one.
+	# Treat consecutive attempts as one. Each failed attempt uses up an epoch, and its release replaces
+	# the evidence about the previous primary.
 	since=$SOLEVIP_EPOCH evidence=${SOLEVIP_EVIDENCE-}
 	read -r first last why 2>/dev/null <"$files.tries" || last=
 	case $last in
 	"$SOLEVIP_EPOCH" | $((SOLEVIP_EPOCH - 1))) since=$first evidence=$why ;;
 	esac
 	echo "$since $SOLEVIP_EPOCH $evidence" >"$files.tries" || true
-	# A machine that boots starts its server meanwhile. The hook's time-out is the limit.
+	# After a boot, the server may still be starting. Wait until the hook times out.
 	until sql "SELECT 1" "$@" >/dev/null 2>&1; do
 		sleep 0.1
 	done
@@ -194,7 +206,7 @@ promote)
 	fi
 	# While the master's side of semi-sync is on, the applier and this hook wait for an answer that never comes.
 	[ "$(field waits)" = 0 ] || sql "SET GLOBAL rpl_semi_sync_master_enabled = OFF" "$@"
-	# The former primary was proved harmless before this hook ran. If it is up, it still sends what it has: go on receiving until that is all.
+	# The previous primary no longer takes writes. If it is up, receive the rest of its log.
 	began=$(now) first=0 lost=
 	until { accepted || received "$@"; } && applied "$@"; do
 		sleep 0.05
@@ -202,7 +214,7 @@ promote)
 			sleep 0.1
 		done
 	done
-	# The epoch is the fencing token: data that has seen a later one must not be opened by this one.
+	# The epoch is the fencing token: refuse to promote data that has seen a later epoch.
 	seen=$(sql "$tables; SELECT COALESCE(MAX(epoch), 0) FROM solevip.epoch WHERE name = '$SOLEVIP_GROUP'" "$@")
 	if [ "$seen" -gt "$SOLEVIP_EPOCH" ]; then
 		echo "the data has seen epoch $seen of $SOLEVIP_GROUP, and this is $SOLEVIP_EPOCH" >&2
@@ -216,7 +228,8 @@ promote)
 	: >"$files.open" || true
 	;;
 demote)
-	# Idempotent. To set read_only waits for writes that are under way: they get a moment, then their clients are cut off.
+	# This stage is idempotent. Going read-only waits for running writes, so their clients are
+	# disconnected after a moment.
 	rm -f "$files.open"
 	began=$(now) open=
 	until answer=$(sql "SELECT IF(@@global.read_only, '', 'took writes'); SET GLOBAL read_only = ON" "$@" 2>&1); do
@@ -226,7 +239,7 @@ demote)
 		*"ERROR 2002 "*"(2"* | *"ERROR 2003 "*"(111"*) runs "$(cat "$files.pid" 2>/dev/null)" || exit 0 ;; # nor any process
 		esac
 		if [ "$(now)" -gt $((began + patience)) ]; then
-			# It doesn't answer, or a commit waits for a replica that is gone. Rather no server than one that takes writes.
+			# The server hangs, or a commit waits for a lost replica. Kill the server to stop its writes.
 			if ! pid=$(cat "$files.pid" 2>/dev/null) || ! runs "$pid"; then
 				echo "the server can't be demoted, and its process is not known: $answer" >&2
 				exit 1
@@ -241,7 +254,7 @@ demote)
 		cut_off "$@" 2>/dev/null || sleep 0.1
 	done
 	cut_off "$@"
-	# No commit waits any more, so nobody is told by this that something is safe.
+	# No commit is waiting any more, so turning semi-sync off acknowledges nothing.
 	sql "SET GLOBAL rpl_semi_sync_master_enabled = OFF" "$@"
 	case $open$answer in
 	yes* | *"took writes"*)
@@ -252,7 +265,7 @@ demote)
 	[ "$(sql "START SLAVE; SELECT @@global.read_only" "$@" --force 2>/dev/null)" = 1 ]
 	;;
 check)
-	# What may be wrong on both nodes at once is never bad here: nobody would have the address.
+	# Never fail for a fault that both nodes could have at once, or the VIP would go down.
 	look "$@" || exit 0 # whether the server answers is for another check
 	if [ "$(field closed)" = 0 ]; then
 		rm -f "$files.seen" # the primary receives nothing

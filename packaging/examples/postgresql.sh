@@ -2,20 +2,20 @@
 # DEPRECATED: write "database: postgresql" in the group instead; see docs/databases.md.
 # This hook still works, but a failover with it can lose committed transactions.
 #
-# Promote and demote hook for PostgreSQL 12 or later behind a solevip group. Runs as root, works as
-# the server's user.
+# Promote and demote hook for PostgreSQL 12 or later. It starts as root, and runs PostgreSQL's
+# programs as the server's user.
 #
-# WHAT IT DOES NOT PROMISE. Nothing records which server is complete:
-# - When a primary dies, the writes that its standby had not received yet are lost.
-# - A planned move loses nothing if the standby is connected: the old primary ends when the standby
-#   has everything. If it is not connected, its writes since then are missing.
-# - The check notices a standby that does not follow a primary that answers (no slot, wrong
-#   password): a fault in "solevip status", and promote refuses. But when the link to the primary is
-#   cut, that looks like a dead primary: watch pg_stat_replication, too.
-# - A former primary does not follow the new one if it has writes that the new one never got. Its log
-#   says "forked off". It needs pg_rewind, or a new copy; until then promote refuses it.
-# - The same can happen to a server that was stopped just after it opened, because its promote hook
-#   had run out of time. Only the check notices that.
+# LIMITS. Nothing records which server has all commits:
+# - When the primary dies, writes that the standby has not received are lost.
+# - A switchover loses nothing if the standby is connected. Otherwise it loses all writes since the
+#   standby disconnected.
+# - If the primary is reachable but the standby doesn't replicate (no slot, wrong password), the
+#   check fails and promote refuses. A broken link looks like a dead primary, though, so also
+#   monitor pg_stat_replication.
+# - A previous primary can't rejoin if it has writes that the new primary lacks. Its log then says
+#   "forked off". promote refuses that server until you run pg_rewind or rebuild it.
+# - A server can also diverge if its promote hook timed out just as it became writable. Only the
+#   check detects that case.
 #
 #   hooks:
 #     promote: {path: /etc/solevip/postgresql.sh, timeout: 60s}
@@ -28,19 +28,19 @@
 #   [Service]
 #   ExecStartPre=+/etc/solevip/postgresql.sh start
 #
-# With it a server always starts as a standby, and only promote opens it: so move the group before
-# you restart a primary. Without it, promote leaves standby.signal with the primary, as earlier
-# versions did, and warns in the system's log: a fenced machine still comes back as a standby, but
-# a primary becomes read-only when any of its processes crashes.
+# With the drop-in, a server always starts as a standby, so switch over before you restart a
+# primary. Without it, promote logs a warning and leaves standby.signal on the primary. A fenced
+# machine then still returns as a standby, but the primary becomes read-only whenever one of its
+# processes crashes.
 #
-# Each member follows whoever has the address: primary_conninfo = 'host=10.0.0.100 user=replicator
-# ...', with wal_log_hints = on for pg_rewind.
+# Let each member replicate from the VIP: primary_conninfo = 'host=10.0.0.100 user=replicator ...'.
+# Set wal_log_hints = on for pg_rewind.
 #
-# Safe to call twice; exit code 0 only when the server is what the stage says. The time-outs above
-# are the limit: a hook that is killed has done no harm.
+# The hook is safe to repeat, and safe to kill at its timeout. It exits with 0 only when the server
+# has the requested role.
 set -eu
 
-# As Debian has them; edit them here. A second cluster needs a copy of this file.
+# These defaults are Debian's. Edit them here, and use a copy of this file for a second cluster.
 PGDATA=${PGDATA:-/var/lib/postgresql/15/main}
 PGBIN=${PGBIN:-/usr/lib/postgresql/15/bin}
 PGUSER=${PGUSER:-postgres}
@@ -48,10 +48,10 @@ PGUSER=${PGUSER:-postgres}
 START=${START:-systemctl --no-block restart postgresql@15-main}
 GROUP_FILE=${GROUP_FILE:-/run/solevip/groups/${SOLEVIP_GROUP:-}.json}
 
-# The server looks for this file when it starts, and when it recovers from a crash of one of its
-# processes. Missing: a primary. Empty: a standby. With text: a standby that may open at any moment.
+# The server reads this file at startup and after a crash of one of its processes. The file is
+# missing on a primary, and empty on a standby. This hook writes text into it before a promotion.
 signal=$PGDATA/standby.signal
-# Has a line for each time that the check saw the server not follow a living primary.
+# The check adds a line here each time the primary is up but this server isn't replicating.
 missed=$PGDATA/solevip.missed
 
 as() { (cd / && exec setpriv --reuid="$PGUSER" --regid="$(id -g "$PGUSER")" --init-groups "$@"); }
@@ -68,8 +68,8 @@ client() {
 ask() { client timeout --foreground 5 "$PGBIN/psql" -wXAtqd postgres -c "$1" 2>/dev/null; }
 recovers() { ask 'SELECT pg_is_in_recovery()'; }
 
-# The server's processes: they work in its data directory. (After a power cut its pid file may name
-# somebody else's.)
+# Finds the server's processes by their working directory, because the pid file can be stale after a
+# power cut.
 processes() {
 	for process in /proc/[0-9]*; do
 		[ "$process/cwd" -ef "$PGDATA" ] || continue
@@ -79,36 +79,36 @@ processes() {
 	done 2>/dev/null
 }
 
-# Makes the next start one as a standby that nobody asked to open.
+# Makes the server start as a standby next time, with no promotion pending.
 standby() {
 	as truncate -s 0 "$signal"
 	as sync "$signal" "$PGDATA"
 }
 
-# Reports whether each start is one as a standby. If it isn't systemd that starts the server, let
-# that run "postgresql.sh start" before, and write "true" here.
+# Reports whether the server always starts as a standby. Without systemd, let your start script run
+# "postgresql.sh start" first, and replace this function's body with "true".
 guarded() {
 	systemctl show -p ExecStartPre "${START##* }" 2>/dev/null | grep -qF "/${0##*/} start ;"
 }
 
-# Where the server is while it applies what it received; nothing when it has applied all.
+# Prints the replay position while there is a backlog, and nothing once all WAL is replayed.
 applying() {
 	ask "SELECT pg_last_wal_replay_lsn()
 		WHERE pg_last_wal_replay_lsn() IS DISTINCT FROM pg_last_wal_receive_lsn()
 		AND current_setting('recovery_min_apply_delay') = '0'"
 }
 
-# Reports whether there was a later primary of whose log this server has nothing.
+# Reports whether there is a newer timeline from which this server has no WAL.
 forked() {
 	latest=$(ls "$PGDATA/pg_wal/" | sed -n 's/\.history$//p' | sort | tail -n 1)
 	[ -n "$latest" ] && ! ls "$PGDATA/pg_wal/" | grep -q "^$latest................\$"
 }
 
-# Reports whether the server did not follow a living primary for half a minute.
+# Reports whether this server failed to replicate from a running primary for half a minute.
 incomplete() { [ "$(cat "$missed" 2>/dev/null | wc -l)" -ge 6 ]; }
 
-# Reports whether a server answers where this one looks for its primary. Everybody may read a
-# program's arguments, so they don't get the password.
+# Reports whether the primary's address responds. The password is left out, because any user can
+# read a program's arguments.
 primary_answers() {
 	where=$(ask 'SHOW primary_conninfo' | grep -oE '\b(host|hostaddr|port) *= *[^ ]+') &&
 		as "$PGBIN/pg_isready" -q -t 2 -d "$where"
@@ -119,7 +119,7 @@ start)
 	[ -n "$(processes)" ] || standby
 	;;
 promote)
-	# A machine that boots starts its server meanwhile.
+	# After a boot, the server may still be starting.
 	until state=$(recovers); do
 		sleep 0.1
 	done
@@ -127,16 +127,16 @@ promote)
 		! incomplete || fail "this standby is missing transactions of the last primary; to accept their loss: rm $missed"
 		! forked || fail "a later primary has other writes: use pg_rewind, or make a new copy;" \
 			"to accept the loss of its writes: pg_ctl promote"
-		# As long as it only applies what it received, the next attempt can go on from there. If it
-		# stands still, it is at the end, or a report is in its way.
+		# Wait for replay before promoting, so that a timeout loses no progress. If replay stops
+		# advancing, it has either finished or is blocked by a query.
 		last=
 		while at=$(applying) && [ -n "$at" ] && [ "$at" != "$last" ]; do
 			echo "the standby is still replaying WAL, and is at $at"
 			last=$at
 			sleep 0.5
 		done
-		# A promotion can't be taken back: the server opens when it is ready, even if nobody waits
-		# for it any more. So the note comes first, and demote stops the server.
+		# A promotion can't be cancelled, and completes even if this hook is killed. Record it first, so
+		# that demote knows to stop the server.
 		echo "asked to open" | as tee -a "$signal" >/dev/null
 		as "$PGBIN/pg_ctl" -D "$PGDATA" promote -w -t 3600 >/dev/null
 	fi
@@ -149,8 +149,8 @@ promote)
 	fi
 	;;
 demote)
-	# Only a standby that nobody asked to open may run on. Any other server is stopped, whatever it
-	# says of itself at this moment.
+	# Only a standby with no pending promotion may keep running. Stop any other server, even if it
+	# still reports that it is in recovery.
 	if [ -e "$signal" ] && [ ! -s "$signal" ] && [ ! -e "$PGDATA/promote" ] && [ "$(recovers)" = t ]; then
 		exit 0
 	fi
@@ -171,12 +171,12 @@ demote)
 	$START || echo "demoted, but not started as a standby" >&2
 	;;
 check)
-	# A promotion may end during the question, so this is read before it. If the daemon could not
-	# replace its file, as the disk is full, the file is old.
+	# Read the group's file before the query, because a promotion may finish meanwhile. The file can be
+	# stale if the daemon's disk is full.
 	[ ! -e "$GROUP_FILE.new" ] || GROUP_FILE=/dev/null
 	up=$(grep -s '"up": true' "$GROUP_FILE") || true
 	state=$(recovers) || {
-		# One whose clients have all connections refuses at once, and is healthy. 124: it hangs.
+		# A server with no free connections refuses at once, and is healthy. Status 124 means a hang.
 		[ $? != 124 ] && client "$PGBIN/pg_isready" -q -t 2 || fail "the server is not responding"
 		exit 0
 	}

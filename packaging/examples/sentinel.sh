@@ -1,7 +1,7 @@
 #!/bin/sh
-# Health check that is good on the Redis master that most Sentinels name; see docs/recipes.md.
-# Redis's own word is not enough, and neither is that of the Sentinel beside it: after a cut or a
-# reboot, both still name the former master.
+# Health check that passes on the Redis master that a majority of Sentinels name; see
+# docs/recipes.md. Asking only the local Redis or Sentinel is not enough, because both still name
+# the previous master after a network partition or a reboot.
 #
 # Run as: sentinel.sh MASTER-NAME SENTINEL...
 #
@@ -9,8 +9,9 @@
 # Sentinels must know Redis by an IP address of its machine. Redis's password, if it has one, is in
 # redis.pass beside this script. The Sentinels have the same password, or none.
 #
-# Exit status: 0 on the master; 10 on a healthy replica, which must listen on 127.0.0.1 at the
-# master's port; else 1. Give the check "follows: Sentinel", so that 10 is not reported as a fault.
+# The exit status is 0 on the master, 10 on a healthy replica, and 1 otherwise. A replica must
+# listen on 127.0.0.1 at the master's port. Give the check "follows: Sentinel", so that solevip
+# doesn't report status 10 as a fault.
 set -eu
 [ $# -ge 2 ] || { echo "usage: sentinel.sh MASTER-NAME SENTINEL..."; exit 2; }
 name=$1
@@ -35,7 +36,7 @@ vote() {
 		paste -s -d ' ' | grep -Ex '[^ ]+ [0-9]+'
 }
 
-# All are asked at once, so that dead ones cost one second together.
+# Ask all Sentinels in parallel, so that unreachable ones cost only one second in total.
 read -r votes address port <<END
 $({ for sentinel; do vote "$sentinel" & done; wait; } | sort | uniq -c | sort -rn)
 END

@@ -10,8 +10,8 @@
 #   Nothing cuts the old holder's power. Its service may go on writing to shared storage or to
 #   replicas. A virtual machine that was paused may answer for the rest of its lease when it resumes.
 #
-# So use it for proxies, DNS and gateways. Shared storage needs protection: fence.
-# A database can use it too, because its commits wait for the standby: see three-virtual-machines.yaml.
+# Use this for proxies, DNS servers and gateways. Shared storage needs protection: fence.
+# A database can also use protection: lease; see three-virtual-machines.yaml.
 # A hypervisor, a cloud API or a hardware watchdog can take the place of a BMC: see docs/fencing.md.
 cluster:
   name: web

@@ -6,7 +6,7 @@
 #
 #   solevip_files      the folder that "solevip init" wrote. Each node gets the files in its own
 #                      subfolder, with their modes. No file is ever deleted from a node.
-#   solevip_packages   the folder with the .deb or .rpm of one version (default: the current one)
+#   solevip_packages   the folder with the .deb or .rpm of one version (default: the current folder)
 #   solevip_wait       seconds to wait for a healthy cluster, before and after each node (default: 120)
 #   solevip_overwrite  true replaces files that were edited on a node. A replaced file is always
 #                      kept beside the new one.
