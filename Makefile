@@ -4,7 +4,7 @@ GO      ?= go
 SEEDS   ?= 1000
 FROM    ?= 1
 TIME    ?= 30s
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
+VERSION ?= $(shell packaging/version.sh 2>/dev/null || echo devel)
 # grpcnotrace leaves out a tracing page of gRPC that would make the binary a quarter bigger.
 BUILD   := $(GO) build -tags grpcnotrace -ldflags "-s -w -X main.release=$(VERSION)"
 
