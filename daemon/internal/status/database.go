@@ -187,6 +187,9 @@ func DatabaseWarnings(cl *snapshot.Cluster, g *snapshot.Group, r database.Report
 	if in.Holder == cl.Boot && in.Writes() {
 		out = append(out, partnerWarnings(cl, g, c)...)
 	}
+	if r.Stop.Ordered && r.Copying.Phase != "" { // a rebuild stops the server, and nobody should start it meanwhile
+		return out
+	}
 	if r.Stop.Ordered {
 		return append(out, proof.Stopped(self, r.Stop.Undo))
 	}

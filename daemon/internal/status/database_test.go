@@ -102,6 +102,20 @@ func TestAServersProblemHasANextStep(t *testing.T) {
 	}
 }
 
+func TestARebuildDoesNotAdviseStartingTheServer(t *testing.T) {
+	snap, g := paired(following)
+	snapshottest.Beat(snap.Cluster, time.Second, "db1", "db2")
+	var r database.Report
+	r.Stop.Ordered = true
+	if got := DatabaseWarnings(snap.Cluster, g, r); len(got) != 1 || got[0].Code != problem.ServerStopped {
+		t.Errorf("after an operator's stop, the warnings are %v", got)
+	}
+	r.Copying.Phase = "stopping the server"
+	if got := DatabaseWarnings(snap.Cluster, g, r); len(got) > 0 {
+		t.Errorf("during a rebuild, the warnings are %v", got)
+	}
+}
+
 func TestTheVerdictOnReadersHeedsTheServers(t *testing.T) {
 	crash := func(cl *snapshot.Cluster, node string) {
 		n := cl.Record.Nodes[node]
