@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/test/manual"
 	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/nspawn"
@@ -64,13 +65,7 @@ func TestAnsibleUpgradesAPair(t *testing.T) {
 				}
 				s.switchOver()
 			},
-			"from 0.3.0": func(s *site) {
-				s.pairOfRelease(release030)
-				s.upgradeWithoutNewProblems()
-				withAddressUp((*site).renewCertificates)(s)
-				s.replaceMachine()
-				s.switchOver()
-			},
+			"from 0.3.0": (*site).upgradeAndOperate,
 			"with faults": func(s *site) {
 				s.pairOfRelease(release020)
 				s.upgradeWithBrokenStandby()
@@ -93,6 +88,37 @@ func TestAnsibleUpgradesAPair(t *testing.T) {
 			})
 		}
 	}
+}
+
+// upgradeAndOperate upgrades a pair of 0.3.0 under sysbench or pgbench, and then works with it.
+func (s *site) upgradeAndOperate() {
+	t, w := s.t, &week{site: s}
+	defer func() { s.t = t }()
+	s.pairOfRelease(release030)
+	s.awaitLedgerVersion(4)
+	w.startWorkload()
+	defer w.load.reader.stop()
+	w.checkWorkload()
+	for _, step := range []struct {
+		name string
+		do   func()
+	}{
+		{"upgrade", func() { w.unnoticed("the upgrade", s.upgradeWithoutNewProblems) }},
+		{"failover", func() { s.cutWriter(); s.switchOver() }}, // db1 is the primary again
+		{"certificates", func() { withAddressUp((*site).renewCertificates)(s) }},
+		{"new machine", func() { s.replaceByPlaybook(); s.switchOver() }},
+	} {
+		if !t.Run(step.name, func(t *testing.T) { s.play(t, func(*site) { w.do(step.do) }) }) {
+			return
+		}
+	}
+}
+
+func (s *site) awaitLedgerVersion(version int) {
+	s.t.Helper()
+	s.await(fmt.Sprint("ledger version ", version), func() error {
+		return s.onAll(nodes, fmt.Sprintf(`solevip ledger export | grep -E '"version": *%d\b'`, version))
+	})
 }
 
 // share makes a release's package available on all machines as /mnt/solevip_test.deb.
@@ -171,9 +197,11 @@ func (s *site) expectUpgraded(before pair) {
 		}
 		s.t.Logf("%s after the upgrade:\n%s", node, s.run(node, "solevip status; solevip db status || true"))
 	}
-	if after := s.awaitPair(); after != before {
-		s.t.Errorf("the pair went from %+v to %+v", before, after)
+	s.awaitLedgerVersion(arbiter.Version)
+	if cuts := s.powerCuts(); cuts > 0 {
+		s.t.Errorf("the power was cut %d times", cuts)
 	}
+	s.expectPair(before)
 }
 
 func (s *site) upgradeWithoutNewProblems() {
@@ -255,7 +283,7 @@ func (s *site) playbookLeaves(untouched []string, run func()) {
 
 // renewCertificates renews the authority and all nodes, and deploys that in one run.
 func (s *site) renewCertificates() {
-	steps := manual.Blocks(s.t, "docs/operation.md", "Certificates", "sh", 2)
+	steps := s.runbook("Certificates", 2)
 	s.t.Log(s.run(nspawn.Client, steps[1]))
 	renewed := func(node string) string { return s.run(nspawn.Client, "cat orders/ca/"+node+".crt") }
 	for _, node := range nodes {
@@ -288,15 +316,7 @@ func (s *site) presentedCertificate(node string) string {
 	return strings.TrimSpace(string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: conn.ConnectionState().PeerCertificates[0].Raw})))
 }
 
-// replaceMachine follows the manual after the loss of the standby's machine.
-func (s *site) replaceMachine() {
-	before := s.awaitPair()
-	s.must(s.lab.Replace("db2"))
-	s.awaitBoot("db2")
-	s.playbook("--limit db2 -e solevip_force=true")
-	s.confirm(nspawn.Client, manual.Blocks(s.t, "docs/operation.md", "Replace a machine", "sh", 1)[0])
+func (s *site) replaceByPlaybook() {
+	s.replaceMember(func(string) { s.playbook("--limit db2 -e solevip_force=true") })
 	s.await("a failover is possible", func() error { return s.onAll(nodes, "solevip status --require-failover") })
-	if after := s.awaitPair(); after != before {
-		s.t.Errorf("the pair went from %+v to %+v", before, after)
-	}
 }
