@@ -1,7 +1,7 @@
 # A database on three machines in different subnets, without a power device or a virtual IP.
 # "solevip init --database postgresql --protection lease --node-port 5000" writes a file like this.
 #
-# Nothing cuts a failed primary's power. For the risks, see docs/databases.md#without-a-power-fence.
+# Nothing cuts a failed primary's power. For the risks, see docs/database-failover.md#without-a-power-fence.
 cluster:
   name: orders
   tls:

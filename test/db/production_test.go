@@ -306,7 +306,7 @@ func (b *bed) judgeProduction(writer string) string {
 }
 
 // replicaFollows waits until the further replica has every acknowledged write that the writer has.
-// The only excuse is the one in docs/databases.md: it had received more than the new writer.
+// The only excuse is the one in docs/database-replicas.md: it had received more than the new writer.
 func (b *bed) replicaFollows(writer string) {
 	b.t.Helper()
 	p, acks := b.production, b.keptBy(writer)

@@ -13,7 +13,7 @@ import (
 	"github.com/solevip/solevip/test/tier"
 )
 
-// withReaders adds an address for readers to the file, as docs/databases.md shows it.
+// withReaders adds an address for readers to the file, as docs/database-replicas.md shows it.
 type withReaders struct{ builtIn }
 
 func (withReaders) prepare(b *bed) error {

@@ -12,7 +12,7 @@ import (
 	"github.com/solevip/solevip/test/tier"
 )
 
-// A server that is no member copies from the address, as docs/databases.md says, and so from whoever
+// A server that is no member copies from the address, as docs/database-replicas.md says, and so from whoever
 // writes. Nobody has to tell it when that changes.
 func TestAFurtherReplicaFollowsTheAddress(t *testing.T) {
 	tier.Long(t)

@@ -98,7 +98,7 @@ func (b *bed) restoreBy(script string) {
 	}
 }
 
-// takeBackup returns the script that restores it, as docs/databases.md has it.
+// takeBackup returns the script that restores it, as docs/database-operation.md has it.
 func (b *bed) takeBackup(node string) (script string) {
 	b.t.Helper()
 	dir := filepath.Join(b.backups(), unique())

@@ -126,7 +126,7 @@ func pending(s Server) []database.Problem {
 			names = append(names, set.Name)
 		}
 	}
-	return note(problem.RestartPending, "restart pending on "+s.Node, names, `see "Changing a setting" in docs/databases.md`)
+	return note(problem.RestartPending, "restart pending on "+s.Node, names, `see "Changing a setting" in docs/database-operation.md`)
 }
 
 func note(code problem.Code, text string, names []string, remedy string) []database.Problem {

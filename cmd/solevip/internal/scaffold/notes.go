@@ -36,7 +36,7 @@ or --agent), or add --watchdog.`)
 	add(s.acceptsDetached, detachedTradeOff)
 	add(s.fencesDatabase() && !s.acceptsDetached, "You may add --accept %s, which is off by default.\n%s", standbyDetached, detachedTradeOff)
 	add(len(s.async) > 0 && !s.ledger.elsewhere() && 2*(len(s.Nodes())-len(s.async)-1) <= len(s.Nodes()), `An asynchronous member votes. Without %s no failover is possible, and the primary serves only while every
-other member runs. To avoid that, add arbiters; see "An asynchronous member" in docs/databases.md.`, strings.Join(s.async, " and "))
+other member runs. To avoid that, add arbiters; see "An asynchronous member" in docs/database-replicas.md.`, strings.Join(s.async, " and "))
 	effect := "loses the group"
 	if s.Protection == config.ProtectFence {
 		effect = "is fenced"
