@@ -44,3 +44,40 @@ func TestTroubleshootingNamesItsCodes(t *testing.T) {
 		}
 	}
 }
+
+var (
+	sentenceEnd   = regexp.MustCompile(`[.?!]\**\s|\n\s*(\n|[-|] )`)
+	otherRelease  = regexp.MustCompile(`(?i)\b(earlier|older|previous)\s+(release|version)s?\b`)
+	releaseNumber = regexp.MustCompile(`(?i)(^|[^\d.])\d+\.\d+\.\d+($|[^\d.])|\b(release|version)s?\s+\d`)
+)
+
+// unnumberedReleases returns the sentences that speak of an earlier release, and don't say which.
+func unnumberedReleases(text string) []string {
+	return slices.DeleteFunc(sentenceEnd.Split(fence.ReplaceAllString(text, ""), -1), func(sentence string) bool {
+		return !otherRelease.MatchString(sentence) || releaseNumber.MatchString(sentence)
+	})
+}
+
+// TestEarlierReleasesHaveNumbers lets readers tell whether a statement concerns their cluster.
+func TestEarlierReleasesHaveNumbers(t *testing.T) {
+	for text, want := range map[string]int{
+		"An earlier\nrelease kept it.\n":                1,
+		"Older versions wait 2.5 s. 0.4.0 does not.\n":  1,
+		"10.0.0.5 runs the previous release.\n":         1,
+		"| an older release |\n| 0.3.0 |\n":             1,
+		"Go back to the previous release, 0.3.0.\n":     0,
+		"Version 4 and earlier versions can't do it.\n": 0,
+	} {
+		if got := unnumberedReleases(text); len(got) != want {
+			t.Errorf("%q: found %q, want %d sentences", text, got, want)
+		}
+	}
+	texts := documents(t)
+	delete(texts, "CHANGELOG.md")    // its headings give the numbers
+	delete(texts, "CONTRIBUTING.md") // its rules apply to every release
+	for name, text := range texts {
+		for _, sentence := range unnumberedReleases(text) {
+			t.Errorf("%s: name the release by its number: %q", name, sentence)
+		}
+	}
+}
