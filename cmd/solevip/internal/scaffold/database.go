@@ -22,9 +22,9 @@ If a database's root or postgres needs a password, run init with --database-pass
 const standbyDetached = "standby-detached"
 
 // unfencedRisk is what a failover without a fence gives up.
-const unfencedRisk = "The old primary may still run: direct clients may read old data or lose commits, and it may archive logs."
+const unfencedRisk = "The old primary may still run and archive its logs. Clients that connect directly to its server\nmay read old data or lose commits."
 
-const detachedTradeOff = "With standby-detached, the standby takes over even if no fence device answers, with every commit it confirmed.\n" + unfencedRisk
+const detachedTradeOff = "With standby-detached, the standby takes over even if no fence device answers.\n" + unfencedRisk
 
 // fencesDatabase reports whether the group may accept standby-detached.
 func (s *setup) fencesDatabase() bool {

@@ -24,9 +24,9 @@ func notes(s *setup, conf config.Config) []string {
 		order = append(order, l.name)
 	}
 	add(len(order) > 1, "Fencing tries %s. Each level alone must cut all power of a machine.", strings.Join(order, ", then "))
-	add(s.Protection == config.ProtectLease && s.Database.Name != "", `With protection: lease, the standby takes over without a fence, with every commit it confirmed.
+	add(s.Protection == config.ProtectLease && s.Database.Name != "", `With protection: lease, the standby takes over when the primary's lease expires, without a fence.
 %s
-A fence device prevents that, also one for a hypervisor or a cloud. See docs/safety.md.`, unfencedRisk)
+A fence device, such as a hypervisor's API, prevents that. See docs/choosing.md.`, unfencedRisk)
 	add(s.Protection == config.ProtectLease && s.Database.Name == "", `With protection: lease, a holder that loses quorum takes down the VIP before another node
 takes it. But the holder is not fenced. Its service may go on writing to shared storage or replicas,
 and a paused virtual machine may answer for a few seconds when it resumes.`)
@@ -34,7 +34,7 @@ and a paused virtual machine may answer for a few seconds when it resumes.`)
 solevip fence confirm. To fail over then, add a switched PDU as a second level (--webhook, --script
 or --agent), or add --watchdog.`)
 	add(s.acceptsDetached, detachedTradeOff)
-	add(s.fencesDatabase() && !s.acceptsDetached, "You may add --accept %s, which is off by default.\n%s", standbyDetached, detachedTradeOff)
+	add(s.fencesDatabase() && !s.acceptsDetached, "If fencing fails, the database stays down. To avoid that, add --accept %s.\n%s", standbyDetached, detachedTradeOff)
 	add(len(s.async) > 0 && !s.ledger.elsewhere() && 2*(len(s.Nodes())-len(s.async)-1) <= len(s.Nodes()), `An asynchronous member votes. Without %s no failover is possible, and the primary serves only while every
 other member runs. To avoid that, add arbiters; see "An asynchronous member" in docs/database-replicas.md.`, strings.Join(s.async, " and "))
 	effect := "loses the group"
@@ -56,8 +56,8 @@ before the failover, run solevip fence confirm. To avoid that, add a power devic
 		add(l.name == "agent", "Install the fence agent on every member. Debian's package is fence-agents.")
 		add(l.name == "script" && ignoresTarget(l), `The script gets the same arguments for two members, and does not mention SOLEVIP_TARGET. It may
 switch the wrong machine. Give --script-args HOSTNAME=ARG,HOSTNAME=ARG.`)
-		add(l.usesSystemCAs(), `The members will refuse a self-signed certificate of the %s device. For such a one give --%[1]s-ca,
-or --%[1]s-fingerprint with what this prints after the =:
+		add(l.usesSystemCAs(), `The members will refuse a self-signed certificate of the %s device. To trust one, give
+--%[1]s-ca or --%[1]s-fingerprint. This command prints the fingerprint, after the "=":
   openssl s_client -connect ADDRESS:443 </dev/null | openssl x509 -noout -fingerprint -sha256`, l.name)
 	}
 	return all
