@@ -15,7 +15,7 @@ func listedUnder(t *testing.T, heading string) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, found := strings.Cut(string(manual), "\n#### "+heading+"\n")
+	_, section, found := strings.Cut(string(manual), "\n### "+heading+"\n")
 	if !found {
 		t.Fatalf("docs/fencing.md has no heading %q", heading)
 	}

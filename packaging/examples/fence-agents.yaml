@@ -2,18 +2,18 @@
 # fencing: in solevip.yaml, and see with "solevip check" and "solevip fence test NODE" that it works.
 # Secrets are in files that only root can read, of one line each. The scripts are in this folder.
 fencing:
-  # The agent stops an instance only from another instance that runs, so all members must be in EC2. Its user may
-  # describe, stop and start instances. Leave hibernation disabled: a hibernated instance counts as off.
+  # The agent stops an instance only from another instance that runs, so all members must be in EC2. Allow its user
+  # to describe, stop and start instances. Leave hibernation disabled, because a hibernated instance counts as off.
   aws1:
     levels:
       - - agent:
             name: fence_aws
             options: {region: eu-central-1, plug: i-0123456789abcdef0}
-            environment:           # leave it out where the machine has a role
+            environment:           # not needed if the instance has an IAM role
               AWS_SHARED_CREDENTIALS_FILE: /etc/solevip/aws-credentials
               # HTTPS_PROXY: http://10.0.0.1:3128
 
-  # A registered application that may read, power off and start the machine; the package python3-azure.
+  # Install python3-azure, and register an application that may read, power off and start the machine.
   # Leave hibernation disabled here, too.
   azure1:
     levels:
@@ -27,14 +27,14 @@ fencing:
               username: 00000000-0000-0000-0000-000000000003
             password_file: /etc/solevip/azure.pass
 
-  # A service account that may read, stop and start instances.
+  # Create a service account that may read, stop and start instances.
   gcp1:
     levels:
       - - agent:
             name: fence_gce
             options: {project: orders, zone: europe-west3-a, plug: gcp1, serviceaccount: /etc/solevip/gcp.json}
 
-  # The packages python3-novaclient and python3-keystoneclient.
+  # Install python3-novaclient and python3-keystoneclient.
   openstack1:
     levels:
       - - agent:
@@ -46,7 +46,7 @@ fencing:
               uuid: 00000000-0000-0000-0000-000000000004
             password_file: /etc/solevip/openstack.pass
 
-  # A user who is read-only in the whole vCenter, and may power this machine off and on.
+  # Create a user that may read the whole vCenter, and power this machine off and on.
   # The CA certificates are in https://VCENTER/certs/download.zip.
   vsphere1:
     levels:
@@ -56,8 +56,8 @@ fencing:
             off_must_succeed: true
             timeout: 30s
 
-  # An API token, saved as USER@REALM!NAME=SECRET. It and its user need VM.Audit and VM.PowerMgmt on the machine,
-  # and Sys.Audit on /. The hosts are tried in order. The CA certificate is their /etc/pve/pve-root-ca.pem.
+  # Save an API token as USER@REALM!NAME=SECRET. The token and its user need VM.Audit and VM.PowerMgmt on the machine,
+  # and Sys.Audit on /. The script tries the hosts in order. Their CA certificate is /etc/pve/pve-root-ca.pem.
   proxmox1:
     levels:
       - - script:
@@ -66,7 +66,7 @@ fencing:
             off_must_succeed: true
             timeout: 30s
 
-  # Root of the other members may log in to the hypervisor by key.
+  # Let root on the other members log in to the hypervisor with an SSH key.
   libvirt1:
     levels:
       - - script: {path: /etc/solevip/fence-virsh.sh, args: [hypervisor1, libvirt1], off_must_succeed: true}

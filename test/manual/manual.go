@@ -22,7 +22,10 @@ func Text(t *testing.T, name string) string {
 // of a list. Their number is checked, so that a new step in a document can't go untried.
 func Blocks(t *testing.T, name, heading, language string, want int) []string {
 	t.Helper()
-	_, section, _ := strings.Cut(Text(t, name), "\n## "+heading+"\n")
+	_, section, isChapter := strings.Cut(Text(t, name), "\n## "+heading+"\n")
+	if !isChapter {
+		_, section, _ = strings.Cut(Text(t, name), "\n### "+heading+"\n")
+	}
 	section, _, _ = strings.Cut(section, "\n##")
 	var found []string
 	for _, m := range regexp.MustCompile("(?ms)^( *)```"+language+"(\n.*?)\n *```").FindAllStringSubmatch(section, -1) {

@@ -211,6 +211,12 @@ func (l *Lab) startBMC(ctx context.Context, m Machine) error {
 	return err
 }
 
+// AddDeviceAddress gives the gateway one more address, for a power device that the caller serves.
+// It returns the network namespace in which to listen.
+func (l *Lab) AddDeviceAddress(address string) (namespace string, err error) {
+	return l.Namespace("switch"), l.onSwitch("address add " + address + "/32 dev lo")
+}
+
 // BMC is the controller of a member.
 func (l *Lab) BMC(name string) (*bmc.BMC, error) { return bmc.Attach(l.path("bmc"), name) }
 

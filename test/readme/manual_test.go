@@ -5,13 +5,29 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/solevip/solevip/test/manual"
 )
 
+// TestREADMELeadsToEveryPage also requires every page of the manual in its table of contents.
 func TestREADMELeadsToEveryPage(t *testing.T) {
 	texts := documents(t)
 	for name := range texts {
-		if name != "README.md" && !strings.Contains(texts["README.md"], "]("+name+")") {
-			t.Errorf("README.md has no link to %s", name)
+		from, link := "README.md", name
+		if page, inManual := strings.CutPrefix(name, "docs/"); inManual && page != "README.md" {
+			from, link = "docs/README.md", page
+		}
+		if name != from && !strings.Contains(texts[from], "]("+link+")") {
+			t.Errorf("%s has no link to %s", from, name)
+		}
+	}
+}
+
+// TestFirstStepsCanBeRead fails at once for an edit that would break the long tests that type them.
+func TestFirstStepsCanBeRead(t *testing.T) {
+	for _, steps := range []manual.Steps{manual.README(t), manual.ThreeMembers(t)} {
+		if init := steps.UnderLease().Init; !strings.HasSuffix(init, "--protection lease") || strings.Contains(init, "--webhook") {
+			t.Errorf("IPMI is not the only fence device in:\n%s", steps.Init)
 		}
 	}
 }

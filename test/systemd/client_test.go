@@ -111,25 +111,30 @@ func (c *client) takeDisturbance() (d disturbance) {
 // dialerIn makes its sockets in a network namespace.
 func dialerIn(namespace string) dialer {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		there, err := netns.GetFromName(namespace)
-		if err != nil {
-			return nil, err
-		}
-		defer there.Close()
-		runtime.LockOSThread()
-		defer runtime.UnlockOSThread()
-		home, err := netns.Get()
-		if err != nil {
-			return nil, err
-		}
-		defer home.Close()
-		if err := netns.Set(there); err != nil {
-			return nil, err
-		}
-		conn, err := new(net.Dialer).DialContext(ctx, network, address)
-		if err := netns.Set(home); err != nil {
-			panic(fmt.Sprintf("a thread stays in namespace %s: %v", namespace, err))
-		}
-		return conn, err
+		return inNamespace(namespace, func() (net.Conn, error) { return new(net.Dialer).DialContext(ctx, network, address) })
 	}
+}
+
+// inNamespace opens a socket in a network namespace.
+func inNamespace[S any](namespace string, open func() (S, error)) (socket S, err error) {
+	there, err := netns.GetFromName(namespace)
+	if err != nil {
+		return socket, err
+	}
+	defer there.Close()
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	home, err := netns.Get()
+	if err != nil {
+		return socket, err
+	}
+	defer home.Close()
+	if err := netns.Set(there); err != nil {
+		return socket, err
+	}
+	socket, err = open()
+	if err := netns.Set(home); err != nil {
+		panic(fmt.Sprintf("a thread stays in namespace %s: %v", namespace, err))
+	}
+	return socket, err
 }

@@ -20,7 +20,7 @@ import (
 // beyondHangLimit is longer than a daemon may hang, with the ttl of virtual machines.
 const beyondHangLimit = 18 * time.Second
 
-// TestWithoutAPowerDevice follows docs/install.md for three members with a lease and a node port.
+// TestWithoutAPowerDevice follows the README for three members with a lease and a node port.
 func TestWithoutAPowerDevice(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -100,8 +100,7 @@ func (w *week) setUpWithoutDevice() {
 	w.t.Log(w.run(nspawn.Client, steps.Try))
 	w.expectOneMove(before)
 	if w.engine.kind == nspawn.PostgreSQL {
-		url := regexp.MustCompile("postgresql://[^`]+").FindString(manual.Text(w.t, "docs/install.md"))
-		w.run(nspawn.Client, "PGUSER=app PGPASSWORD=app psql '"+url+"' -c 'insert into t values (-2)'")
+		w.insertWithPsql("-2")
 	}
 	w.expectNoAlarm()
 }
@@ -109,7 +108,7 @@ func (w *week) setUpWithoutDevice() {
 // expectNoAlarm lets doctor warn only of the machine that runs the lab.
 func (w *week) expectNoAlarm() {
 	w.settled()
-	w.await("a status without problems", func() error { return w.onAll(w.nodes, "solevip status | grep 'Nothing needs attention'") })
+	w.awaitNoProblem()
 	alarm, ofHost := regexp.MustCompile(`^(warning|problem|unknown)`), regexp.MustCompile(`^\w+ +(clock|disk|priority)`)
 	for _, node := range w.nodes {
 		out := w.run(node, "solevip status; solevip db status; solevip doctor")
