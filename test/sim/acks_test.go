@@ -115,7 +115,8 @@ func (s *Server) judgeEviction() {
 var ackStories = []story{
 	{"a foreign replica connects during maintenance", spoilable(), foreignInMaintenance},
 	{"a foreign replica connects while a step is blocked", spoilable(never, twoMembers), foreignBesideBlockedStep},
-	{"the standby is kept although it can't confirm", spoilable(never), staysUnconfirmed},
+	{"the standby is kept although it can't confirm", spoilable(never, twoMembers), staysUnconfirmed},
+	{"no replica can confirm", spoilable(never), noReplicaConfirms},
 	{"a displaced standby that can't confirm is dropped", spoilable(never, displaces), staysUnconfirmed},
 	{"acknowledgements are lost", spoilable(never), acksAreLost},
 	{"the primary is demoted during a task", spoilable(never), demotedDuringTask},
@@ -165,6 +166,24 @@ func staysUnconfirmed(w *World) {
 		w.fail("promise", "the standby can't confirm commits, and is dropped: %v", dropped)
 	}
 	w.runTo(w.now + 5*time.Second)
+	w.proved()
+}
+
+// noReplicaConfirms also plays three members. The primary may then begin to replace its silent standby
+// before the third member reports that it is cut off too. Commits must keep waiting either way.
+func noReplicaConfirms(w *World) {
+	primary, _, ok := w.proved()
+	if !ok {
+		return
+	}
+	w.data[0].part(20 * time.Second)
+	primary.misconfigure(timidStranger, 0)
+	w.runTo(w.now + 5*time.Second)
+	ended := primary.ended
+	if w.runTo(w.now + 14*time.Second); primary.ended != ended || !primary.waits {
+		w.fail("promise", "commits end although no replica can confirm them")
+	}
+	w.runTo(w.now + time.Second)
 	w.proved()
 }
 
