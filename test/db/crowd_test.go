@@ -20,9 +20,9 @@ func TestCrowdedServers(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	for _, s := range []scenario{
-		{name: "80 administrators use up the connections", o: options{answer: patience}, befall: writerGoesAloneWhileFull},
-		{name: "81 both servers are full", befall: fullServersMoveAndPair},
-		{name: "82 logins are slow", o: options{answer: patience}, befall: slowLoginsMoveNothing},
+		{name: "56 administrators use up the connections", o: options{answer: patience}, befall: writerGoesAloneWhileFull},
+		{name: "57 both servers are full", befall: fullServersMoveAndPair},
+		{name: "58 logins are slow", o: options{answer: patience}, befall: slowLoginsMoveNothing},
 	} {
 		playOn(t, withBinaryLog, 0, builtIn{}, s)
 	}

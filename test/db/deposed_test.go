@@ -15,9 +15,9 @@ func TestDeposed(t *testing.T) {
 	t.Parallel()
 	lease := options{protection: underLease}
 	for _, s := range []scenario{
-		{name: "95 daemons restart, the deposed one without a ledger", o: lease, befall: inTurn(standbyDaemonRestarts, deposedRestartsCutOff)},
-		{name: "96 deposed server is stopped without its daemon", o: lease, befall: deposedIsStopped},
-		{name: "97 deposed primary returns after two moves", o: options{protection: underLease, third: true}, befall: deposedMissesAMove},
+		{name: "76 daemons restart, the deposed one without a ledger", o: lease, befall: inTurn(standbyDaemonRestarts, deposedRestartsCutOff)},
+		{name: "77 deposed server is stopped without its daemon", o: lease, befall: deposedIsStopped},
+		{name: "78 deposed primary returns after two moves", o: options{protection: underLease, third: true}, befall: deposedMissesAMove},
 	} {
 		playOn(t, onAll, 0, builtIn{}, s)
 	}

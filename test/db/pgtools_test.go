@@ -27,11 +27,11 @@ func TestPostgreSQLsTools(t *testing.T) {
 		tier.Skip(t, tier.Inapplicable, "these scenarios bring their own archive and pooler")
 	}
 	for _, s := range []scenario{
-		{name: "90 moves while pgBackRest fails", o: options{archive: true}, befall: movesWithBacklog("n")},
-		{name: "91 moves while pgBackRest fails, asynchronous", o: options{archive: true}, befall: movesWithBacklog("y")},
-		{name: "92 switchovers behind PgBouncer", befall: inTurn(movesBehindPool("session", "6432"), movesBehindPool("transaction", "6433"))},
-		{name: "93 failover past a query and a restore_command that hang", befall: failsOverPastObstacles},
-		{name: "94 a delayed standby restarts", befall: keepsDelay},
+		{name: "65 moves while pgBackRest fails", o: options{archive: true}, befall: movesWithBacklog("n")},
+		{name: "66 moves while pgBackRest fails, asynchronous", o: options{archive: true}, befall: movesWithBacklog("y")},
+		{name: "67 switchovers behind PgBouncer", befall: inTurn(movesBehindPool("session", "6432"), movesBehindPool("transaction", "6433"))},
+		{name: "68 failover past a query and a restore_command that hang", befall: failsOverPastObstacles},
+		{name: "69 a delayed standby restarts", befall: keepsDelay},
 	} {
 		playOn(t, onPostgreSQL, 0, builtIn{}, s)
 	}

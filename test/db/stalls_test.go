@@ -23,11 +23,11 @@ func TestStalls(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	for _, s := range []scenario{
-		{name: "70 writer's disk is full", o: options{ownDisks: true}, befall: writersDiskFills},
-		{name: "71 writer's disk is all but full", o: options{ownDisks: true}, befall: writersDiskIsTight},
-		{name: "72 a lock on the writer", befall: writerIsLocked},
-		{name: "73 lone writer's server frozen", befall: loneWriterIsSlow},
-		{name: "74 writer's server killed while the partner is on standby", befall: killedWithoutSuccessor},
+		{name: "51 writer's disk is full", o: options{ownDisks: true}, befall: writersDiskFills},
+		{name: "52 writer's disk is all but full", o: options{ownDisks: true}, befall: writersDiskIsTight},
+		{name: "53 a lock on the writer", befall: writerIsLocked},
+		{name: "54 lone writer's server frozen", befall: loneWriterIsSlow},
+		{name: "55 writer's server killed while the partner is on standby", befall: killedWithoutSuccessor},
 	} {
 		playOn(t, onAll, 0, builtIn{}, s)
 	}
