@@ -29,7 +29,7 @@ export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/bin/tools/usr/bin
 # Runs suites of tests, and counts the results. "make test PACKAGES=./fence/..." runs a part of one.
 RUN = @$(GO) run ./test/run -packages '$(PACKAGES)' $(if $(STRICT),-strict)
 
-.PHONY: demo-db demo-build setup-lab test-lab test-all
+.PHONY: demo-db demo-build setup-lab test-lab test-all soak
 .PHONY: help build setup demo test test-db test-machines race sim model fuzz bench lint install packages release pictures clean
 
 help: ## list the targets
@@ -88,6 +88,12 @@ test-db: setup ## play all scenarios of a database under load: plain, without fe
 	code=0; $(foreach profile,$(PROFILE),SOLEVIP_TIER=all SOLEVIP_FIGURES=$(CURDIR)/bin/databases.md $(GO) test ./test/db -count 1 -timeout 6h \
 		$(or $(PLAY_$(profile)),$(error PROFILE is plain, lease, production or large)) -db.kind="$(DB)" -db.scenario="$(SCENARIO)" || code=1;) \
 		cat bin/databases.md; exit $$code
+
+# "make soak DB=mysql SEED=7 DURATION=2h PROTECTION=lease MEMBERS=3" chooses the run. Without DB, all three run side by side.
+DURATION ?= 30m
+soak: setup $(if $(filter mysql,$(or $(DB),mysql)),setup-mysql) ## mix faults and routine work under load for DURATION, and check rows, status and leaks (root)
+	@SOLEVIP_TIER=all $(GO) test ./test/db -v -count 1 -timeout 0 -parallel 3 -run '^TestSoak$$' -args -db.soak=$(DURATION) -db.kind="$(DB)" \
+		-db.seed=$(or $(SEED),0) -db.protection="$(PROTECTION)" -db.members=$(or $(MEMBERS),2) -db.step=$(or $(STEP),1) $(DBFLAGS)
 
 KERNELS ?= bookworm trixie
 test-machines: ## run the tests in virtual machines, with the KERNELS of Debian 12 and 13 (root)

@@ -39,6 +39,7 @@ type bed struct {
 	engine   engine
 	by       manager
 	answer   time.Duration // how long clients wait for an answer
+	moderate bool          // see options
 	never    bool          // commits wait for a partner as long as it takes
 	measured bool          // see options
 	// protection is the one in the file now.
@@ -81,6 +82,7 @@ type options struct {
 	// postgresql or mysql is the kind of server, rather than mariadb.
 	postgresql, mysql bool
 	third             bool  // db3 is a member, too
+	moderate          bool  // the clients are those of the soak
 	names             bool  // the servers know all machines by name, and show names for addresses
 	ownDisks          bool  // each member's data lie on a file system that a scenario can fill
 	archive           bool  // PostgreSQL archives its log, and restores from the archive
@@ -176,7 +178,7 @@ func newBed(t testing.TB, by manager, o options) *bed {
 		t.Fatal(seed.err)
 	}
 	lo.Name, lo.Dir, lo.Switch = "d"+unique(), dir+"/lab", []string{solevipLab}
-	b := &bed{t: t, engine: e, by: by, protection: o.protection, size: o.size, measured: o.measured, never: o.alone == "never", answer: max(o.answer, 5*time.Second), from: now()}
+	b := &bed{t: t, engine: e, by: by, protection: o.protection, size: o.size, moderate: o.moderate, measured: o.measured, never: o.alone == "never", answer: max(o.answer, 5*time.Second), from: now()}
 	var err error
 	if b.Lab, err = lab.Create(t.Context(), lo); err != nil {
 		t.Fatal(err)

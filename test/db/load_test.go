@@ -101,6 +101,10 @@ func (b *bed) shop() {
 		}
 		return
 	}
+	if b.moderate {
+		b.shopModerately(ctx, l)
+		return
+	}
 	if b.hasPgBouncer() {
 		b.startPgBouncer()
 	}
@@ -115,7 +119,7 @@ func (b *bed) shop() {
 		for range strays {
 			l.start(ctx, b, client{past: true, server: node, dial: time.Second, answer: b.answer}, n.Addr.String())
 		}
-		l.done.Go(func() { b.probe(ctx, l, node) })
+		l.done.Go(func() { b.probe(ctx, l, node, 10*time.Millisecond) })
 	}
 }
 
@@ -266,7 +270,7 @@ func ask(ctx context.Context, conn *sql.Conn, within time.Duration, query string
 }
 
 // probe asks a server all the time whether clients can write, at its local socket.
-func (b *bed) probe(ctx context.Context, l *load, node string) {
+func (b *bed) probe(ctx context.Context, l *load, node string, every time.Duration) {
 	db := b.local(node)
 	defer db.Close()
 	for ctx.Err() == nil {
@@ -278,7 +282,7 @@ func (b *bed) probe(ctx context.Context, l *load, node string) {
 		if err == nil || b.engine.refuses(err) {
 			l.see(sight{server: node, source: byAsking, open: err == nil && closedNow == "0", from: from, to: now()})
 		}
-		time.Sleep(10 * time.Millisecond)
+		time.Sleep(every)
 	}
 }
 

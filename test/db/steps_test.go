@@ -27,10 +27,7 @@ func (b *bed) takenBy(node string) {
 	from := now()
 	b.await(node+" takes writes", func() bool {
 		n := 0
-		for _, a := range slices.Backward(b.acked()) {
-			if a.got.Before(from) || n >= 20 {
-				break
-			}
+		for _, a := range b.ackedSince(from) {
 			if !a.past && a.sent.After(from) && a.server == node {
 				n++
 			}

@@ -94,6 +94,8 @@ func parts() []suite {
 			step{packages: db, flags: "-parallel=2 -db.all -db.production -db.kind=" + kind}))
 	}
 	return append(all,
+		part("soak", "half an hour of faults and routine work on each database, from a new seed", mysql,
+			step{packages: db, only: "^TestSoak$", flags: "-parallel=3 -db.soak=30m"}),
 		part("db-large", "a switchover, a crash and a rebuild with 5 GB", mysql,
 			step{packages: db, only: "^TestLarge$", flags: "-db.megabytes=5000"}))
 }
