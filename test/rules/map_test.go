@@ -10,9 +10,9 @@ import (
 
 var quoted = regexp.MustCompile("`([a-z][a-z0-9_./-]*)`")
 
-// mapSections returns the names in backquotes, for each section of docs/architecture.md.
-func mapSections(t *testing.T) (sections [][]string) {
-	text, err := os.ReadFile("../../docs/architecture.md")
+// mapSections returns the names in backquotes, for each section of a document.
+func mapSections(t *testing.T, document string) (sections [][]string) {
+	text, err := os.ReadFile("../../" + document)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,10 +27,10 @@ func mapSections(t *testing.T) (sections [][]string) {
 }
 
 func TestThePathsOnTheMapExist(t *testing.T) {
-	for _, names := range mapSections(t) {
-		for _, name := range names {
+	for _, document := range []string{"docs/architecture.md", "database/README.md"} {
+		for _, name := range slices.Concat(mapSections(t, document)...) {
 			if _, err := os.Stat("../../" + name); err != nil && strings.Contains(name, "/") {
-				t.Errorf("docs/architecture.md names %s, which doesn't exist", name)
+				t.Errorf("%s names %s, which doesn't exist", document, name)
 			}
 		}
 	}
@@ -38,7 +38,7 @@ func TestThePathsOnTheMapExist(t *testing.T) {
 
 // The map names every folder at the top of the tree and of internal. Package comments do the rest.
 func TestTheMapHasEveryTopFolder(t *testing.T) {
-	names := slices.Concat(mapSections(t)...)
+	names := slices.Concat(mapSections(t, "docs/architecture.md")...)
 	top := regexp.MustCompile(`^(internal/)?[^/]+`)
 	for dir := range layout {
 		if folder := top.FindString(dir); !slices.ContainsFunc(names, func(name string) bool { return top.FindString(name) == folder }) {
