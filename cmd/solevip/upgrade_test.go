@@ -2,30 +2,36 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/solevip/solevip/arbiter"
 )
 
 // ahead is what a release of the next version of the ledger changes, beside this one: every beat brings a word,
 // which the ledger keeps.
 var ahead = []struct{ file, was, is string }{
-	{"arbiter/version.go", "const Version = 4", "const Version = 5"},
+	{"arbiter/version.go", fmt.Sprint("const Version = ", arbiter.Version), fmt.Sprint("const Version = ", arbiter.Version+1)},
 	{"arbiter/command.go", "type Beat struct {", "type Beat struct {\nWord string `json:\"word,omitempty\"`"},
 	{"arbiter/record.go", "type Node struct {", "type Node struct {\nWord string `json:\"word,omitempty\"`"},
-	{"arbiter/apply.go", "\tn.Beat++\n\treturn r.withNode(c.Boot.Node, n), nil", "\tn.Beat++\nif r.Version >= 5 { n.Word = c.Word }\nreturn r.withNode(c.Boot.Node, n), nil"},
+	{"arbiter/apply.go", "\tn.Beat++\n\treturn r.withNode(c.Boot.Node, n), nil", "\tn.Beat++\nif r.Version >= Version { n.Word = c.Word }\nreturn r.withNode(c.Boot.Node, n), nil"},
 	{"claim/session.go", "arbiter.Beat{Boot: s.self", "arbiter.Beat{Word: s.word(), Boot: s.self"},
-	{"claim/session.go", "// Tell says", "func (s *Session) word() string {\nif s.rec.Version >= 5 { return \"hello\" }\nreturn \"\"\n}\n\n// Tell says"},
+	{"claim/session.go", "// Tell says", "func (s *Session) word() string {\nif s.rec.Version >= arbiter.Version { return \"hello\" }\nreturn \"\"\n}\n\n// Tell says"},
 }
 
 // next builds the command as the next release may have it, to run beside this one: next DIR
+// It sets OLD and NEW to the two versions of the ledger.
 func next(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: next DIR")
 	}
+	ts.Setenv("OLD", fmt.Sprint(arbiter.Version))
+	ts.Setenv("NEW", fmt.Sprint(arbiter.Version+1))
 	root, err := filepath.Abs("../..")
 	ts.Check(err)
 	changed := map[string]string{}
