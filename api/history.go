@@ -89,7 +89,7 @@ func (o Outage) Cause() string { return withAttempts(o.Why, o.Failures, o.Failur
 // Text is an outage on one line, to follow the names of its groups.
 func (o Outage) Text() string {
 	if o.From == "" {
-		return "began waiting for a node to bring up the VIP: " + o.Cause()
+		return "began waiting for a node to start the group: " + o.Cause()
 	}
 	return fmt.Sprintf("went down on %s, still down: %s", o.From, o.Cause())
 }

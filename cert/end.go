@@ -135,11 +135,17 @@ func (t *TLS) Explain(err error) error {
 		return over{end.over(), err}
 	}
 	if err = t.ended(err, now); !errors.Is(err, ErrOver) && otherAuthority(err) {
-		return problem.Remedied(err, problem.CertificateUnusable,
+		return problem.Remedied(untrusted{err}, problem.CertificateUnusable,
 			"the two nodes have different certificate authorities: run solevip cert init only once, issue all certificates there, and give every node that ca.crt")
 	}
 	return err
 }
+
+// untrusted shortens the library's error, which is several lines long.
+type untrusted struct{ cause error }
+
+func (u untrusted) Error() string { return "TLS certificate signed by an unknown authority" }
+func (u untrusted) Unwrap() error { return u.cause }
 
 // otherAuthority reports whether one side doesn't know who signed the other's certificate. The
 // other side says so by an alert, for which crypto/tls exports no type.

@@ -36,7 +36,7 @@ func (m *Machine) challenge(now time.Duration) (Action, reason) {
 	case g.Next != "" && g.Next != m.cfg.Self.Node && now < at:
 		return nil, because(problem.ReasonMoving, "waiting for "+g.Next+", the target of the switchover")
 	case now < at && ahead > 0:
-		return nil, because(problem.ReasonOutranked, "no node has the VIP; a node with a higher priority gets the first chance to take it")
+		return nil, because(problem.ReasonOutranked, "no node holds the group; a node with a higher priority gets the first chance to take it")
 	case now < m.forgottenUntil(), now < at || now < m.keptUntil():
 		return nil, because(problem.ReasonLeaseRuns, "no active holder; waiting for the previous holder's lease to expire")
 	case m.underFire(now):
@@ -82,7 +82,7 @@ func (m *Machine) whyNot(now time.Duration) reason {
 	case m.suspectedBefore() && m.rec.AwaitsHeir(m.from):
 		return because(problem.ReasonFormerBoot, self+" has rebooted; waiting for another member to confirm that its previous lease has expired").ifFormerOff(self)
 	case m.suspectedBefore():
-		return m.withTrouble(becausef(problem.ReasonFormerBoot, "%s has rebooted; as a precaution it must be fenced before the VIP comes up, because a second copy of that virtual machine could still be running", self).then(m.orElse(), confirm(self)))
+		return m.withTrouble(becausef(problem.ReasonFormerBoot, "%s has rebooted; the group stays down until its previous boot is confirmed stopped, because a second copy of that virtual machine could still be running", self).then(m.orElse(), confirm(self)))
 	case m.from.Suspect.Node == self:
 		return m.withTrouble(because(problem.ReasonSuspected, "this node is the previous holder, and is not confirmed stopped: it must release the group, or another node must take over"))
 	case m.service != demoted:

@@ -42,7 +42,7 @@ func (p *pursuit) next(now time.Duration, known *facts, owns, free bool) (Action
 	case !leased && now < known.heldBack:
 		return nil, because(problem.Maintenance, known.maintenance())
 	case !leased && known.mayRelease(now):
-		return nil, becausef(problem.ReasonSuspectMayRelease, "%s has lost the lease but is responding; it will be fenced unless it releases the VIP", suspect.Node)
+		return nil, becausef(problem.ReasonSuspectMayRelease, "%s has lost the lease but is responding; it will be fenced unless it releases the group", suspect.Node)
 	case known.spared(now).given():
 		return nil, known.withTrouble(known.spared(now))
 	case !leased && now < known.heardBy():

@@ -92,9 +92,9 @@ func (fs *failsafe) report(now time.Duration) {
 	fs.logged = is
 	switch {
 	case is.Holds && !was.Holds:
-		fs.log.Warn("failsafe mode: no quorum, but the VIPs stay up while all other members keep responding; no failover is possible")
+		fs.log.Warn("failsafe mode: no quorum, but the groups stay up while all other members keep responding; no failover is possible")
 	case !is.Asking && is.Missing != "" && (was.Asking || was.Missing == ""):
-		fs.log.Error("lease expired, so the VIPs go down: there is no quorum, and failsafe mode needs a response from every member", "member", is.Missing,
+		fs.log.Error("lease expired, so the groups go down: there is no quorum, and failsafe mode needs a response from every member", "member", is.Missing,
 			"next", "check that member and the network: solevip status")
 	case was.Holds && !is.Holds:
 		fs.log.Info("failsafe mode has ended")
@@ -111,7 +111,7 @@ func (fs *failsafe) reportPromise(now time.Duration, req claim.PromiseRequest) {
 		fs.loggedBeats = map[string]uint64{}
 	}
 	fs.loggedBeats[holder] = req.Beat
-	fs.log.Warn("another member has no quorum, and keeps its VIPs only while this node responds (failsafe mode); leave solevip running here", "member", holder)
+	fs.log.Warn("another member has no quorum, and keeps its groups only while this node responds (failsafe mode); leave solevip running here", "member", holder)
 }
 
 // promise answers another holder's request.

@@ -81,7 +81,7 @@ func TestTheLogOfAFirstStartAndAFailover(t *testing.T) {
 		log.wantStart("db1", `
 INFO "registered with the cluster" boot=db1/boot-1.i-db1
 INFO "waiting before this node may take the VIP" reason="solevip has just started, and first checks that no other host has the VIP" code=checking-link
-INFO "no node has the group's VIPs yet; starting takeover"
+INFO "no node holds the group yet; starting takeover"
 INFO "lease acquired" epoch=1
 INFO "VIP is up" vip=10.0.0.100
 INFO "takeover complete" epoch=1 took=T
@@ -152,10 +152,10 @@ func TestTheLogOfALostLease(t *testing.T) {
 		c.machine["db1"].running.replica.set(silent)
 		time.Sleep(time.Minute)
 		log.want("db1", `
-WARN "no quorum: this node's VIPs go down when the lease expires" problem="no leader is known"
+WARN "no quorum: this node's groups go down when the lease expires" problem="no leader is known"
 ERROR "lease lost; stopping the group on this node" reason="the lease could not be renewed in time" next="check the network and the quorum: solevip status db"
 INFO "VIP is down" vip=10.0.0.100
-INFO "the VIP is down on this node, but the cluster has not recorded that yet; solevip retries" command="release db by db1/boot-1.i-db1 epoch 1" error="the ledger did not respond within T"
+INFO "the group is down on this node, but the cluster has not recorded that yet; solevip retries" command="release db by db1/boot-1.i-db1 epoch 1" error="the ledger did not respond within T"
 `)
 		log.want("db2", `
 WARN "db1 stopped responding; starting failover" reason="no lease renewal seen for T"
@@ -181,7 +181,7 @@ func TestTheLogOfAVRRPGroup(t *testing.T) {
 INFO "this node won the VRRP election; starting takeover" reason="master down: 10.0.0.1 at priority 200 was last heard T ago"
 INFO "VIP is up" vip=10.0.0.100
 INFO "takeover complete" epoch=1 from=db1 took=T
-INFO "giving up the group and its VIPs, so that another node can take over" reason="10.0.0.1 is active at priority 200"
+INFO "giving up the group, so that another node can take over" reason="10.0.0.1 is active at priority 200"
 INFO "VIP is down" vip=10.0.0.100
 `)
 	})
@@ -239,7 +239,7 @@ func TestRetriesOfAFailedFailoverLogOnlyTheirHooks(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		log.want("db1", `
 INFO "solevip is stopping" reason=terminated
-INFO "giving up the group and its VIPs, so that another node can take over" reason="solevip on db1 is stopping"
+INFO "giving up the group, so that another node can take over" reason="solevip on db1 is stopping"
 INFO "demote hook finished" epoch=1 stage=demote took=T
 INFO "VIP is down" vip=10.0.0.100
 INFO "lease released" epoch=1
@@ -285,7 +285,7 @@ func TestTheLogOfAServiceThatKeepsDying(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		log.want("db1", `
 ERROR "service is not running" service=upper reason="the service stopped unexpectedly"
-WARN "giving up the group and its VIPs, so that another node can take over" reason="upper: the service stopped unexpectedly"
+WARN "giving up the group, so that another node can take over" reason="upper: the service stopped unexpectedly"
 INFO "service stopped" service=lower
 INFO "VIP is down" vip=10.0.0.100
 INFO "service stopped" service=upper

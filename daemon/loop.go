@@ -378,7 +378,7 @@ func (l *eventLoop) finish() error {
 		if !g.o.Member || g.machine.Idle() {
 			continue
 		}
-		l.log.Warn("solevip is exiting before another node has taken over the VIP", "group", g.o.Name, "reason", g.machine.View().Reason)
+		l.log.Warn("solevip is exiting before another node has taken over the group", "group", g.o.Name, "reason", g.machine.View().Reason)
 		l.workers.kernel.Wait()
 		if !g.leftover { // nothing of a leftover is up
 			up = append(up, g.o.Name)

@@ -98,7 +98,7 @@ func TestMaintenanceWarnsOfAHolderThatIsDeadAlready(t *testing.T) {
 		c.kill("db1")
 		time.Sleep(takeover * 2 / 3)
 		c.want("before its lease has ended", warning().String(),
-			"db1 is not responding, and held db, which no other node takes over during the maintenance; to allow fencing: solevip maintenance off")
+			"db1 is not responding, and held db, which no other node takes over during the maintenance; to allow the failover: solevip maintenance off")
 		time.Sleep(2 * takeover)
 		c.want("long after", warning().Node, "db1")
 	})

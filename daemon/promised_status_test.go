@@ -15,7 +15,7 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-const withoutLedger = "db is up on db1; no failover is possible: db1 has no quorum, and keeps the VIP in failsafe mode"
+const withoutLedger = "db is up on db1; no failover is possible: db1 has no quorum, and keeps serving in failsafe mode"
 
 // heldByPromises has db1 hold the group while these nodes have lost the ledger for a minute. The
 // result is the daemon that db1 asks; with nil it reaches none.

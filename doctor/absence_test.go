@@ -57,11 +57,11 @@ func TestANodeThatIsAwayIsOneFinding(t *testing.T) {
 		want    []string
 	}{
 		{"proved off, with its device gone, too", after(api.Fence{State: "off", Group: "db"}), NoAnswer, broken, true,
-			[]string{"problem peer db2: db2 was fenced (powered off) and has not rejoined (by db1: the node stopped responding); find out why db2 failed, then power it on"}},
+			[]string{"problem peer db2: db2 was fenced or confirmed dead, and has not rejoined (by db1: the node stopped responding); find out why db2 failed, then power it on"}},
 		{"proved off for a reason", after(api.Fence{State: "off", Group: "db", Reason: "the demote hook failed"}), NoAnswer, off, true,
-			[]string{"problem peer db2: db2 was fenced (powered off) and has not rejoined (by db1: the demote hook failed); power the node on, and fix the cause"}},
+			[]string{"problem peer db2: db2 was fenced or confirmed dead, and has not rejoined (by db1: the demote hook failed); power the node on, and fix the cause"}},
 		{"confirmed by an operator", after(api.Fence{State: "off", Operator: "ann", Reason: "pulled the plug"}), NotTried, Fence{}, true,
-			[]string{"problem peer db2: db2 was fenced (powered off) and has not rejoined (by operator ann: pulled the plug)..."}},
+			[]string{"problem peer db2: db2 was fenced or confirmed dead, and has not rejoined (by operator ann: pulled the plug)..."}},
 		{"fenced, and booted since", fenced, NobodyListens, on, true, []string{"warning peer db2: was fenced, and is powered on again; the daemon is not running:..."}},
 		{"silent is not off", silent, NoAnswer, on, true, []string{"problem peer db2: db2 is not responding, and its machine is unreachable; check that the machine is up..."}},
 		{"silent, and the device says off", silent, NoAnswer, off, true, []string{"problem peer db2: db2 is not responding, and its fence device reports power off..."}},
@@ -132,7 +132,7 @@ func TestVerdictsAndProblemsAreSaidOnce(t *testing.T) {
 		s.Problems = []api.Problem{off, own(verdict.CannotFence("db1", "db2", "dead"), "a"), own(api.Problem{Code: problem.FenceUnverified, Node: "db2", What: "test it"}, "")}
 		others := []Standing{Other{Name: "db2", Contact: NoAnswer}.Judge(s)}
 		says(t, Cluster(s, "1", nil, others), daemon, "warning group a: a is up on db1; no failover is possible: see peer db2")
-		says(t, Daemon(s, "1", nil)[:2], daemon, "warning group a: a is up on db1; no failover is possible: db2 was fenced (powered off) and has not rejoined; find out...")
+		says(t, Daemon(s, "1", nil)[:2], daemon, "warning group a: a is up on db1; no failover is possible: db2 was fenced or confirmed dead, and has not rejoined; find out...")
 	})
 	t.Run("a fence path is a problem only where it is needed", func(t *testing.T) {
 		broken := verdict.CannotFence("db2", "db1", "dead")

@@ -71,7 +71,7 @@ func (c Callback) judge() Finding {
 	case c.Refused && !c.Daemon:
 		return unchecked(about, "can't check whether the peer reaches this node, because no daemon listens here", "start the daemon, and try again")
 	}
-	return fault(Problem, problem.PortBlocked, about, "can't connect to this node: "+c.Failure, fmt.Sprintf("let TCP port %d in from %s", c.Port, c.Peer))
+	return fault(Problem, problem.PortBlocked, about, c.Peer+" can't connect to this node: "+c.Failure, fmt.Sprintf("let TCP port %d in from %s", c.Port, c.Peer))
 }
 
 // Port is the result of connecting to a port that a database needs on another member.

@@ -197,7 +197,7 @@ func (t *Teller) Quorum(at time.Time, reached bool, problem string) []Event {
 	switch {
 	case was && !reached:
 		t.lost = true
-		text := t.node + " has no quorum, so it can't take over, and can keep its VIPs only in failsafe mode"
+		text := t.node + " has no quorum, so it can't take over, and can keep its groups only in failsafe mode"
 		if problem != "" {
 			text += ": " + problem
 		}

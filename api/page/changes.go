@@ -84,7 +84,7 @@ func passed(g api.Group) string {
 	case g.Suspect != "" && g.Holder != "":
 		return fmt.Sprintf("will come up on %s once %s is fenced or confirmed stopped", g.Holder, g.Suspect)
 	case g.Suspect != "":
-		return fmt.Sprintf("has no holder; failover waits, because %s may still have the VIP", g.Suspect)
+		return fmt.Sprintf("has no holder; failover waits, because %s may still have the %s", g.Suspect, problem.Endpoint(g.Addresses, g.NodePort))
 	case g.Holder == "":
 		text = "has no holder"
 	case g.Previous == "" || g.Previous == g.Holder:

@@ -20,7 +20,7 @@ func TestAnHeirDoesNotGuessWhetherTheHolderWrites(t *testing.T) {
 	var out strings.Builder
 	printDatabase(&out, api.Status{Node: "db2"}, g)
 	got := out.String() + g.Data()
-	if !strings.HasPrefix(got, "! orders is up on db1; no failover is possible: db1 has no quorum, and keeps the VIP in failsafe mode") || strings.Contains(got, "writes") || strings.Contains(got, "last") {
+	if !strings.HasPrefix(got, "! orders is up on db1; no failover is possible: db1 has no quorum, and keeps serving in failsafe mode") || strings.Contains(got, "writes") || strings.Contains(got, "last") {
 		t.Error(got)
 	}
 }

@@ -123,7 +123,7 @@ func printServer(w io.Writer, self string, g api.Group, problems []api.Problem) 
 	s := g.Database.Server
 	doing := dbstatus.Activity(g, problems)
 	if s.Up {
-		state := joined(", ", "version "+s.Version, openWords(s), ownPosition(self, g.Database))
+		state := joined(", ", "version "+s.Version, openWords(s, endpoint(g)), ownPosition(self, g.Database))
 		fmt.Fprintf(w, "  on %s: %s\n", self, joined("; ", state, doing))
 	} else if doing != "" {
 		fmt.Fprintf(w, "  on %s: %s\n", self, doing)
@@ -136,10 +136,10 @@ func printServer(w io.Writer, self string, g api.Group, problems []api.Problem) 
 	}
 }
 
-func openWords(s *api.DatabaseServer) string {
+func openWords(s *api.DatabaseServer, endpoint string) string {
 	switch {
 	case s.Writable && s.AnswersHeld:
-		return "writable, but solevip stalls all clients on the VIP, reads included, until a standby confirms the last commits or solevip switches to asynchronous commits"
+		return "writable, but solevip stalls all clients on the " + endpoint + ", reads included, until a standby confirms the last commits or solevip switches to asynchronous commits"
 	case s.Writable && s.Waiting > 0 && s.OldestWaitMS > 0: // shorter waits are normal
 		return fmt.Sprintf("writable, with %s waiting for the standby, the oldest for %d s", cli.Count(s.Waiting, "commit"), s.OldestWaitMS/1000)
 	case s.Writable:

@@ -107,7 +107,7 @@ func warnOfOutage(w io.Writer, down []outage.Move) {
 		if names := groupNames(byCause[c]); c.doubt != "" {
 			warnOfDoubt(w, names, c.to, c.doubt)
 		} else {
-			fmt.Fprintf(w, "solevip: warning: no node would hold %s, so the VIP would go down: %s\n", names, c.why)
+			fmt.Fprintf(w, "solevip: warning: no node would hold %s, so clients would have no service: %s\n", names, c.why)
 		}
 	}
 }
@@ -115,7 +115,7 @@ func warnOfOutage(w io.Writer, down []outage.Move) {
 // warnOfDoubt writes why a member may fail to serve the groups that move to it. why may be "".
 func warnOfDoubt(w io.Writer, groups, to, why string) {
 	if why != "" {
-		fmt.Fprintf(w, "solevip: warning: %s may fail to take over %s, so the VIP may go down: %s\n", to, groups, why)
+		fmt.Fprintf(w, "solevip: warning: %s may fail to take over %s, so clients may have no service: %s\n", to, groups, why)
 	}
 }
 

@@ -27,10 +27,11 @@ func TestAKnownLackOfFailoverOutweighsAnUnknownVerdict(t *testing.T) {
 
 func TestTheTableSaysWhyThisNodeHasNoVIP(t *testing.T) {
 	for want, g := range map[string]api.Group{
-		"db1 has the VIP and renews its lease":               {Role: "backup"},
-		"db2 can't take over: eth0 is down":                  {Role: "fault", Reason: "eth0 is down"},
-		"db1 keeps the VIP without a quorum (failsafe mode)": {Role: "backup", Failsafe: true},
-		"switchover in progress from db1 to db2":             {Role: "backup", Next: "db2"},
+		"db1 has the VIP and renews its lease":                     {Role: "backup"},
+		"db2 can't take over: eth0 is down":                        {Role: "fault", Reason: "eth0 is down"},
+		"db1 keeps the VIP without a quorum (failsafe mode)":       {Role: "backup", Failsafe: true},
+		"db1 keeps the node port without a quorum (failsafe mode)": {Role: "backup", Failsafe: true, NodePort: 5000},
+		"switchover in progress from db1 to db2":                   {Role: "backup", Next: "db2"},
 	} {
 		g.Holder, g.Verdict = "db1", api.Verdict{State: api.StateNoFailover, UpOn: "db1"}
 		if got := reason(api.Status{Node: "db2"}, g); got != want {

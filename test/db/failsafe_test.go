@@ -24,7 +24,7 @@ import (
 var noFailsafe = flag.Bool("db.no-failsafe", false, "turn ledger.failsafe off in TestTheDatabaseOutlivesItsLedger, which then fails")
 
 func heldWithoutLedger(holder string) string {
-	return "is up on " + holder + "; no failover is possible: " + holder + " has no quorum, and keeps the VIP in failsafe mode"
+	return "is up on " + holder + "; no failover is possible: " + holder + " has no quorum, and keeps serving in failsafe mode"
 }
 
 // ledgerElsewhere keeps the ledger in etcd or on remote arbiters. Its file has no time-out that init

@@ -60,7 +60,7 @@ func TestDoctorTriesTheFirewall(t *testing.T) {
 	if out, err := c.in("db2", "nft", firewall("input", "ip protocol 112 drop; ip saddr 10.77.0.11 tcp dport 7420 tcp flags syn reject with tcp reset")); err != nil {
 		t.Fatal(out)
 	}
-	doctor("db2", `^problem +firewall .*against VRRP`, `^problem +firewall .*tcp dport 7420`, `^problem +peer db1 +can't connect to this node`)
+	doctor("db2", `^problem +firewall .*against VRRP`, `^problem +firewall .*tcp dport 7420`, `^problem +peer db1 +db1 can't connect to this node`)
 	doctor("db1", `^problem +adverts db2 +db2 runs, but`, `^problem +peer db2 +the daemon is running, but`, `^unknown +firewall`)
 }
 

@@ -21,7 +21,7 @@ import (
 	"github.com/solevip/solevip/test/need"
 )
 
-var heldWithoutLedger = regexp.MustCompile(`up on \w+; no failover is possible: \w+ has no quorum, and keeps the VIP in failsafe mode`)
+var heldWithoutLedger = regexp.MustCompile(`up on \w+; no failover is possible: \w+ has no quorum, and keeps serving in failsafe mode`)
 
 func ownEtcd(o *lab.Options)        { o.OwnEtcd = true }
 func remoteArbiters(o *lab.Options) { o.Remote = true }

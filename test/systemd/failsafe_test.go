@@ -37,7 +37,7 @@ func (s *site) loseArbiter() {
 	first, _, _ := s.client.progress()
 	s.must(s.lab.PowerOff("arb"))
 	s.await("both members report the hold", func() error {
-		return s.onAll(members, "solevip status | grep 'is up on .*; no failover is possible: .* keeps the VIP in failsafe mode'")
+		return s.onAll(members, "solevip status | grep 'is up on .*; no failover is possible: .* keeps serving in failsafe mode'")
 	})
 	time.Sleep(10 * ttl)
 	s.awaitWrites()

@@ -91,11 +91,11 @@ func (l *Log) advance(cl *snapshot.Cluster, v *claim.View) {
 			l.vips = strings.Join(l.config.Addresses, " ")
 		}
 		if !inherited {
-			l.write(slog.LevelInfo, "VIP is up", "vip", l.vips)
+			l.write(slog.LevelInfo, l.config.Endpoint()+" is up", optional("vip", l.vips))
 		}
 	case l.up && !v.Up:
 		l.up = false
-		l.write(slog.LevelInfo, "VIP is down", "vip", l.vips)
+		l.write(slog.LevelInfo, l.config.Endpoint()+" is down", optional("vip", l.vips))
 	}
 }
 

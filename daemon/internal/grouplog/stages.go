@@ -41,12 +41,12 @@ func (l *Log) begin(cl *snapshot.Cluster, take arbiter.Take) {
 	movedTo, _ := history.PlannedMove(in)
 	switch {
 	case from == "":
-		level, t.kind, noticed = slog.LevelInfo, "takeover", "no node has the group's VIPs yet"
+		level, t.kind, noticed = slog.LevelInfo, "takeover", "no node holds the group yet"
 	case !in.Holder.IsZero():
 		p := cl.Pulses[from]
 		noticed, why = from+" stopped responding", fmt.Sprintf("no lease renewal seen for %v", rounded(cl.Now-max(p.At, p.PromisedAt)))
 	case !in.Suspect.IsZero():
-		noticed, why = from+" may still have the VIP, and must be confirmed stopped first", in.Unclean.Of(from)
+		noticed, why = from+" may still have the "+l.config.Endpoint()+", and must be confirmed stopped first", in.Unclean.Of(from)
 	case in.Evidence != arbiter.Released:
 		noticed, why = from+" "+problem.EvidenceWords(string(in.Evidence)), ""
 	case movedTo == cl.Self:
@@ -61,11 +61,11 @@ func (l *Log) begin(cl *snapshot.Cluster, take arbiter.Take) {
 		level, t.retry = slog.LevelInfo, l.failed.recent(cl.Now)
 	}
 	if from == cl.Self {
-		t.kind, noticed = "takeover", "no node has the VIP, and this node had it last"
+		t.kind, noticed = "takeover", "no node has the "+l.config.Endpoint()+", and this node had it last"
 		if movedTo == cl.Self {
 			why = "the switchover to " + movedTo + " was interrupted"
 		} else if movedTo == "" && in.Why != "" {
-			why = "the VIP went down earlier: " + in.Why
+			why = "the " + l.config.Endpoint() + " went down earlier: " + in.Why
 		}
 	}
 	if !in.Holder.IsZero() && cl.CutOff() {
@@ -173,12 +173,12 @@ func (l *Log) leave(cl *snapshot.Cluster, v *claim.View, why claim.Leaving) {
 	}
 	t := l.takeover
 	l.leaving, l.takeover = true, takeover{}
-	level, text, next := slog.LevelWarn, "giving up the group and its VIPs, so that another node can take over", ""
+	level, text, next := slog.LevelWarn, "giving up the group, so that another node can take over", ""
 	switch {
 	case why.To != "":
 		level, text, why.Reason = slog.LevelInfo, "starting switchover to "+why.To, ""
 	case !l.up && !t.underWay():
-		level, text = slog.LevelInfo, "making sure that the group's VIPs are down and its services are demoted or stopped on this node"
+		level, text = slog.LevelInfo, "making sure that the group is down and its services are demoted or stopped on this node"
 	case l.config.Protected() && cl.Now >= v.Deadline-cl.Margin:
 		level, text, next = slog.LevelError, "lease lost; stopping the group on this node", "check the network and the quorum: "+l.statusCommand()
 	case why.Code == problem.ReasonDaemonStopping, why.Code == problem.NodeOnStandby, why.Code == problem.ReasonNotAMember,

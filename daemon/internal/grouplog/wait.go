@@ -40,16 +40,16 @@ func (w *wait) explain(cl *snapshot.Cluster, v *claim.View, t *takeover) {
 	case problem.ReasonClaimedElsewhere, problem.ReasonBackingOff, problem.ReasonDaemonStopping, problem.ReasonReleasing, problem.NotProvedOff:
 		return // another line has the cause
 	case problem.ReasonHoldingInPart, problem.ReasonHoldingWithTrouble:
-		text, lasts = "this node keeps the VIP, but an operation has failed or is incomplete", lasts || code == problem.ReasonHoldingWithTrouble
+		text, lasts = "this node keeps the "+w.config.Endpoint()+", but an operation has failed or is incomplete", lasts || code == problem.ReasonHoldingWithTrouble
 	case problem.DemoteFailed:
 		level, text, lasts = slog.LevelError, "could not stop the group on this node", true
 		next = "fix the error; solevip keeps retrying"
 	case problem.ReasonStopping:
 		level, text = slog.LevelInfo, "this node is still demoting or stopping the group's services before it releases the lease"
 	case problem.ReasonCheckingLink, problem.ReasonChecksPending, problem.ReasonStartDelay, problem.ReasonOutranked:
-		level, text = slog.LevelInfo, "waiting before this node may take the VIP"
+		level, text = slog.LevelInfo, "waiting before this node may take the "+w.config.Endpoint()
 	case problem.ReasonSuspectMayRelease, problem.ReasonSuspectMayReconnect:
-		level, text, lasts = slog.LevelInfo, "waiting until the VIP is confirmed down on the node that had it", true
+		level, text, lasts = slog.LevelInfo, "waiting until the "+w.config.Endpoint()+" is confirmed down on the node that had it", true
 	default:
 		switch {
 		case t.underWay():

@@ -93,9 +93,9 @@ func (t *Tracker) SetHealth(is snapshot.Health, log *slog.Logger) {
 	case was.Quorum && !is.Quorum && !t.holdsGroup():
 		log.Warn("no quorum: this node can't take over until the quorum is back", "problem", why)
 	case was.Quorum && !is.Quorum && t.state.Record.Nodes[t.state.Self].Heirs != "":
-		log.Warn("no quorum: this node keeps its VIPs only if the other members respond (failsafe mode); otherwise they go down when the lease expires", "problem", why)
+		log.Warn("no quorum: this node keeps its groups only if the other members respond (failsafe mode); otherwise they go down when the lease expires", "problem", why)
 	case was.Quorum && !is.Quorum:
-		log.Warn("no quorum: this node's VIPs go down when the lease expires", "problem", why)
+		log.Warn("no quorum: this node's groups go down when the lease expires", "problem", why)
 	case is.Quorum && !was.Quorum:
 		log.Info("quorum reached", "leader", is.Leader)
 	case is.Quorum && was.Leader != is.Leader:

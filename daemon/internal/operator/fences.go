@@ -446,7 +446,7 @@ func heldBack(snap *snapshot.Snapshot) api.Problem {
 			continue
 		}
 		p := api.Problem{
-			Code: problem.Maintenance, Node: n.Name, Group: names[0], Remedy: "to allow fencing", Command: problem.Solevip("maintenance", "off"),
+			Code: problem.Maintenance, Node: n.Name, Group: names[0], Remedy: "to allow the failover", Command: problem.Solevip("maintenance", "off"),
 			What: n.Name + " has not released " + names[0],
 		}
 		if late {

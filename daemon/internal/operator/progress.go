@@ -108,16 +108,16 @@ func (p *progress) failure(r arbiter.Record, a api.SwitchoverAnswer, err error) 
 		e.What = fmt.Sprintf("%s; %s holds the group now, at epoch %d", declined, g.Holder.Node, g.Epoch)
 	case errors.As(err, &e): // see [targetServices.failure]
 	case !p.endedAt.IsZero():
-		e.What = declined + "; the VIP is not up on any node yet"
+		e.What = declined + "; the group is not up on any node yet"
 		e.Hint = "the members keep trying; to see whether one succeeds: " + problem.Solevip("status", p.group)
 	case g.Epoch <= p.move.from.Epoch:
 		e.What = fmt.Sprintf("the switchover of %s to %s was not done: %v", p.group, p.move.to, err)
 		e.Hint = "the request is being cancelled; see " + problem.Solevip("status", p.group)
 	case !g.Suspect.IsZero():
-		e.What = fmt.Sprintf("%s left %s, and the VIP is not up on any node yet: %v; %s is not confirmed stopped", p.group, a.From, err, g.Suspect.Node)
+		e.What = fmt.Sprintf("%s left %s, and the group is not up on any node yet: %v; %s is not confirmed stopped", p.group, a.From, err, g.Suspect.Node)
 		e.Hint = "see " + problem.Solevip("status", p.group)
 	default:
-		e.What = fmt.Sprintf("%s left %s, and the VIP is not up on any node yet: %v; %s is still starting the group", p.group, a.From, err, p.move.to)
+		e.What = fmt.Sprintf("%s left %s, and the group is not up on any node yet: %v; %s is still starting the group", p.group, a.From, err, p.move.to)
 		e.Hint = "see " + problem.Solevip("status", p.group)
 	}
 	if a.Unclean = cmp.Or(p.unclean, a.Unclean); a.Cost() != "" {

@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/health"
 	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/service"
 	"github.com/solevip/solevip/vrrp"
 )
@@ -39,6 +40,9 @@ type GroupConfig struct {
 
 // Protected reports whether this node may hold the group, and needs the ledger for that.
 func (c *GroupConfig) Protected() bool { return c.Protection != arbiter.ProtectVRRP && c.Member }
+
+// Endpoint is the word in messages for what clients connect to.
+func (c *GroupConfig) Endpoint() string { return problem.Endpoint(c.Addresses, c.NodePort) }
 
 // Passive reports whether a member is asynchronous by configuration, and can't take the group. After
 // db accept-loss or a reload, the ledger may name it as the primary or the standby nevertheless.

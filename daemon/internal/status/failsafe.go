@@ -107,7 +107,7 @@ func heirAwaited(cl *snapshot.Cluster, in arbiter.Group) api.Problem {
 	names := strings.Join(heirs, " or ")
 	p := api.Problem{
 		Code: problem.HeirAwaited, Node: node, Remedy: "start " + names,
-		What: fmt.Sprintf("%s has rebooted, but its previous boot may still have the VIP in failsafe mode, and only %s can rule that out", node, names),
+		What: fmt.Sprintf("%s has rebooted, but its previous boot may still be serving in failsafe mode, and only %s can rule that out", node, names),
 	}
 	if in.Accept.Takes(arbiter.OperatorAttested) {
 		p.Remedy, p.Command = p.Remedy+", or, if no other instance of "+node+" is running", problem.Solevip("fence", "confirm", node)
@@ -123,6 +123,6 @@ func promiseMissed(cl *snapshot.Cluster) api.Problem {
 	return api.Problem{
 		Code: problem.PromiseMissed, Node: cl.Self,
 		What:   fmt.Sprintf("the lease of %s expired: the node lost the quorum, and failsafe mode needs a confirmation from every other member (%s)", cl.Self, cl.Renewal.Missing),
-		Remedy: "restore the quorum; until then " + cl.Self + " can't bring up a VIP that needs a lease",
+		Remedy: "restore the quorum; until then " + cl.Self + " can't start a group that needs a lease",
 	}
 }

@@ -99,9 +99,9 @@ func describeNetwork(cl *snapshot.Cluster, g *snapshot.Group, s *api.Group) {
 	}
 	switch s.Unreachable = problem.Texts(g.Unreachable); {
 	case g.Services.Down != "":
-		overrideReason(s, problem.ReasonServiceDown, "the VIP is up, but "+g.Services.Down+" is not running")
+		overrideReason(s, problem.ReasonServiceDown, "the "+g.Config.Endpoint()+" is up, but "+g.Services.Down+" is not running")
 	case len(s.Unreachable) > 0:
-		overrideReason(s, problem.ReasonUnreachable, "the VIP is up, but clients can't reach it")
+		overrideReason(s, problem.ReasonUnreachable, "the "+g.Config.Endpoint()+" is up, but clients can't reach it")
 	case len(s.Contested) > 0:
 		overrideReason(s, problem.ReasonContested, "the VIP is up, but another host uses the same address")
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // HistoryCache avoids parsing the same history for every status. The zero value is ready.
@@ -94,5 +95,5 @@ func whyNotLeft(cl *snapshot.Cluster, s *api.Group, holder string) string {
 	if s.UpInPart() {
 		return s.Verdict.Cause.What
 	}
-	return holder + " has the lease, but the VIP is not up"
+	return holder + " has the lease, but the " + problem.Endpoint(s.Addresses, s.NodePort) + " is not up"
 }

@@ -119,15 +119,18 @@ func certificateProblems(node string, all []api.Certificate) (out []api.Problem)
 
 // maintenanceProblem is zero unless a maintenance is active.
 func maintenanceProblem(snap *snapshot.Snapshot) api.Problem {
-	m, paused := snap.Maintenance, "no node is fenced"
+	m, effect := snap.Maintenance, "a database stays down if its node crashes"
 	if !m.Active(snap.Cluster.Now) {
 		return api.Problem{}
 	}
+	if slices.ContainsFunc(snap.Groups, func(g *snapshot.Group) bool { return g.Config.Protection == arbiter.ProtectFence }) {
+		effect = "no node is fenced, and a database or a group that needs fencing stays down if its node crashes"
+	}
 	if slices.ContainsFunc(snap.Groups, func(g *snapshot.Group) bool { return len(g.Config.Services) > 0 }) {
-		paused += ", no service is restarted"
+		effect += "; no service is restarted"
 	}
 	return api.Problem{
-		Code: problem.Maintenance, What: fmt.Sprintf("maintenance mode was turned on by %s (%s): %s, and a database or a group that needs fencing stays down if its node crashes", m.Entry.Operator, m.Entry.Reason, paused),
+		Code: problem.Maintenance, What: fmt.Sprintf("maintenance mode was turned on by %s (%s): %s", m.Entry.Operator, m.Entry.Reason, effect),
 		Remedy: "to end maintenance mode now", Command: problem.Solevip("maintenance", "off"),
 	}
 }
@@ -138,7 +141,7 @@ func ledgerMoving(cl *snapshot.Cluster) []api.Problem {
 		// Unsealing is no Command: after the import it would leave two ledgers that give out
 		// groups.
 		return []api.Problem{{
-			Code: problem.LedgerSealed, What: cl.Record.Seal.Operator + " froze the cluster state for a migration (ledger export --seal), so no node may take over a VIP",
+			Code: problem.LedgerSealed, What: cl.Record.Seal.Operator + " froze the cluster state for a migration (ledger export --seal), so no node may take over a group",
 			Remedy: "run solevip ledger import with the new configuration, then restart the daemons with it, holders last. To cancel the migration: solevip ledger unseal",
 		}}
 	}

@@ -132,7 +132,7 @@ func (j *judge) forecast(g *snapshot.Group, s *api.Group) (api.Verdict, []verdic
 		Fence:   g.Config.Protection == arbiter.ProtectFence || in.Protection == arbiter.ProtectFence,
 		Watched: in.Accept.Takes(arbiter.WatchdogAssumed) && g.Config.Accept.Takes(arbiter.WatchdogAssumed) && j.cl.Record.Nodes[s.Holder].Watchdog.Proves(),
 		Broken:  dataCause(dataDown(j.cl, g)),
-		Readers: g.Config.Reads != "",
+		Readers: g.Config.Reads != "", Endpoint: g.Config.Endpoint(),
 		Members: slices.Grow(j.members[:0], len(g.Config.Members)),
 	}
 	if g.HasDatabase {

@@ -260,7 +260,7 @@ func (c Case) unable(s Side) cause {
 	data := c.group().Data
 	switch told, _ := c.Record.Nodes[s.Node].Server(c.Group); {
 	case c.Record.Nodes[s.Node].Fenced:
-		return cause{Problem: problem.Problem{Code: problem.NodeFenced, Node: s.Node, What: s.Node + " is powered off", Remedy: "find out why it was fenced, then power it on"}}
+		return cause{Problem: problem.Problem{Code: problem.NodeFenced, Node: s.Node, What: s.Node + " is powered off", Remedy: "find out why it failed, then power it on"}}
 	case c.gone(s.Node):
 		return cause{Problem: problem.Problem{Code: problem.NodeSilent, Node: s.Node, What: s.Node + " is not responding", Remedy: "check the machine, and start solevip there"}}
 	case s.FullDisk != "" || s.Stopped || s.LockedOut && !s.Up:

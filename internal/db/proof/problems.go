@@ -117,10 +117,10 @@ func (c Case) writerGone() problem.Problem {
 	}
 	p := problem.Problem{
 		Code: problem.DatabaseWriterGone, Node: data.Writer, What: fmt.Sprintf("only %s has all committed writes, and that node is %s", data.Writer, state),
-		Remedy: fmt.Sprintf("bring %s back; if its data are lost for good: %s", data.Writer, c.acceptLoss()),
+		Remedy: fmt.Sprintf("bring %s back; if its data is lost for good: %s", data.Writer, c.acceptLoss()),
 	}
 	if g := c.group(); g.Protection == arbiter.ProtectLease && g.Writes() {
-		p.Remedy = fmt.Sprintf("bring %s back; if its data are lost for good, power it off, run %s, and then: %s", data.Writer, problem.Solevip("fence", "confirm", data.Writer), c.acceptLoss())
+		p.Remedy = fmt.Sprintf("bring %s back; if its data is lost for good, power it off, run %s, and then: %s", data.Writer, problem.Solevip("fence", "confirm", data.Writer), c.acceptLoss())
 	}
 	if data.Partner != "" && c.gone(data.Partner) {
 		p.What = fmt.Sprintf("only %s and %s have all committed writes, and both are powered off or not responding", data.Writer, data.Partner)

@@ -69,14 +69,14 @@ func TestPlan(t *testing.T) {
 		"it never ran":          {func(c C) { c.db2.BeatAgeMS = -1 }, "db -> db2 has never renewed its lease (down)"},
 		"it was fenced":         {func(c C) { c.db2.Fenced = true }, "db -> db2 was fenced, or confirmed dead (down)"},
 		"it is out of service":  {func(c C) { c.db2.Standby = "ann" }, "db -> db2 is out of service (set by ann) (down)"},
-		"it is unhealthy":       {func(c C) { c.db2.Unfit = sick }, "db -> db2 can't hold the VIP: check disk: full (down)"},
+		"it is unhealthy":       {func(c C) { c.db2.Unfit = sick }, "db -> db2 can't hold the group: check disk: full (down)"},
 		"it is barred":          {func(c C) { c.db2.Barred = true }, "db -> db2 has rejoined after being fenced, and needs an operator's approval to take over (down)"},
 		"it is no member":       {func(c C) { c.db.Members = []string{"db1"} }, "db -> the group has no other member (down)"},
 		"an old daemon":         {func(c C) { c.db.Members = nil }, "db -> db2"},
 		"its beat is not fresh": {func(c C) { c.db2.BeatAgeMS = 300 }, "db -> db2 (unheard)"},
 		"nor does one come":     {func(c C) { c.db2.BeatAgeMS, c.waited = 21000, patience }, "db -> db2 is not responding (down)"},
 		"the peer that is asked is unhealthy": {
-			func(c C) { c.Node, c.db.Role, c.db.Reason = "db2", "fault", "link down" }, "db -> db2 can't hold the VIP: link down (down)"},
+			func(c C) { c.Node, c.db.Role, c.db.Reason = "db2", "fault", "link down" }, "db -> db2 can't hold the group: link down (down)"},
 		"a third member has a stray": {
 			func(c C) { c.db.Verdict.Cause = api.Problem{Code: "service-stray", What: "nfs is active"} }, "db -> nfs is active (down)"},
 		"a third member is well": {
@@ -123,7 +123,7 @@ func TestPlan(t *testing.T) {
 			func(c C) { c.database("", false); c.readers("db1") },
 			"db -> db2 is not the synchronous standby (down), readers -> db2 is not the synchronous standby (down)"},
 
-		"vrrp, and the peer is unhealthy": {func(c C) { c.db.Protection, c.db2.Unfit = "vrrp", sick }, "db -> db2 can't hold the VIP: check disk: full (down)"},
+		"vrrp, and the peer is unhealthy": {func(c C) { c.db.Protection, c.db2.Unfit = "vrrp", sick }, "db -> db2 can't hold the group: check disk: full (down)"},
 		"vrrp bars nobody":                {func(c C) { c.db.Protection, c.db2.Barred = "vrrp", true }, "db -> db2"},
 		"vrrp, with adverts from an unknown address": {
 			func(c C) { c.Node, c.db.Protection, c.db.Holder, c.db2.Standby = "db2", "vrrp", "10.1.0.5", "ann" }, "db -> db2 is out of service (set by ann) (down)"},

@@ -74,7 +74,7 @@ func TestComplete(t *testing.T) {
 		"a fenced node has the reason of its fence, and what it published is stale": {func(s *api.Status) {
 			s.Nodes[0].Fenced, s.Nodes[0].Findings = true, &api.Findings{Warnings: []string{"old"}, CanFence: map[string]bool{"db2": false}}
 			s.Fences = []api.Fence{{Target: "db1", State: "off", Evidence: "power-off-verified", Reason: "it smokes"}}
-		}, []string{`node-fenced [] by "": db1 was fenced (powered off) and has not rejoined (it smokes)`}},
+		}, []string{`node-fenced [] by "": db1 was fenced or confirmed dead, and has not rejoined (it smokes)`}},
 		"a node that is not confirmed powered off is one task": {func(s *api.Status) {
 			s.Nodes[0].Silent, s.Nodes[0].FencePathOK = true, new(false)
 			judge(s, 0, api.StateDown, api.Problem{Code: problem.NotProvedOff, Node: "db1", What: "db1 is not confirmed powered off", Remedy: "confirm it"})

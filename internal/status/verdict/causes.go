@@ -19,7 +19,7 @@ func Silent(node string) problem.Problem {
 
 // Fenced is the problem of a node that was proved off. The reason may be "".
 func Fenced(node, why string) problem.Problem {
-	p := problem.Problem{Code: problem.NodeFenced, Node: node, What: node + " was fenced (powered off) and has not rejoined", Remedy: "find out why " + node + " failed, then power it on"}
+	p := problem.Problem{Code: problem.NodeFenced, Node: node, What: node + " was fenced or confirmed dead, and has not rejoined", Remedy: "find out why " + node + " failed, then power it on"}
 	if why != "" {
 		p.What, p.Remedy = p.What+" ("+why+")", "power the node on, and fix the cause"
 	}
@@ -124,7 +124,7 @@ func onlyMember(g *Group) Cause {
 
 func unfitFor(group, why string, nodes ...string) problem.Problem {
 	return problem.Problem{
-		Code: problem.NodeUnfit, Group: group, Node: nodes[0], What: listed(nodes) + " can't hold the VIP: " + why,
+		Code: problem.NodeUnfit, Group: group, Node: nodes[0], What: listed(nodes) + " can't hold the group: " + why,
 		Remedy: "to see the state and the health checks of " + nodes[0], Command: problem.Solevip("status", group), RunOn: nodes[0],
 	}
 }
@@ -141,13 +141,13 @@ func notPromoted(group, node, manager string) Cause {
 func unreleased(g *Group) Cause {
 	node := g.Suspect
 	if !g.FormerBoot {
-		return underWay(g, node, node+" has not released the VIP yet")
+		return underWay(g, node, node+" has not released the "+g.endpoint()+" yet")
 	}
 	if g.AwaitsHeir {
 		return underWay(g, node, node+" has rebooted, and waits for its previous lease to expire")
 	}
 	return Cause{Problem: problem.Problem{
-		Code: problem.NotProvedOff, Node: node, What: node + " has rebooted; as a precaution it must be fenced before the VIP comes up, because a second copy of that virtual machine could still be running",
+		Code: problem.NotProvedOff, Node: node, What: node + " has rebooted; the group stays down until its previous boot is confirmed stopped, because a second copy of that virtual machine could still be running",
 		Remedy: "another member does that automatically, so start one if none is running; or, if no other instance of " + node + " is running", Command: problem.Solevip("fence", "confirm", node),
 	}}
 }
@@ -187,7 +187,7 @@ func unarmed(holder, node string) Cause {
 	}}
 }
 
-func unfenced(former string, maintenance problem.Problem) Cause {
-	maintenance.What = former + " may still have the VIP, and maintenance mode prevents fencing it"
+func unfenced(g *Group, former string, maintenance problem.Problem) Cause {
+	maintenance.What = former + " may still have the " + g.endpoint() + ", and maintenance mode prevents fencing it"
 	return Cause{Problem: maintenance}
 }

@@ -27,7 +27,7 @@ func (c *Cluster) whyDown(g *Group) Cause {
 	case !g.Broken.IsZero() && !g.Broken.Passing && g.Fencer == "":
 		return g.Broken
 	case !c.Maintenance.IsZero() && g.Fence && former != "":
-		return unfenced(former, c.Maintenance)
+		return unfenced(g, former, c.Maintenance)
 	case !c.Maintenance.IsZero() && g.Database && former != "" && !claimed:
 		p := c.Maintenance
 		p.What = former + " has lost its lease, and maintenance mode prevents a failover"

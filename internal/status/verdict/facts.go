@@ -60,6 +60,7 @@ type Group struct {
 	Watched  bool     // the holder's armed watchdog is such proof, or the standby may do without
 	Database bool     // a maintenance suspends its take-over even without Fence
 	Readers  bool     // it is the read-only VIP of a database
+	Endpoint string   // see [problem.Endpoint]; "" means a VIP
 	Members  []Member // first choice first
 
 	Holder, Suspect, Next string

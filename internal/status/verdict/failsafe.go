@@ -21,7 +21,7 @@ func ofFailsafe(g *Group) api.Verdict {
 // HeldWithoutLedger is the problem of a holder that renews by promises.
 func HeldWithoutLedger(holder string) problem.Problem {
 	return problem.Problem{
-		Code: problem.HeldWithoutLedger, Node: holder, What: holder + " has no quorum, and keeps the VIP in failsafe mode",
+		Code: problem.HeldWithoutLedger, Node: holder, What: holder + " has no quorum, and keeps serving in failsafe mode",
 		Remedy:  "keep solevip running on every member until " + holder + " has a quorum again; to see which nodes are missing",
 		Command: problem.Solevip("doctor"), RunOn: holder,
 	}

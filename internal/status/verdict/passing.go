@@ -22,7 +22,7 @@ func underWay(g *Group, node, what string) Cause {
 func fencing(g *Group) Cause { return underWay(g, g.Fencer, g.Fencer+" is fencing "+g.Suspect) }
 
 func suspected(g *Group, able string) Cause {
-	return underWay(g, able, fmt.Sprintf("%s may still have the VIP; %s takes over once %[1]s has released it or is confirmed stopped", g.Suspect, able))
+	return underWay(g, able, fmt.Sprintf("%s may still have the %s; %s takes over once %[1]s has released it or is confirmed stopped", g.Suspect, g.endpoint(), able))
 }
 
 func moving(g *Group) Cause {
@@ -30,7 +30,7 @@ func moving(g *Group) Cause {
 }
 
 func starting(g *Group) Cause {
-	return underWay(g, g.Holder, cmp.Or(g.Services.Step, g.Services.Blocked.What, g.Holder+" has taken the lease, but has not brought up the VIP yet"))
+	return underWay(g, g.Holder, cmp.Or(g.Services.Step, g.Services.Blocked.What, g.Holder+" has taken the lease, but has not brought up the "+g.endpoint()+" yet"))
 }
 
 // Probing is the cause for a member whose first probe of a group's services has no answer yet.
@@ -46,7 +46,7 @@ func untaken(g *Group, able string) Cause {
 	if g.Next != "" {
 		return underWay(g, g.Next, "a switchover to "+g.Next+" is in progress")
 	}
-	return underWay(g, able, able+" is about to take the VIP")
+	return underWay(g, able, able+" is about to take the "+g.endpoint())
 }
 
 func awaited(node string) Cause {
@@ -84,3 +84,5 @@ func backupsUnheard() Cause {
 func servicesUnheard(holder string) Cause {
 	return Cause{Passing: true, Problem: problem.Problem{Code: problem.VRRPUnknown, What: "VRRP does not show whether the services are running; run solevip status on " + holder}}
 }
+
+func (g *Group) endpoint() string { return cmp.Or(g.Endpoint, "VIP") }

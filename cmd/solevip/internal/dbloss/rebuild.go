@@ -104,7 +104,7 @@ func (c Cluster) errant() string {
 		return "unknown, because " + proof.LockedOut(c.Self).What + "; any are discarded"
 	case !d.Server.Up:
 		return "unknown, because the database server on " + c.Self + " is not responding; any are discarded"
-	case d.Server.LagMS < 0:
+	case d.Server.LagMS < 0 || c.member(c.Self).State == api.DatabaseNotReplaying: // as after a write on a MariaDB replica
 		return "unknown, because " + c.Self + " is not replicating from " + d.Writer + "; any are discarded"
 	}
 	return "none detected"
