@@ -116,7 +116,7 @@ groups:
         annotations:
           summary: "the {{ $labels.stage }} hook of {{ $labels.group }} failed on {{ $labels.instance }}"
           description: "The daemon's log has the hook's last line of output. After a failed demote hook the node is not confirmed stopped, and may be fenced."
-          runbook_url: https://github.com/solevip/solevip/blob/main/docs/hooks.md#when-a-hook-fails
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-hook-fails
       # A service that stays down pages as SolevipGroupDown.
       - alert: SolevipServiceRestarted
         expr: max by (cluster, group, service, node) (solevip_service_recent_restarts) > 0
@@ -148,7 +148,7 @@ groups:
         annotations:
           summary: "a maintenance has been on for two hours"
           description: "Automatic fencing is paused, so a crash causes an outage. To resume it: solevip maintenance off."
-          runbook_url: https://github.com/solevip/solevip/blob/main/docs/operation.md#day-by-day
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-maintenance-was-not-ended
       - alert: SolevipCertificateEnds
         expr: solevip_certificate_expiration_timestamp_seconds - time() < 30 * 86400
         for: 1h
@@ -156,14 +156,14 @@ groups:
         annotations:
           summary: "a certificate of {{ $labels.instance }} expires within 30 days ({{ $labels.section }})"
           description: "With an expired certificate the node can't reconnect. solevip status there shows the command to run."
-          runbook_url: https://github.com/solevip/solevip/blob/main/docs/operation.md#certificates
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-certificate-is-refused-or-expires
       - alert: SolevipCertificateEndsNow
         expr: solevip_certificate_expiration_timestamp_seconds - time() < 3 * 86400
         labels: {severity: page}
         annotations:
           summary: "a certificate of {{ $labels.instance }} expires within 3 days, or has expired ({{ $labels.section }})"
           description: "With an expired certificate the node can't reconnect, and loses the quorum. solevip status there shows the command to run."
-          runbook_url: https://github.com/solevip/solevip/blob/main/docs/operation.md#certificates
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-certificate-is-refused-or-expires
       - alert: SolevipDatabaseAlone
         expr: min by (cluster, group) (solevip_database_alone) == 1 unless on (cluster, group) solevip_group_failsafe == 1
         for: 1m
@@ -199,7 +199,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has errant transactions in {{ $labels.group }}"
           description: "The server can't replicate from the primary. On that node, solevip db extra shows the transactions, and solevip db rebuild discards them."
-          runbook_url: https://github.com/solevip/solevip/blob/main/docs/databases.md#when-something-is-wrong
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-server-has-errant-transactions
       - alert: SolevipDatabaseProblem
         expr: solevip_database_problems{breaks="yes"} > 0
         for: 30s

@@ -46,7 +46,7 @@ func TestChangelogHasNumberedVersions(t *testing.T) {
 // TestTroubleshootingNamesItsCodes lets an operator search that page for a code from the status.
 func TestTroubleshootingNamesItsCodes(t *testing.T) {
 	texts, sections := documents(t), map[string]string{}
-	for _, section := range strings.Split(texts["docs/troubleshooting.md"], "\n## ")[1:] {
+	for _, section := range strings.Split(texts["docs/troubleshooting.md"], "\n### ")[1:] {
 		sections[headings("## " + section)[0]] = section
 	}
 	problems, _, _ := strings.Cut(texts["docs/problems.md"], "\n## States\n")
