@@ -101,7 +101,7 @@ func TestDoctorKnowsTheLedger(t *testing.T) {
 			c.whole()
 			c.must(c.PowerOff(holder))
 			c.answers(backup)
-			c.saysOf(backup, holder, `^problem +peer .* was fenced \(powered off\) and has not rejoined \(by `+backup+`: the node stopped responding\)`)
+			c.saysOf(backup, holder, `^problem +peer .* was fenced or confirmed dead, and has not rejoined \(by `+backup+`: the node stopped responding\)`)
 		})
 	}
 }
