@@ -120,6 +120,9 @@ const (
 	slowStop = 5 * time.Minute
 	// resultWaits is for how many takeover times a machine stays off until the ledger has the proof.
 	resultWaits = 4
+	// standbyWaits is for how many takeover times a cycle waits for a standby that may take over. One
+	// is too few, because a standby whose daemon has just restarted begins its own wait later.
+	standbyWaits = 2
 )
 
 // Next is what to do now, or nil.
@@ -194,7 +197,7 @@ func (c *Cycler) tend(s Situation, node string) Action {
 		c.runs = !silent && !n.Fenced && owed >= lateCut
 		c.stops = stops
 		return RestorePower{n.Boot}
-	case stranded && c.beats(s, node) && (waited >= c.takeover(s, node) || !partnerMayTake(s.Record, node)) && s.Now >= w.cuts.at && c.mayCycle(s, node):
+	case stranded && c.beats(s, node) && (waited >= standbyWaits*c.takeover(s, node) || !partnerMayTake(s.Record, node)) && s.Now >= w.cuts.at && c.mayCycle(s, node):
 		c.announced = &arbiter.Cycle{Boot: c.Self, Target: n.Boot, Suspect: suspect, Seen: n.Cycle.Serial}
 		return Propose{*c.announced}
 	}
