@@ -17,7 +17,7 @@ type soakTarget string
 const (
 	thePrimary soakTarget = "primary"
 	theStandby soakTarget = "standby"
-	theReplica soakTarget = "replica" // the third member
+	theReplica soakTarget = "replica" // a third member, in the arbiter's place
 	theArbiter soakTarget = "arbiter"
 	theCluster soakTarget = "cluster"
 )
@@ -197,7 +197,7 @@ func (s *soak) cutAllPower(string) {
 func (s *soak) cutPowerInSwitchover(node string) {
 	var command sync.WaitGroup
 	defer command.Wait()
-	command.Go(func() { _, _ = s.ask("arb", "switchover", group, "--to", s.before.standby) }) // it may end either way
+	command.Go(func() { _, _ = s.ask(s.before.third, "switchover", group, "--to", s.before.standby) }) // it may end either way
 	time.Sleep(4 * s.step.delay)
 	s.must(s.PowerOff(node))
 	time.Sleep(s.step.lasts)

@@ -51,9 +51,13 @@ func soakPlan(seed uint64, threeMembers bool) iter.Seq[soakStep] {
 
 // possibleSteps pairs each action with each of its targets.
 func possibleSteps(threeMembers bool) (steps []soakStep) {
+	absent := theReplica
+	if threeMembers {
+		absent = theArbiter
+	}
 	for _, a := range soakActions() {
 		for _, on := range a.targets {
-			if on != theReplica || threeMembers {
+			if on != absent {
 				steps = append(steps, soakStep{soakAction: a, on: on})
 			}
 		}
@@ -98,7 +102,7 @@ func TestPlanOfASoakPlaysEverythingAndLetsDaemonsLive(t *testing.T) {
 		for _, a := range soakActions() {
 			for _, on := range a.targets {
 				played := slices.ContainsFunc(steps, func(s soakStep) bool { return s.name == a.name && s.on == on })
-				if played != (three || on != theReplica) {
+				if played != (three && on != theArbiter || !three && on != theReplica) {
 					t.Errorf("seed %d, three members %v: %q on the %s is played: %v", seed, three, a.name, on, played)
 				}
 			}

@@ -17,14 +17,15 @@ import (
 
 // healthyState is what all nodes report between two steps.
 type healthyState struct {
-	primary, standby, replica string
-	leader                    string // of Raft
-	epoch                     uint64
-	evidence                  string // why the previous primary is harmless
+	primary, standby string
+	third            string // the arbiter, or a further replica
+	leader           string // of Raft
+	epoch            uint64
+	evidence         string // why the previous primary is harmless
 }
 
 func (h healthyState) node(role soakTarget) string {
-	return map[soakTarget]string{thePrimary: h.primary, theStandby: h.standby, theReplica: h.replica, theArbiter: "arb"}[role]
+	return map[soakTarget]string{thePrimary: h.primary, theStandby: h.standby, theReplica: h.third, theArbiter: h.third}[role]
 }
 
 // eventually repeats a check until it passes, and fails the test with its last error.
@@ -97,10 +98,14 @@ func (s *soak) reportedBy(node string) (none healthyState, err error) {
 			return none, fmt.Errorf("%s is %s", n.Node, n.State)
 		}
 	}
-	if s.Third && g.Database.Spare == "" {
+	third := "arb"
+	if s.Third {
+		third = g.Database.Spare
+	}
+	if third == "" {
 		return none, errors.New("the third member can't replace the standby")
 	}
-	return healthyState{g.Verdict.UpOn, g.Verdict.Successor, g.Database.Spare, status.Leader, g.Epoch, g.Evidence}, nil
+	return healthyState{g.Verdict.UpOn, g.Verdict.Successor, third, status.Leader, g.Epoch, g.Evidence}, nil
 }
 
 // checkStatusIsTrue asks the servers, the kernels and the clients.
@@ -155,7 +160,9 @@ func (s *soak) rebuildAfterLostDDL() {
 	if job := s.step.during; job == nil || !job.ddl || s.step.outcome < mayFailOver || s.isPostgreSQL() {
 		return
 	}
-	if former := s.before.primary; s.member(former).State == api.DatabaseDiverged {
+	former := s.before.primary
+	diverged := func(n api.DatabaseNode) bool { return n.Node == former && n.State == api.DatabaseDiverged }
+	if slices.ContainsFunc(s.standing(former).Nodes, diverged) {
 		s.rebuild(former)
 		s.rebuilds++
 		s.remark(former + " needed a rebuild")

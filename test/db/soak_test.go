@@ -59,7 +59,7 @@ type withDefaults struct{ builtIn }
 
 func (w withDefaults) options(lo *lab.Options, e engine, o options) {
 	w.builtIn.options(lo, e, o)
-	lo.ThenOn, lo.Grace = true, 30*time.Second
+	lo.ThenOn, lo.Grace, lo.NoArbiter = true, 30*time.Second, o.third
 }
 
 // settings are needed only by MariaDB, which gets no file from db init if a control program starts it.
@@ -204,7 +204,7 @@ func (s *soak) printSummary() {
 	s.printf("%s after %v: %d steps passed (%d faults, %d routine, %d during a job)",
 		s.result(), time.Since(s.began).Round(time.Second), s.steps, s.faults, s.steps-s.faults, s.overlaps)
 	s.printf("%d changes of primary, %d power-offs by solevip, %d rebuilds after a crash in a schema change", s.moves, s.fences, s.rebuilds)
-	s.printf("%d acknowledged rows were found on all %d servers", s.checkedRows, len(s.servers))
+	s.printf("%d acknowledged rows were found on each of the %d servers", s.checkedRows, len(s.servers))
 	for _, node := range s.clusterNodes() {
 		s.printf("%s: %s", node, s.usage.summary(node))
 	}

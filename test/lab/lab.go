@@ -63,6 +63,7 @@ type Options struct {
 
 	OwnEtcd       bool `json:"own_etcd"`       // the daemon of arb is an etcd at [EtcdURL], which keeps the members' ledger
 	ThreeArbiters bool `json:"three_arbiters"` // arb2 and arb3 vote in the embedded Raft, so two members are no quorum
+	NoArbiter     bool `json:"no_arbiter"`     // arb is left out, as three members need none
 	NoFailsafe    bool `json:"no_failsafe"`    // the file says failsafe: false
 
 	// Disk gives the machines a shared disk ([Options.DiskDevice]). Each also gets one mount namespace

@@ -46,7 +46,7 @@ type Node struct {
 	Priority int // VRRP's
 }
 
-// Nodes are the machines of every lab.
+// Nodes are the machines of the usual lab.
 var Nodes = []Node{
 	{Name: "db1", Member: true, Addr: netip.MustParseAddr("10.77.0.11"), BMC: netip.MustParseAddr("10.77.1.11"), Priority: 200},
 	{Name: "db2", Member: true, Addr: netip.MustParseAddr("10.77.0.12"), BMC: netip.MustParseAddr("10.77.1.12"), Priority: 100},
@@ -72,6 +72,9 @@ var RealServers = []Node{
 // Machines are those of a lab.
 func (o Options) Machines() []Node {
 	all := slices.Clone(Nodes)
+	if o.NoArbiter {
+		all = slices.DeleteFunc(all, func(n Node) bool { return !n.Member })
+	}
 	if o.Third {
 		all = append(all, thirdMember)
 	}
