@@ -17,7 +17,8 @@ type Stoppable interface {
 
 // ExitWatcher is a [Server] whose end is noticed at once, and not at the next check.
 type ExitWatcher interface {
-	// AwaitExit returns nil when the process that runs now has ended. It fails if it can watch none.
+	// AwaitExit returns nil when the process that runs now has ended, or runs no more of its code.
+	// It fails if it can watch none.
 	AwaitExit(ctx context.Context) error
 }
 

@@ -126,31 +126,6 @@ func (p Process) signal(fd int, sig unix.Signal) error {
 	return nil
 }
 
-// AwaitExit returns nil when it has ended with all its threads. It takes no thread meanwhile.
-func (p Process) AwaitExit(ctx context.Context) error {
-	if p.ID == 0 {
-		return errors.New("the process isn't known")
-	}
-	fd, err := p.open()
-	if err != nil || fd < 0 {
-		return err
-	}
-	if err := unix.SetNonblock(fd, true); err != nil { // so that the runtime polls it
-		return errors.Join(err, unix.Close(fd))
-	}
-	file := os.NewFile(uintptr(fd), "pidfd")
-	defer file.Close()
-	defer context.AfterFunc(ctx, func() { file.Close() })()
-	raw, err := file.SyscallConn()
-	if err != nil {
-		return err
-	}
-	return raw.Read(func(uintptr) bool {
-		n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
-		return n > 0
-	})
-}
-
 // Kill ends it, and returns when it is gone.
 func (p Process) Kill(ctx context.Context) error {
 	fd, err := p.open()
