@@ -12,6 +12,9 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
 
+// shortCheckpoint is a checkpoint during which so little changes that another one would gain nothing.
+const shortCheckpoint = 50 * time.Millisecond
+
 // flush repeats checkpoints. Each writes what changed during the previous one, so they get shorter.
 // It also ends the WAL segment, which shows whether the archiver keeps up.
 func (r *role) flush(ctx context.Context) error {
@@ -29,7 +32,7 @@ func (r *role) flush(ctx context.Context) error {
 			return err
 		}
 		took := time.Since(began)
-		if took < time.Second || took > before/2 {
+		if took < shortCheckpoint || took > before/2 {
 			break
 		}
 		before = took
