@@ -134,6 +134,22 @@ listed_mirror() {
 		awk '($1 == "Debian" || $1 == "Ubuntu") && !/security/ { print $3; exit }'
 }
 
+# list_release RELEASE fetches the package lists of a Debian release from $mirror into the current
+# directory, for apt_in_release.
+list_release() {
+	mkdir -p lists/partial
+	echo "deb [arch=$(dpkg --print-architecture) signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $1 main" >sources.list
+	quietly apt_in_release apt-get update
+}
+
+# apt_in_release runs an apt program with the package lists of one release, apart from the system's.
+apt_in_release() {
+	program=$1
+	shift
+	"$program" -o Dir::Etc::SourceList="$PWD/sources.list" -o Dir::Etc::SourceParts=- -o Dir::State::Lists="$PWD/lists" \
+		-o Dir::State::Status=/dev/null -o Dir::Cache="$PWD" -o Acquire::Languages=none "$@"
+}
+
 # bootstrap FOLDER RELEASE PACKAGE,... unpacks a minimal system. The folder appears only when it is
 # complete. debootstrap's mounts are in a namespace of their own, and end with it.
 bootstrap() {

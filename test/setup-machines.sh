@@ -40,14 +40,6 @@ if [ ! -d "$folder/tools" ]; then
 	mv tools "$folder"
 fi
 
-# apt_in_release runs an apt program with the package lists of one release, apart from the system's.
-apt_in_release() {
-	program=$1
-	shift
-	"$program" -o Dir::Etc::SourceList="$PWD/sources.list" -o Dir::Etc::SourceParts=- -o Dir::State::Lists="$PWD/lists" \
-		-o Dir::State::Status=/dev/null -o Dir::Cache="$PWD" -o Acquire::Languages=none "$@"
-}
-
 # uncompress prints the kernel inside a vmlinuz, which saves an emulated processor several seconds
 # of every boot. The offsets are those of Linux's Documentation/arch/x86/boot.rst.
 uncompress() {
@@ -64,10 +56,9 @@ for release in "${@:-bookworm}"; do
 		find_mirror
 	fi
 	echo "setup: unpacking the kernel of Debian $release into $folder/$release"
-	mkdir -p "$work/$release/lists/partial" "$work/$release/kernel/lib"
+	mkdir -p "$work/$release/kernel/lib"
 	cd "$work/$release"
-	echo "deb [arch=amd64 signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $release main" >sources.list
-	quietly apt_in_release apt-get update
+	list_release "$release"
 	package=$(apt_in_release apt-cache depends linux-image-amd64 | sed -n 's/^ *Depends: \(linux-image-.*\)/\1/p')
 	quietly apt_in_release apt-get download "$package"
 	quietly dpkg-deb -x ./*.deb all

@@ -56,6 +56,7 @@ type bed struct {
 	from       time.Time // of the fault that is judged
 	note       string    // what the table says beside the figures
 	checked    verdict   // the last one of a benchmark
+	granted    sync.Once // the rights for the benchmark's workload
 }
 
 // manager is who decides which server takes writes.
@@ -108,7 +109,7 @@ func (o options) engine(by manager) engine {
 	case o.postgresql && o.production: // db init writes what the promise rests on
 		return postgreSQL{more: strings.TrimPrefix(by.settings(postgreSQL{}), postgreSQL{}.promise()) + postgreSQL{}.optional(o), crowded: true}
 	case o.postgresql:
-		return postgreSQL{more: by.settings(postgreSQL{}) + postgreSQL{}.optional(o)}
+		return postgreSQL{more: by.settings(postgreSQL{}) + postgreSQL{}.optional(o), fullSegments: o.measured}
 	case o.mysql:
 		return mySQL{mariaDB{more: by.settings(mySQL{}) + mySQL{}.optional(o), crowded: o.production}}
 	}
@@ -124,6 +125,16 @@ type seed struct {
 
 // seeds are those of each kind of server, by its port.
 var seeds = map[string]*seed{mariaDB{}.port(): {}, mySQL{}.port(): {}, postgreSQL{}.port(): {}}
+
+// fullSegmentsSeed is that of a PostgreSQL with WAL files of the usual size.
+var fullSegmentsSeed seed
+
+func seedOf(e engine) *seed {
+	if p, is := e.(postgreSQL); is && p.fullSegments {
+		return &fullSegmentsSeed
+	}
+	return seeds[e.port()]
+}
 
 // room is a directory in memory, if there is one: what a disk does is not judged, and many servers
 // share it here.
@@ -167,11 +178,12 @@ func newBed(t testing.TB, by manager, o options) *bed {
 	}
 	dir := tempRoom(t, o)
 	if o.measured {
-		lo.RunRoot = tempRoom(t, options{})
+		lo.RunRoot, lo.OwnDirs = tempRoom(t, options{}), append(lo.OwnDirs, unitNotes)
+		need.Available(t, os.MkdirAll(unitNotes, 0o755))
 	}
-	seed := seeds[e.port()]
+	seed := seedOf(e)
 	seed.Do(func() {
-		seed.dir = filepath.Join(workshop, "seed"+e.port())
+		seed.dir = filepath.Join(workshop, "seed"+unique())
 		seed.err = e.install(seed.dir)
 	})
 	if seed.err != nil {
@@ -202,7 +214,10 @@ func newBed(t testing.TB, by manager, o options) *bed {
 	}
 	b.must(by.prepare(b))
 	b.powerUp()
-	if o.size > 0 {
+	switch {
+	case o.size > 0 && o.measured:
+		b.fillForWorkload(members[0])
+	case o.size > 0:
 		b.fill(members[0])
 	}
 	b.must(by.pair(b))
@@ -229,7 +244,7 @@ func (b *bed) powerUp() {
 func (b *bed) install(node string) {
 	b.t.Helper()
 	n, _ := lab.NodeNamed(node)
-	b.must(os.CopyFS(b.file(node, "data"), os.DirFS(seeds[b.engine.port()].dir)))
+	b.must(os.CopyFS(b.file(node, "data"), os.DirFS(seedOf(b.engine).dir)))
 	b.must(b.engine.furnish(b.Own(node, private), n))
 	if b.production != nil {
 		b.linkStore(node)
@@ -270,6 +285,9 @@ func (b *bed) must(err error) {
 
 // patience is longer where there are data to copy.
 func (b *bed) patience() time.Duration {
+	if b.measured && b.load != nil { // the benchmark copies nothing once its clients run
+		return patience
+	}
 	return patience + time.Duration(b.size/megabyte)*time.Second/4
 }
 

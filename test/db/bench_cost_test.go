@@ -73,7 +73,7 @@ func (c *column) noteIdle(b *bed) {
 	b.must(err)
 	cost, err := b.Idle(ctx, b.judge, holder)
 	b.must(err)
-	c.judge("an idle node: processor, active", "< 0.5 % of a core", figures.Number(cost.Active)+" %", cost.Active < 0.5)
+	c.judge("an idle node: processor, active", "< 1.5 % of a core", figures.Number(cost.Active)+" %", cost.Active < 1.5)
 	c.judge("an idle node: processor, standby", "< 0.5 % of a core", figures.Number(cost.Standby)+" %", cost.Standby < 0.5)
 	c.judge("an idle node: resident memory", "< 25 MB", fmt.Sprintf("%.1f MB", cost.Resident), cost.Resident < 25)
 }

@@ -29,12 +29,16 @@ func measuring(dial time.Duration) client {
 type span string
 
 const (
-	noWrite       span = "no write"       // the longest time between two writes of any clients
-	slowestClient span = "slowest client" // the longest time between two writes of one client
-	noPartner     span = "without a standby"
-	leaseWait     span = "the lease's wait"
-	fenceTime     span = "the fence"
-	afterFence    span = "the rest"
+	noWrite        span = "no write"       // the longest time between two writes of any clients
+	slowestClient  span = "slowest client" // the longest time between two writes of one client
+	noPartner      span = "without a standby"
+	leaseWait      span = "the lease's wait"
+	fenceTime      span = "the fence"
+	afterFence     span = "the rest"
+	untilPromotion span = "until the promotion"
+	promotion      span = "the promotion"
+	afterPromotion span = "until the first write"
+	longestPause   span = "the longest pause"
 )
 
 // sample is of one round, and samples are of all.
@@ -59,24 +63,16 @@ type fault struct {
 	// explain adds what solevip knows, when the clients write again.
 	explain func(b *bed, partner string, gap lab.Outage, s sample)
 	planned bool
-	// budget is the time after which no further round begins, unless -db.rounds is given; 0 is no limit.
-	budget time.Duration
+	// total adds up all pauses of a round, where other faults count the longest.
+	total bool
 }
 
 var (
-	plannedMove = fault{name: "switchover", planned: true, budget: 90 * time.Second, inflict: func(b *bed, writer, partner string) {
-		if p, is := b.by.(patroni); is {
-			b.must(p.switchover(b, writer, partner))
-			return
-		}
-		b.switchover(partner)
+	plannedMove = fault{name: "switchover", planned: true, explain: (*bed).splitMove, inflict: func(b *bed, writer, partner string) {
+		b.by.(operator).switchover(b, writer, partner)
 	}}
-	serverKilled = fault{name: "killed", spread: time.Second, inflict: func(b *bed, writer, _ string) {
+	serverKilled = fault{name: "killed", spread: time.Second, explain: (*bed).splitMove, inflict: func(b *bed, writer, _ string) {
 		b.signalServer(writer, syscall.SIGKILL)
-	}}
-	dirtyServerKilled = fault{name: "dirty", spread: time.Second, inflict: serverKilled.inflict, before: func(b *bed, writer string) {
-		b.sell(writer)
-		b.awaitApplied(writer)
 	}}
 	serverHangs = fault{name: "hangs", spread: time.Second, inflict: func(b *bed, writer, _ string) {
 		b.signalServer(writer, syscall.SIGSTOP)
@@ -105,18 +101,18 @@ var (
 // measure plays a fault several times, and checks that no acknowledged row is lost.
 func (b *bed) measure(f fault, rounds int) samples {
 	rounds = cmp.Or(*benchRounds, rounds)
-	all, began := samples{}, time.Now()
+	all := samples{}
 	for i := range rounds {
-		if f.budget > 0 && *benchRounds == 0 && time.Since(began) > f.budget {
-			break
-		}
+		began := time.Now()
 		b.whole()
+		endWork := b.putToWork(b.allWrite())
 		if f.before != nil {
 			f.before(b, b.allWrite())
 		}
 		time.Sleep(f.spread * time.Duration(2*i+1) / time.Duration(2*rounds))
 		s := b.measureOnce(f)
-		line := fmt.Sprintf("%s %d", f.name, i+1)
+		endWork()
+		line := fmt.Sprintf("%s %d took %.0f s", f.name, i+1, time.Since(began).Seconds())
 		for _, name := range slices.Sorted(maps.Keys(s)) {
 			all[name] = append(all[name], s[name])
 			line += fmt.Sprintf("; %s: %s", name, ms(s[name]))
@@ -124,9 +120,7 @@ func (b *bed) measure(f fault, rounds int) samples {
 		if *stories {
 			b.timeline()
 		}
-		if testing.Verbose() || *stories {
-			fmt.Println(b.t.Name(), line)
-		}
+		fmt.Println(b.t.Name()+":", line)
 	}
 	b.checked = b.judged(b.allWrite())
 	if v := b.checked; v.lost+v.vanished+v.twice > 0 {
@@ -149,6 +143,13 @@ func (b *bed) measureOnce(f fault) sample {
 	b.allWrite()
 	gap, slowest := gaps(b.ackedSince(b.from), b.from, now())
 	s[noWrite], s[slowestClient] = gap.Length(), slowest
+	if f.total {
+		each, total := pauses(b.ackedSince(b.from), b.from)
+		s[noWrite], s[longestPause] = total, gap.Length()
+		for _, p := range each {
+			b.t.Logf("a pause of %s at %+.3f", ms(p.Length()), p.From.Sub(b.from).Seconds())
+		}
+	}
 	if f.explain != nil && b.Program == lab.Solevip {
 		f.explain(b, partner, gap, s)
 	}
@@ -215,10 +216,30 @@ func (b *bed) timeAlone(node string) time.Duration {
 	return patience
 }
 
-// splitCrash divides an outage by the stages in the new writer's history, counted back from the
-// moment at which the judge saw its address come up.
+// splitCrash and splitMove divide an outage by the stages in the new writer's history, counted back
+// from the moment at which its address came up.
 func (b *bed) splitCrash(node string, gap lab.Outage, s sample) {
-	var change api.Change
+	change, up := b.lastMove(node)
+	s[fenceTime] = time.Duration(change.FenceMS) * time.Millisecond
+	s[afterFence] = time.Duration(change.PromoteMS)*time.Millisecond + gap.To.Sub(up)
+	s[leaseWait] = gap.Length() - s[fenceTime] - s[afterFence]
+}
+
+func (b *bed) splitMove(node string, _ lab.Outage, s sample) {
+	change, up := b.lastMove(node)
+	s[promotion] = time.Duration(change.PromoteMS) * time.Millisecond
+	acks, last := b.ackedSince(b.from), b.from
+	first := slices.IndexFunc(acks, func(a ack) bool { return a.server == node })
+	if first < 0 {
+		b.t.Fatalf("%s acknowledged no write", node)
+	} else if first > 0 {
+		last = acks[first-1].got
+	}
+	s[untilPromotion], s[afterPromotion] = up.Sub(last)-s[promotion], acks[first].got.Sub(up)
+}
+
+// lastMove is the newest entry of a node's history, and when the judge saw its address come up.
+func (b *bed) lastMove(node string) (change api.Change, _ time.Time) {
 	b.await("the history has the move", func() bool {
 		status, err := b.Status(b.t.Context(), node)
 		if err != nil || len(status.History) == 0 {
@@ -232,9 +253,7 @@ func (b *bed) splitCrash(node string, gap lab.Outage, s sample) {
 	if up < 0 {
 		b.t.Fatalf("the judge saw no address on %s", node)
 	}
-	s[fenceTime] = time.Duration(change.FenceMS) * time.Millisecond
-	s[afterFence] = time.Duration(change.PromoteMS)*time.Millisecond + gap.To.Sub(links[up].From)
-	s[leaseWait] = gap.Length() - s[fenceTime] - s[afterFence]
+	return change, links[up].From
 }
 
 func TestGapsShowAClientThatIsStuck(t *testing.T) {

@@ -5,7 +5,10 @@ package db_test
 import (
 	"fmt"
 	"math"
+	"os/exec"
+	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -20,9 +23,10 @@ const stagger = 4 * time.Second
 
 // comparison has PostgreSQL's outages under each manager.
 type comparison struct {
-	mu      sync.Mutex
-	outages map[[2]string][]time.Duration // by the names of manager and fault, in the order of the rounds
-	checked map[string]verdict            // sums, by manager
+	mu       sync.Mutex
+	outages  map[[2]string][]time.Duration // by the names of manager and fault, in the order of the rounds
+	checked  map[string]verdict            // sums, by manager
+	versions string                        // a paragraph; "" if Patroni was not measured
 }
 
 func (c *comparison) add(by manager, f fault, all samples) {
@@ -45,55 +49,92 @@ func (c *comparison) count(b *bed) {
 	c.checked[b.by.String()] = verdict{acked: sum.acked + b.checked.acked, lost: sum.lost + b.checked.lost}
 }
 
-// measurePatroni gives each fault a new bed. The sub-benchmarks only choose them. Outages of a few
-// seconds are measured with nothing beside them, because a busy machine would stretch those.
+// series is a fault, and how often it is played.
+type series struct {
+	fault
+	rounds int
+}
+
+// patroniBeds lists what each bed plays. The first has the outages of a few seconds, and runs alone,
+// because a busy machine would stretch those. The others mostly wait, and run side by side.
+var patroniBeds = []struct {
+	timing string
+	patroni
+	plays []series
+}{
+	{"tight", tightPatroni, []series{{plannedMove, 3}, {serverKilled, 3}, {patchDay, 3}}},
+	{"defaults", defaultPatroni, []series{{plannedMove, 1}, {serverKilled, 1}, {patchDay, 1}}},
+	{"defaults", defaultPatroni, []series{{partnerCrashes, 1}, {writerIsolated, 1}}},
+	{"defaults", defaultPatroni, []series{{machineCrashes, 1}, {serverHangs, 1}}},
+	{"tight", tightPatroni, []series{{machineCrashes, 2}, {linkThenPower, 1}}},
+	{"tight", tightPatroni, []series{{partnerCrashes, 1}, {serverHangs, 1}, {writerIsolated, 1}}},
+}
+
+// measurePatroni has sub-benchmarks that only choose what is played.
 func (c *comparison) measurePatroni(b *testing.B) {
 	if err := defaultPatroni.missing(); err != nil {
 		fmt.Println("Patroni is left out:", err)
 		return
 	}
-	var alone, together []func()
-	for _, part := range []struct { // the longest first
-		fault
-		rounds int
-		short  bool // at the tight timing
-	}{{machineCrashes, 2, false}, {plannedMove, 3, true}, {serverKilled, 3, true}, {linkThenPower, 1, false},
-		{partnerCrashes, 1, false}, {writerIsolated, 1, false}, {serverHangs, 1, false}} {
-		choose := func(list *[]func(), p patroni) func(*testing.B) {
-			return func(sub *testing.B) {
-				*list = append(*list, func() { c.play(b, p, part.fault, part.rounds) })
+	chosen := make([][]series, len(patroniBeds))
+	for i, bed := range patroniBeds {
+		for _, s := range bed.plays {
+			b.Run(s.name+"-"+bed.timing, func(sub *testing.B) {
+				chosen[i] = append(chosen[i], s)
 				tier.Skip(sub, tier.Elsewhere, "measured afterwards, with the other chosen parts")
-			}
+			})
 		}
-		b.Run(part.name, func(sub *testing.B) {
-			sub.Run("defaults", choose(&together, defaultPatroni))
-			if part.short {
-				sub.Run("tight", choose(&alone, tightPatroni))
-			} else {
-				sub.Run("tight", choose(&together, tightPatroni))
-			}
-		})
-	}
-	for _, play := range alone {
-		play()
 	}
 	var done sync.WaitGroup
-	for _, play := range together {
-		done.Go(play)
-		time.Sleep(stagger)
+	for i, plays := range chosen {
+		if len(plays) == 0 {
+			continue
+		}
+		done.Go(func() {
+			for len(plays) > 0 {
+				plays = c.play(b, patroniBeds[i].patroni, plays)
+			}
+		})
+		if i == 0 {
+			done.Wait()
+		} else {
+			time.Sleep(stagger)
+		}
 	}
 	done.Wait()
+	if len(slices.Concat(chosen...)) > 0 {
+		c.versions = patroniVersions(b)
+	}
 }
 
-func (c *comparison) play(parent *testing.B, p patroni, f fault, rounds int) {
-	t := trial.New(parent, fmt.Sprintf("%s (%s)", p, f.name), *stories)
+// play uses one bed. After a failure it returns the series that have not begun.
+func (c *comparison) play(parent *testing.B, p patroni, plays []series) (left []series) {
+	t := trial.New(parent, p.name, *stories)
 	defer t.End()
 	t.Run(func() {
-		b := newBed(t, p, options{postgresql: true, measured: true})
+		b := newBed(t, p, options{postgresql: true, measured: true, size: smallSize})
 		defer c.count(b)
-		f.spread, f.budget = time.Duration(p.loopWait)*time.Second, 0
-		c.add(p, f, b.measure(f, rounds))
+		for i, s := range plays {
+			left, s.spread = plays[i+1:], time.Duration(p.loopWait)*time.Second
+			c.add(p, s.fault, b.measure(s.fault, s.rounds))
+		}
 	})
+	return left
+}
+
+// patroniVersions asks the programs themselves.
+func patroniVersions(b *testing.B) string {
+	var all []string
+	for _, program := range []string{patroniRoot + "/usr/bin/patroni", patroniRoot + "/usr/bin/vip-manager", "etcd"} {
+		cmd := exec.Command(program, "--version")
+		cmd.Env = []string{"PYTHONPATH=" + patroniRoot + "/usr/lib/python3/dist-packages"}
+		out, err := cmd.Output()
+		if err != nil {
+			b.Errorf("the version of %s: %v", program, err)
+		}
+		all = append(all, filepath.Base(program)+" "+string(versionNumber.Find(out)))
+	}
+	return "Versions: " + strings.Join(all, ", ") + ".\n\n"
 }
 
 // compared are the rows of the table. Each has a percentile of some rounds of a fault.
@@ -104,6 +145,7 @@ var compared = []struct {
 }{
 	{"planned switchover, median", plannedMove, 0, math.MaxInt, 50},
 	{"the first three switchovers, the worst", plannedMove, 0, 3, 100},
+	{"a patch day, total pause", patchDay, 0, math.MaxInt, 50},
 	{"the primary's server is killed", serverKilled, 0, math.MaxInt, 50},
 	{"the primary's server hangs", serverHangs, 0, math.MaxInt, 50},
 	{"the primary's power is cut", machineCrashes, 0, 1, 50},
@@ -115,7 +157,7 @@ var compared = []struct {
 
 // table compares the managers, and notes the range of the ratios among the goals.
 func (c *comparison) table(goals *column) figures.Table {
-	const goal, toDefaults, toTight = 0.25, "ratio to the defaults", "ratio to tight, goal ≤ 0.25"
+	const goal, toDefaults, toTight = 0.2, "ratio to the defaults", "ratio to tight, goal ≤ 0.2"
 	t := figures.Table{Head: []string{"PostgreSQL: no write", builtIn{}.String(), defaultPatroni.name, tightPatroni.name, toDefaults, toTight}}
 	var ratios []float64
 	for _, s := range compared {
@@ -132,7 +174,11 @@ func (c *comparison) table(goals *column) figures.Table {
 		if ours > 0 && defaults > 0 {
 			t.Set(s.row, toDefaults, figures.Number(ours/defaults))
 		}
-		if ours > 0 && tight > 0 {
+		switch {
+		case ours == 0 || tight == 0:
+		case s.name == partnerCrashes.name:
+			t.Set(s.row, toTight, figures.Number(ours/tight)+", set by alone_after")
+		default:
 			t.Set(s.row, toTight, figures.Judged(figures.Number(ours/tight), ours/tight <= goal))
 			ratios = append(ratios, ours/tight)
 		}
@@ -140,8 +186,8 @@ func (c *comparison) table(goals *column) figures.Table {
 	for by, sum := range c.checked {
 		t.Set(lostRow, by, fmt.Sprintf("%d of %d", sum.lost, sum.acked))
 	}
-	if len(ratios) == len(compared) {
-		goals.judge("outages beside Patroni's at its tightest", "≤ 0.25 in every scenario",
+	if len(ratios) == len(compared)-1 {
+		goals.judge("outages beside Patroni's at its tightest", "≤ 0.2, but for alone_after",
 			fmt.Sprintf("%.2f to %.2f", slices.Min(ratios), slices.Max(ratios)), slices.Max(ratios) <= goal)
 	}
 	return t

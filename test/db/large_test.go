@@ -19,7 +19,7 @@ import (
 	"github.com/solevip/solevip/test/tier"
 )
 
-var megabytes = flag.Int64("db.megabytes", 0, "play TestLarge with so much data, on the disk of /var/tmp; the benchmark has 100 unless given")
+var megabytes = flag.Int64("db.megabytes", 0, "play TestLarge with so much data, on the disk of /var/tmp; the benchmark's large size is 2000 unless given")
 
 const (
 	megabyte = 1_000_000
@@ -78,11 +78,19 @@ func (b *bed) fill(node string) {
 // runAlone starts a server for its administrator alone, types statements, and stops it.
 func (b *bed) runAlone(node string, options, statements []string) {
 	b.t.Helper()
+	b.whileAlone(node, options, func() {
+		_, err := b.do(node, statements...)
+		b.must(err)
+	})
+}
+
+// whileAlone is runAlone with any work.
+func (b *bed) whileAlone(node string, options []string, work func()) {
+	b.t.Helper()
 	_, err := b.RunOn(b.t.Context(), node, slices.Concat([]string{private + "/server", "start"}, b.engine.aloneOptions(), options)...)
 	b.must(err)
 	b.must(b.up(node))
-	_, err = b.do(node, statements...)
-	b.must(err)
+	work()
 	_, err = b.RunOn(b.t.Context(), node, private+"/server", "stop")
 	b.must(err)
 }

@@ -111,6 +111,9 @@ func (mariaDB) optional(o options) (settings string) {
 	if o.size > 0 || o.measured {
 		settings += "\ninnodb_buffer_pool_size = 256M\nloose_innodb_log_file_size = 128M\nloose_innodb_redo_log_capacity = 128M"
 	}
+	if o.measured { // without the kernel's cache, each round would take a minute to fill the buffers
+		settings += fmt.Sprintf("\ninnodb_flush_method = fsync\ninnodb_use_native_aio = OFF\ninnodb_buffer_pool_size = %dM", bufferMiB(o.size))
+	}
 	return settings
 }
 

@@ -128,14 +128,16 @@ func (b *bed) throughAddress() *sql.DB {
 	})
 }
 
-// awaitApplied writes a row, and waits until the other member shows it.
+// awaitApplied writes a row, and waits until all members show it.
 func (b *bed) awaitApplied(writer string) {
 	b.t.Helper()
 	id := beds.Add(1)
 	_, err := b.do(writer, fmt.Sprintf("INSERT INTO shop.odd VALUES (%d)", id))
 	b.must(err)
-	b.await("the partner has applied all", func() bool {
-		_, err := b.do(lab.Other(writer), fmt.Sprintf("SELECT id FROM shop.odd WHERE id = %d", id))
-		return err == nil
-	})
+	for _, node := range b.servers {
+		b.await(node+" has applied all", func() bool {
+			_, err := b.do(node, fmt.Sprintf("SELECT id FROM shop.odd WHERE id = %d", id))
+			return err == nil
+		})
+	}
 }

@@ -19,7 +19,7 @@ import (
 )
 
 // patroniRoot is where test/setup-patroni.sh unpacks the packages.
-const patroniRoot = "/var/cache/solevip/patroni"
+const patroniRoot = "/var/cache/solevip/patroni-4"
 
 // patroni manages PostgreSQL in its synchronous mode, with etcd on all three machines and
 // vip-manager for the address. It has no watchdog.
@@ -43,7 +43,7 @@ func (patroni) options(o *lab.Options, _ engine, _ options) {
 }
 
 func (patroni) missing() error {
-	for _, tool := range []string{patroniRoot + "/usr/bin/patroni", "etcd"} {
+	for _, tool := range []string{patroniRoot + "/usr/bin/patroni", "etcd", "etcdctl"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			return fmt.Errorf("needs Patroni and etcd, which make bench sets up: %w", err)
 		}
@@ -51,25 +51,44 @@ func (patroni) missing() error {
 	return nil
 }
 
-// etcdService and patroniServices do what the units of the packages do. vip-manager 1 knows only
-// version 2 of etcd's protocol.
+// etcdService and patroniServices do what the units of the packages do. Patroni waits for the file
+// enabled, so that the bed can load the data first.
 const (
 	etcdService = `#!/bin/sh
 cd /
-unit() { until env -i PATH="$PATH" "$@"; do sleep 0.1; done & }
-unit etcd --name {node} --data-dir /srv/etcd --enable-v2 --initial-cluster {peers} \
+rm -f /srv/stopping
+unit() {
+	name=$1
+	shift
+	until [ -e /srv/stopping ]; do
+		env -i PATH="$PATH" "$@" &
+		echo $! >/srv/$name.pid
+		wait
+		rm /srv/$name.pid
+		sleep 0.1
+	done &
+}
+unit etcd etcd --name {node} --data-dir /srv/etcd --initial-cluster {peers} \
 	--listen-peer-urls http://{address}:2380 --initial-advertise-peer-urls http://{address}:2380 \
 	--listen-client-urls http://{address}:2379 --advertise-client-urls http://{address}:2379 >>/srv/etcd.log 2>&1
 `
-	patroniServices = `unit {root}/usr/bin/vip-manager --ip {vip} --netmask 24 --interface eth0 --interval {scan} \
+	patroniServices = `until [ -e /srv/enabled ]; do sleep 0.1; done
+unit vip-manager {root}/usr/bin/vip-manager --ip {vip} --netmask 24 --interface eth0 --interval {scan} \
 	--trigger-key /service/shop/leader --trigger-value {node} --dcs-endpoints http://{address}:2379 >>/srv/vip-manager.log 2>&1
-unit PYTHONPATH={root}/usr/lib/python3/dist-packages setpriv --reuid={owner} --regid={owner} --init-groups \
+unit patroni PYTHONPATH={root}/usr/lib/python3/dist-packages setpriv --reuid={owner} --regid={owner} --init-groups \
 	{root}/usr/bin/patroni /srv/patroni.yml >>/srv/server.log 2>&1
 `
+	// patroniShutdown stops the units in order. Patroni then gives up the role of the synchronous
+	// standby before it stops the server, and etcd hands its leadership over.
+	patroniShutdown = `touch /srv/stopping
+for name in patroni vip-manager etcd; do
+	[ ! -e /srv/$name.pid ] || kill "$(cat /srv/$name.pid)"
+	while [ -e /srv/$name.pid ]; do sleep 0.05; done
+done`
 	patroniFile = `scope: shop
 name: {node}
 restapi: {listen: "{address}:8008", connect_address: "{address}:8008"}
-etcd: {host: "{address}:2379"}
+etcd3: {host: "{address}:2379"}
 watchdog: {mode: "off"}
 postgresql:
   listen: "*:5432"
@@ -112,6 +131,7 @@ func (p patroni) prepare(b *bed) error {
 }
 
 func (p patroni) pair(b *bed) error {
+	b.must(os.WriteFile(b.file(members[0], "enabled"), nil, 0o644))
 	b.await("Patroni has a leader", func() bool {
 		time.Sleep(patroniPoll)
 		return p.call(b, members[0], http.MethodGet, "/primary", "") == nil
@@ -119,6 +139,7 @@ func (p patroni) pair(b *bed) error {
 	if _, err := b.do(b.writer(), b.engine.say(accounts)[1:]...); err != nil { // Patroni has promoted it
 		return err
 	}
+	b.must(os.WriteFile(b.file(members[1], "enabled"), nil, 0o644))
 	return p.paired(b)
 }
 
@@ -127,7 +148,6 @@ const patroniPoll = 250 * time.Millisecond
 
 // paired waits until both Patroni and the writer name a synchronous standby.
 func (p patroni) paired(b *bed) error {
-	defer b.easeOff(time.Second)()
 	return b.awaited("Patroni has a synchronous standby", func() bool {
 		time.Sleep(patroniPoll)
 		for _, node := range members {
@@ -141,8 +161,22 @@ func (p patroni) paired(b *bed) error {
 }
 
 // switchover makes the request that patronictl makes.
-func (p patroni) switchover(b *bed, from, to string) error {
-	return p.call(b, from, http.MethodPost, "/switchover", fmt.Sprintf(`{"leader": %q, "candidate": %q}`, from, to))
+func (p patroni) switchover(b *bed, from, to string) {
+	b.must(p.call(b, from, http.MethodPost, "/switchover", fmt.Sprintf(`{"leader": %q, "candidate": %q}`, from, to)))
+}
+
+func (p patroni) reboot(b *bed, node string) {
+	ctx, cancel := context.WithTimeout(b.t.Context(), patience)
+	defer cancel()
+	b.must(b.runTool(ctx, node, "sh", "-ec", patroniShutdown))
+	b.must(b.PowerOff(node))
+	b.must(b.PowerOn(node))
+	n, _ := lab.NodeNamed(node)
+	b.await("etcd on "+node+" is healthy", func() bool {
+		time.Sleep(patroniPoll)
+		return b.runTool(ctx, node, "etcdctl", "--endpoints", n.Addr.String()+":2379", "endpoint", "health") == nil
+	})
+	b.must(p.paired(b))
 }
 
 // call returns nil if the REST API of a member answers with 200.

@@ -68,6 +68,8 @@ func tablespaceOnTheWriterAlone(b *bed, writer, partner string) {
 type postgreSQL struct {
 	more    string
 	crowded bool // its connections are used up on purpose
+	// fullSegments gives WAL files the usual 16 MB, rather than 1 MB.
+	fullSegments bool
 }
 
 func (postgreSQL) programs() string {
@@ -85,12 +87,16 @@ func (p postgreSQL) install(dir string) error {
 tmp=$(mktemp -d /tmp/sdbXXXXXX)
 chown "$1" "$tmp"
 cd /
-setpriv --reuid="$1" --regid="$1" --init-groups "$2/initdb" -D "$tmp/data" -U postgres --auth=trust --no-sync --wal-segsize=1 >/dev/null
+setpriv --reuid="$1" --regid="$1" --init-groups "$2/initdb" -D "$tmp/data" -U postgres --auth=trust --no-sync --wal-segsize="$3" >/dev/null
 # A standby can't have fewer connections than the last run had.
 setpriv --reuid="$1" --regid="$1" --init-groups "$2/postgres" --single -D "$tmp/data" -c fsync=off -c max_connections=50 postgres </dev/null >/dev/null
 cp -r "$tmp/data" "$0"
 rm -r "$tmp"`
-	out, err := exec.Command("sh", "-c", script, dir, postgres.Owner(), p.programs()).CombinedOutput()
+	segment := "1"
+	if p.fullSegments {
+		segment = "16"
+	}
+	out, err := exec.Command("sh", "-c", script, dir, postgres.Owner(), p.programs(), segment).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("%w: %s", err, out)
 	}
@@ -171,6 +177,9 @@ restore_command = 'cp /srv/archive/%f %p 2>/dev/null'`
 	}
 	if o.size > 0 || o.measured {
 		settings += "\nshared_buffers = 256MB\nmax_wal_size = 1GB"
+	}
+	if o.measured {
+		settings += fmt.Sprintf("\nshared_buffers = %dMB\nmin_wal_size = 80MB", bufferMiB(o.size))
 	}
 	return settings
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // patroniUsr is where test/setup-patroni.sh unpacks the package.
-const patroniUsr = "/var/cache/solevip/patroni/usr"
+const patroniUsr = "/var/cache/solevip/patroni-4/usr"
 
 // patroniConf leaves Patroni's timing as it is.
 const patroniConf = `scope: shop
