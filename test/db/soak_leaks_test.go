@@ -15,20 +15,21 @@ import (
 	"time"
 )
 
-// resources are what a daemon could leak. The slack covers caches and pools that fill up.
+// resources are what a daemon could leak. The slack covers caches and pools that fill up, such as
+// Raft's three connections to each peer.
 var resources = [...]struct {
 	name, metric string
 	unit, slack  float64
 }{
 	{"MB resident", "process_resident_memory_bytes", megabyte, 16},
-	{"MB heap", "go_memstats_heap_alloc_bytes", megabyte, 4},
-	{"descriptors", "process_open_fds", 1, 5},
+	{"MB heap goal", "go_memstats_next_gc_bytes", megabyte, 6}, // twice the live heap, whatever garbage there is
+	{"descriptors", "process_open_fds", 1, 8},
 	{"goroutines", "go_goroutines", 1, 10},
 	{"threads", "go_threads", 1, 8},
 }
 
 // fewestSamples of one process in one role are needed to tell growth from noise.
-const fewestSamples = 9
+const fewestSamples = 15
 
 // usageSample is what a daemon uses after a step, in a healthy cluster.
 type usageSample struct {
