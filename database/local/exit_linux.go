@@ -17,13 +17,27 @@ import (
 // followTime is how long the first thread of a killed process may end after another one.
 const followTime = 50 * time.Millisecond
 
-// AwaitExit returns nil when it has ended, or is [Process.Exiting]. It takes no thread meanwhile.
+var errUnknownProcess = errors.New("the process isn't known")
+
+// AwaitExit returns nil when it has ended with all its threads. It takes no thread meanwhile.
+func (p Process) AwaitExit(ctx context.Context) error {
+	if p.ID == 0 {
+		return errUnknownProcess
+	}
+	fd, err := p.open()
+	if err != nil || fd < 0 {
+		return err
+	}
+	return awaitEnd(ctx, fd)
+}
+
+// AwaitExiting returns nil when it has ended, or is [Process.Exiting].
 //
 // The kernel reports the end of a process only after its last thread has freed all the memory. So
 // two threads are watched as well, of which at most one is the last.
-func (p Process) AwaitExit(ctx context.Context) error {
+func (p Process) AwaitExiting(ctx context.Context) error {
 	if p.ID == 0 {
-		return errors.New("the process isn't known")
+		return errUnknownProcess
 	}
 	for ended := false; !ended; { // a thread may also end by itself
 		fd, err := p.open()

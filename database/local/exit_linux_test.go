@@ -29,7 +29,7 @@ input()
 ctypes.CDLL(None).pthread_exit(None)
 `
 
-func TestAwaitExitReturnsBeforeTheLastThread(t *testing.T) {
+func TestAwaitExitingReturnsBeforeTheLastThread(t *testing.T) {
 	tier.Lab(t)
 	need.Programs(t, "python3")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -50,7 +50,7 @@ func TestAwaitExitReturnsBeforeTheLastThread(t *testing.T) {
 	}
 	unix.Close(fd)
 	p, ended := ProcessOf(child.Process.Pid), make(chan error, 1)
-	go func() { ended <- p.AwaitExit(ctx) }()
+	go func() { ended <- p.AwaitExiting(ctx) }()
 	for _, when := range []string{"while all threads run", "after one thread has ended"} {
 		select {
 		case err := <-ended:

@@ -37,8 +37,9 @@ func Owner(string) (user, group int, e error) { return 0, 0, errSystem }
 func isMountPoint(string) bool                { return false }
 func ChownLike(string, string) error          { return errSystem }
 
-func (Process) AwaitExit(context.Context) error { return errSystem }
-func (Process) Disconnect(netip.AddrPort) error { return errSystem }
+func (Process) AwaitExiting(context.Context) error { return errSystem }
+func (Process) AwaitExit(context.Context) error    { return errSystem }
+func (Process) Disconnect(netip.AddrPort) error    { return errSystem }
 
 func roomOf(string) (room, error) { return room{}, errors.ErrUnsupported }
 

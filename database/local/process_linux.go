@@ -68,8 +68,7 @@ func Listener(conn net.Conn) Process {
 func In(folder string, programs ...string) []Process {
 	var out []Process
 	for _, id := range gauge.Processes() {
-		comm, err := os.ReadFile(fmt.Sprintf("/proc/%d/comm", id))
-		if err != nil || !slices.Contains(programs, strings.TrimSpace(string(comm))) {
+		if !slices.Contains(programs, programOf(id)) {
 			continue
 		}
 		if p := ProcessOf(id); p.WorksIn(folder) && p.Runs() {
@@ -77,6 +76,19 @@ func In(folder string, programs ...string) []Process {
 		}
 	}
 	return out
+}
+
+// programOf is "" for a process that is gone. Package os would take twice the system calls, for each
+// process of the machine.
+func programOf(id int) string {
+	fd, err := unix.Open("/proc/"+strconv.Itoa(id)+"/comm", unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return ""
+	}
+	defer unix.Close(fd)
+	var name [64]byte
+	n, _ := unix.Read(fd, name[:])
+	return strings.TrimSpace(string(name[:max(n, 0)]))
 }
 
 // WorksIn reports whether a folder is the process's own.

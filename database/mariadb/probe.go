@@ -58,8 +58,8 @@ func (pr *probe) observe(ctx context.Context) database.State {
 func (pr *probe) check(ctx context.Context) database.State {
 	ctx, cancel := context.WithTimeoutCause(ctx, checkTime, errors.New("no response within a second"))
 	defer cancel()
-	if pr.host.Gone() || pr.host.Exiting() {
-		return pr.host.Down(errors.New("the server process is not running"))
+	if state, ended := pr.host.Ended(errors.New("the server process is not running")); ended {
+		return state
 	}
 	pr.host.Keep()
 	log := pr.knownLog()

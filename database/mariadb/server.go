@@ -89,7 +89,7 @@ func (s *Server) LastHeartbeat(ctx context.Context) (database.Heartbeat, error) 
 func (s *Server) Stopped() database.Stop { return s.host.Unit().Stopped() }
 
 // AwaitExit implements [database.ExitWatcher].
-func (s *Server) AwaitExit(ctx context.Context) error { return s.host.Find().AwaitExit(ctx) }
+func (s *Server) AwaitExit(ctx context.Context) error { return s.host.Find().AwaitExiting(ctx) }
 
 // Unfinished implements [database.Mover].
 func (s *Server) Unfinished(ctx context.Context) ([]database.Work, error) {

@@ -71,8 +71,8 @@ func (p *probe) observe(ctx context.Context) database.State {
 func (p *probe) check(ctx context.Context) database.State {
 	ctx, cancel := mysqlbase.Soon(ctx, checkTime)
 	defer cancel()
-	if p.host.Gone() || p.host.Exiting() {
-		return p.host.Down(errors.New("the server process is not running"))
+	if state, ended := p.host.Ended(errors.New("the server process is not running")); ended {
+		return state
 	}
 	p.host.Keep()
 	was := p.lastFacts() // before the queries, because checks may overtake each other

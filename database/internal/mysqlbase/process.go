@@ -95,12 +95,32 @@ func (h *Host) listens() bool {
 // Gone reports whether the server certainly doesn't run.
 func (h *Host) Gone() bool { return h.Find() == (local.Process{}) && !h.listens() }
 
+// end is [Host.Gone] and [Host.Exiting] from one search of all processes. Clients wait for that
+// search in a failover.
+func (h *Host) end() (gone, exiting bool) {
+	p := h.Find()
+	return p == (local.Process{}) && !h.listens(), h.exiting(p)
+}
+
+// Ended is [Host.Down] if the server is gone or exiting.
+func (h *Host) Ended(why error) (_ database.State, ended bool) {
+	if gone, exiting := h.end(); gone || exiting {
+		return h.down(why, gone, exiting), true
+	}
+	return database.State{}, false
+}
+
 // Down is the state of a server that doesn't answer, for a reason.
 func (h *Host) Down(why error) database.State {
+	gone, exiting := h.end()
+	return h.down(why, gone, exiting)
+}
+
+func (h *Host) down(why error, gone, exiting bool) database.State {
 	state := database.State{Lag: -1, Process: database.ProcessRuns}
-	if h.Gone() {
+	if gone {
 		state.Process = database.ProcessGone
-	} else if h.Exiting() {
+	} else if exiting {
 		state.Hangs, state.Exiting = true, true
 	} else if rejected, age := h.login.rejection(); rejected != nil && age < rejectionLasts && h.kept.isEmpty() {
 		return rejected.State()
@@ -136,8 +156,9 @@ func (h *Host) Kill(ctx context.Context) error {
 
 // Exiting reports whether the server has ended or was killed, and has threads left. They free its
 // memory or wait for a disk that hangs, and keep its sockets open, but run no more of its code.
-func (h *Host) Exiting() bool {
-	now := h.Find()
+func (h *Host) Exiting() bool { return h.exiting(h.Find()) }
+
+func (h *Host) exiting(now local.Process) bool {
 	h.mu.Lock()
 	p := cmp.Or(now, h.known)
 	h.mu.Unlock()
