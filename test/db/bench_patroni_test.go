@@ -63,7 +63,7 @@ var patroniBeds = []struct {
 	plays []series
 }{
 	{"tight", tightPatroni, []series{{plannedMove, 3}, {serverKilled, 3}, {patchDay, 3}}},
-	{"defaults", defaultPatroni, []series{{plannedMove, 1}, {serverKilled, 1}, {patchDay, 1}}},
+	{"defaults", defaultPatroni, []series{{plannedMove, 1}, {serverKilled, 1}, {linkThenPower, 1}}},
 	{"defaults", defaultPatroni, []series{{partnerCrashes, 1}, {writerIsolated, 1}}},
 	{"defaults", defaultPatroni, []series{{machineCrashes, 1}, {serverHangs, 1}}},
 	{"tight", tightPatroni, []series{{machineCrashes, 2}, {linkThenPower, 1}}},
