@@ -44,7 +44,7 @@ type Database struct {
 	NodePort       uint16          `mapstructure:"node_port" range:"1024-65535" json:"-" hint:"write node_port: 5000"` // copied to [Group.NodePort]
 	Socket         string          `mapstructure:"socket" file:"true" computed:"detected"`
 	Data           string          `mapstructure:"data" file:"true" computed:"detected"`
-	Unit           string          `mapstructure:"unit" computed:"detected"`
+	Unit           string          `mapstructure:"unit" computed:"detected among the mariadb, mysql and postgresql units"`
 	Control        string          `mapstructure:"control" file:"true"`
 	RebuildCommand RebuildCommand  `mapstructure:"rebuild_command" short:"path"`
 	Username       string          `mapstructure:"username" computed:"root (PostgreSQL: the data directory's owner)"`
