@@ -18,7 +18,7 @@ resumes the databases whatever the result. Run it as root on a member. It needs 
   --database NAME          a database to pause in every pool, by PgBouncer's name for it
   --user NAME              one of PgBouncer's admin_users (default: $PGUSER, or pgbouncer)
   --pause-timeout N        seconds to wait for open transactions (default 5)
-  --switchover-timeout N   seconds to wait for solevip (default 30)
+  --switchover-timeout N   seconds to wait for solevip (default 90)
   --resume-timeout N       seconds to keep trying RESUME (default 30)
   --settle N               seconds to stay paused after the move, for a load balancer (default 0)
   --dry-run                only check the group and the pools
@@ -47,7 +47,7 @@ fail() {
 
 parse_arguments() {
 	group='' pools=() databases=() flags=() user=${PGUSER:-pgbouncer} dry_run=false
-	pause_timeout=5 switchover_timeout=30 resume_timeout=30 settle=0
+	pause_timeout=5 switchover_timeout=90 resume_timeout=30 settle=0
 	while [ $# -gt 0 ]; do
 		case $1 in --*=*) set -- "${1%%=*}" "${1#*=}" "${@:2}" ;; esac
 		case $1 in
