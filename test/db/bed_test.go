@@ -57,6 +57,7 @@ type bed struct {
 	note       string    // what the table says beside the figures
 	checked    verdict   // the last one of a benchmark
 	granted    sync.Once // the rights for the benchmark's workload
+	daemons    sync.Map  // an *api.Client for each node
 }
 
 // manager is who decides which server takes writes.

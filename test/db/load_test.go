@@ -28,6 +28,11 @@ const (
 	strays = 2
 	// pause is a client's, between two writes.
 	pause = 25 * time.Millisecond
+	// visitorPause follows a visitor's acknowledged write. Without it, their logins take all spare
+	// processor time. After an error they try again as soon as other clients do.
+	visitorPause = 4 * pause
+	// refusalsPerLogin is how many refused writes a stray sends on one connection.
+	refusalsPerLogin = 8
 	// easedPause lets one applier keep up on a disk that takes 8 ms for a sync.
 	easedPause = 25 * pause
 	// crowdedPause is between two connections of a visitor who eases off, or in production. Each
@@ -69,6 +74,8 @@ type client struct {
 	answer time.Duration
 	login  time.Duration // for a connection with its login; 0 is no limit
 	pause  time.Duration // after a write or an error; the usual one unless given
+	// absence is between a connection that ended well and the next one.
+	absence time.Duration
 }
 
 // now is the time without Go's monotonic reading, as the lab's judge has it.
@@ -112,7 +119,7 @@ func (b *bed) shop() {
 		l.start(ctx, b, client{pooled: b.hasPgBouncer() && i%2 == 1, dial: time.Second, answer: b.answer}, lab.VIP.String())
 	}
 	for range visitors {
-		l.start(ctx, b, client{each: true, dial: 200 * time.Millisecond, answer: time.Second}, lab.VIP.String())
+		l.start(ctx, b, client{each: true, absence: visitorPause, dial: 200 * time.Millisecond, answer: time.Second}, lab.VIP.String())
 	}
 	for _, node := range b.servers {
 		n, _ := lab.NodeNamed(node)
@@ -145,6 +152,8 @@ func (l *load) start(ctx context.Context, b *bed, c client, host string) {
 			}
 			if c.each && (b.production != nil || l.eased.Load()) {
 				time.Sleep(crowdedPause)
+			} else if err == nil {
+				time.Sleep(c.absence)
 			}
 		}
 	})
@@ -167,8 +176,8 @@ func (c client) connect(ctx context.Context) (*sql.Conn, error) {
 	return c.db.Conn(ctx)
 }
 
-// session is one connection, which is given up at the first error. A stray on a full server keeps
-// it through refusals, or it would seldom get to try.
+// session is one connection, which is given up at the first error. A stray keeps it through some
+// refusals, and on a full server through all, or it would seldom get to try.
 func (l *load) session(ctx context.Context, b *bed, c client, id *int64) error {
 	conn, err := c.connect(ctx)
 	if err != nil {
@@ -181,9 +190,10 @@ func (l *load) session(ctx context.Context, b *bed, c client, id *int64) error {
 	if c.server, err = ask(ctx, conn, c.answer, b.engine.say(whoAreYou)[0]); err != nil {
 		return err
 	}
-	for ctx.Err() == nil {
+	for writes := 1; ctx.Err() == nil; writes++ {
 		err := l.write(ctx, b, c, conn, id)
-		if stays := c.past && b.production != nil && b.engine.refuses(err); err != nil && !stays || c.each {
+		stays := c.past && b.engine.refuses(err) && (b.production != nil || writes%refusalsPerLogin > 0)
+		if err != nil && !stays || c.each {
 			return err
 		}
 		switch {

@@ -3,12 +3,14 @@
 package db_test
 
 import (
+	"context"
 	"encoding/json"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/test/lab"
 )
 
 // heartbeat is how often the writer commits one.
@@ -22,8 +24,24 @@ func (d standing) String() string {
 	return string(text)
 }
 
+// Status asks a daemon at its control socket. Scenarios poll it, and a new process for each
+// question would take more processor time than the daemons do.
+func (b *bed) Status(ctx context.Context, node string) (api.Status, error) {
+	client, _ := b.daemons.LoadOrStore(node, api.NewClient(b.RunDir(node)))
+	return client.(*api.Client).Status(ctx)
+}
+
 // standing asks a node. The result is empty when its daemon gives no answer.
 func (b *bed) standing(asked string) standing {
+	s, err := b.Status(b.t.Context(), asked)
+	if d := lab.GroupOf(s).Database; err == nil && d != nil {
+		return standing(*d)
+	}
+	return standing{}
+}
+
+// printedStanding is [bed.standing] as the command line prints it.
+func (b *bed) printedStanding(asked string) standing {
 	out, _ := b.Ask(b.t.Context(), asked, "", "db", "status", "-o", "json") // the exit code repeats the answer
 	var all map[string]standing
 	_ = json.Unmarshal([]byte(out), &all)
@@ -56,7 +74,7 @@ func (b *bed) heartbeats(writer string, n int) {
 // saysYes reports whether any machine says that a node may take over.
 func (b *bed) saysYes(node string) bool {
 	for _, n := range b.Machines() {
-		if b.Powered(n.Name) && mayTakeOver(b.standing(n.Name), node) {
+		if b.Powered(n.Name) && mayTakeOver(b.printedStanding(n.Name), node) {
 			return true
 		}
 	}
