@@ -1,17 +1,22 @@
 package sim
 
 import (
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/arbiter"
 )
 
-// routineStories are events of an ordinary week. No operator helps, and every machine has power
-// at the end.
+// routineStories are events of an ordinary week. No operator helps, and only a machine that had to
+// be fenced may be off at the end.
 var routineStories = []story{
 	{"a switch reboots, and some ports are late", under(fenced, unattended, graced), switchReboots},
 	{"a switch reboots, with a database", under(fenced, virtual, unattended, graced), switchReboots},
 	{"a port returns just after the power-off command", under(fenced, unattended), releasesUnderFire},
 	{"a port returns just after the command, and one group is slow to stop", under(fenced, unattended, twoGroupsThenOn), releasesOneUnderFire},
+	{"a daemon restarts just after the power-off command", under(fenced, unattended), restartsUnderFire},
+	{"a daemon restarts just after the command, with then: on", under(fenced, unattended, func(p *Plan) { p.Revive = true }), restartsUnderFire},
 	{"the holder crashes, and gets no grace", under(fenced, unattended, graced), crashesWithTheLeader},
 	{"all are shut down and started", under(fenced, unattended, graced), shutDownAndStarted},
 	{"all are shut down and started, with services", under(fenced, withServices, unattended, graced), shutDownAndStarted},
@@ -38,6 +43,12 @@ var routineMistakes = []mistake{
 	}}},
 	{name: "a fence forgets the command of another group's fence", in: under(fenced, unattended, twoGroupsThenOn), play: releasesOneUnderFire, edits: []edit{{
 		"daemon/internal/fencer/fencer.go", "e.Off && f.undoing", "!planted && e.Off && f.undoing",
+	}}},
+	{name: "a fence that is called off undoes the next one", in: under(fenced, unattended), play: restartsUnderFire, edits: []edit{{
+		"daemon/internal/fencer/cancelled.go", "return proved ||", "return proved && !planted ||",
+	}}},
+	{name: "a fence is undone while the target's next daemon is a suspect", in: under(fenced, unattended), play: restartsUnderFire, edits: []edit{{
+		"daemon/internal/fencer/cancelled.go", "if kernelOf(g.Suspect) ==", "if !planted && kernelOf(g.Suspect) ==",
 	}}},
 	{name: "no grace after a boot", in: under(fenced, unattended, graced), play: shutDownAndStarted, edits: []edit{{
 		"claim/outage.go", "started && !o.Reloaded", "started && !o.Reloaded && !planted",
@@ -103,6 +114,44 @@ func releasesUnderFire(w *World) {
 	w.awaits("the command is sent", func() bool { return w.audit.Shots > 0 })
 	w.mend(holder)
 	w.comesBack(1)
+}
+
+// restartsUnderFire is a daemon that restarts while its BMC cuts its power. That calls the fence
+// off. If the power goes before the group has stopped, a second fence is needed, and "then" applies.
+func restartsUnderFire(w *World) {
+	holder := w.begun()
+	if w.Found != "" {
+		return
+	}
+	diesAgain := w.plan.Seed%4 == 3
+	if !diesAgain { // a silent node would get a second command, which a slow BMC obeys after the power-on
+		holder.bmc.mood = bmcSlow
+	}
+	holder.cutForGood, holder.slowToDemote = true, "g1"
+	holder.kill("daemon killed")
+	if w.plan.Seed%2 == 1 { // the ledger then knows the new daemon by another name
+		holder.loseState()
+	}
+	w.awaits("the command is sent", func() bool { return w.audit.Shots > 0 })
+	first := w.ledger.record.Nodes[holder.name].Boot
+	holder.start()
+	if diesAgain { // before it takes responsibility, so the first daemon stays the suspect
+		for holder.powered && w.Found == "" && w.ledger.record.Nodes[holder.name].Boot == first {
+			w.runTo(w.now + 100*time.Microsecond)
+		}
+		holder.kill("daemon killed")
+	}
+	w.awaits("the power goes", func() bool { return !holder.powered })
+	holder.slowToDemote = ""
+	w.runTo(w.now + recovery)
+	recorded := func(state arbiter.FenceState) bool {
+		return slices.ContainsFunc(w.ledger.record.Fences, func(f arbiter.Fence) bool { return f.State == state })
+	}
+	// A daemon that never renewed its lease may pass for a new boot, whose power-on the ledger orders.
+	ordered := w.plan.Revive || diesAgain && recorded(arbiter.FenceOn)
+	if want := ordered || !recorded(arbiter.FenceOff); holder.powered != want {
+		w.fail("then: on", "%s has power: %v, want %v", holder.name, holder.powered, want)
+	}
 }
 
 func twoGroupsThenOn(p *Plan) { p.Members, p.Groups, p.Revive = 2, 2, true }

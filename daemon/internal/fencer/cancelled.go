@@ -21,6 +21,11 @@ type cancelledFence struct {
 	log    *slog.Logger
 }
 
+// kernel is one run of a machine. A power-off hits it whichever daemon runs there by then.
+type kernel struct{ node, id string }
+
+func kernelOf(b arbiter.Boot) kernel { return kernel{b.Node, b.Kernel} }
+
 // releaseWait is how long the target may take to release. One that runs for longer has kept its power.
 const releaseWait = time.Minute
 
@@ -29,7 +34,7 @@ const releaseWait = time.Minute
 func (c cancelledFence) undo(ctx context.Context) {
 	node := c.intent.Suspect.Node
 	for end := time.Now().Add(releaseWait); !c.cleared(c.client.Newest()); sysclock.Sleep(ctx, time.Second) {
-		if ctx.Err() != nil || time.Now().After(end) || c.client.Newest().Nodes[node].Fenced {
+		if ctx.Err() != nil || time.Now().After(end) || c.fenced(c.client.Newest()) {
 			return
 		}
 	}
@@ -46,6 +51,18 @@ func (c cancelledFence) undo(ctx context.Context) {
 // cleared reports whether no group and no other fence needs the target to be off.
 func (c cancelledFence) cleared(r arbiter.Record) bool {
 	target := c.intent.Suspect
+	for _, g := range r.Groups {
+		if kernelOf(g.Suspect) == kernelOf(target) {
+			return false
+		}
+	}
 	_, open := r.OpenFence(target.Node)
-	return !open && !r.Involves(target) && !r.Nodes[target.Node].Fenced
+	return !open && !r.Involves(target) && !c.fenced(r)
+}
+
+// fenced reports whether a later fence has proved the target off, so that "then" decides about its
+// power. The node's own entry doesn't show that if a new daemon registered before the power went.
+func (c cancelledFence) fenced(r arbiter.Record) bool {
+	_, proved := r.ProvedOff(c.intent.Boot, c.intent.Suspect)
+	return proved || r.Nodes[c.intent.Suspect.Node].Fenced
 }

@@ -51,7 +51,7 @@ type Fencer struct {
 	paths     map[string]snapshot.FencePath // replaced and never changed, so snapshots can share it
 	orders    map[arbiter.Boot]bool         // the targets of operators' orders that are under way
 	readAhead map[string]uint64             // by node: the beat after which an early reading was last considered
-	undoing   map[arbiter.Boot]int          // cancelled fences whose command may still cut the power
+	undoing   map[kernel]int                // cancelled fences whose command may still cut the power
 }
 
 // New returns a fencer that acts as boot.
@@ -60,7 +60,7 @@ func New(boot arbiter.Boot, d *Devices, t *ledger.Tracker, m *mailbox.Mailbox, l
 		boot: boot, devices: d, tracker: t, mailbox: m, listener: l,
 		log: log.With("component", "daemon"), deviceLog: log.With("component", "fence"),
 		paths: map[string]snapshot.FencePath{}, orders: map[arbiter.Boot]bool{}, readAhead: map[string]uint64{},
-		undoing: map[arbiter.Boot]int{},
+		undoing: map[kernel]int{},
 	}
 }
 
@@ -114,7 +114,7 @@ func (f *Fencer) Fence(a claim.Fence, permitted Permission, done Done) context.C
 		}
 		f.mailbox.Post(func(now time.Duration) {
 			// Another group's fence may have sent the command, so "already off" is this node's doing.
-			e.Commanded = e.Commanded || e.Off && f.undoing[a.Suspect] > 0
+			e.Commanded = e.Commanded || e.Off && f.undoing[kernelOf(a.Suspect)] > 0
 			done(now, e)
 		})
 	})
@@ -123,7 +123,7 @@ func (f *Fencer) Fence(a claim.Fence, permitted Permission, done Done) context.C
 
 // undo runs [cancelledFence.undo] as a task.
 func (f *Fencer) undo(c cancelledFence) {
-	target := c.intent.Suspect
+	target := kernelOf(c.intent.Suspect)
 	f.undoing[target]++
 	f.mailbox.Go(func(ctx context.Context) {
 		c.undo(ctx)
