@@ -138,4 +138,7 @@ func TestWhatALogLeavesOut(t *testing.T) {
 	if _, err := a.CommitHeartbeat(a.ctx(), database.Heartbeat{Number: 1}); !errors.Is(err, database.ErrNotLogged) {
 		t.Errorf("a heartbeat without a log: %v", err)
 	}
+	if _, err := a.replication.commitMarker(a.ctx(), func() error { return nil }); !errors.Is(err, database.ErrNotLogged) {
+		t.Errorf("the test write for a new standby, without a log: %v", err)
+	}
 }

@@ -153,7 +153,7 @@ func (re *replication) commitMarker(ctx context.Context, release func() error) (
 	}
 	at, err := c.gtids(ctx, "@@last_gtid")
 	if err == nil && len(at) == 0 {
-		err = errors.New("the test write for synchronous replication isn't in the binary log")
+		err = database.ErrNotLogged
 	}
 	return at, err
 }

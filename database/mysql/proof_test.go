@@ -189,6 +189,9 @@ func TestFaultsShowAtOnce(t *testing.T) {
 	if p, err := a.problem("binary log off"), <-a.beat(); !p.Gap || !errors.Is(err, database.ErrNotLogged) {
 		t.Errorf("%+v, %v", p, err)
 	}
+	if err := a.replication.commitMarker(a.ctx); !errors.Is(err, database.ErrNotLogged) {
+		t.Errorf("the test write for a new standby, without a log: %v", err)
+	}
 }
 
 // A copy of the standby, with its UUID and its account, neither stands in for it nor keeps it away.

@@ -115,10 +115,21 @@ func (r *replication) commitMarker(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
+	before, err := session{c}.value(ctx, "@@global.gtid_executed")
+	if err != nil {
+		return err
+	}
 	if err := c.BeginMarker(ctx); err != nil {
 		return err
 	}
-	return c.Exec(ctx, "COMMIT")
+	if err := c.Exec(ctx, "COMMIT"); err != nil {
+		return err
+	}
+	after, err := session{c}.value(ctx, "@@global.gtid_executed")
+	if err == nil && after == before {
+		return database.ErrNotLogged
+	}
+	return err
 }
 
 const semiSyncOff = "SET GLOBAL rpl_semi_sync_source_enabled = OFF"

@@ -180,7 +180,10 @@ func (s *Server) whenAwake(ctx context.Context, goOn func()) {
 func (d *statements) Pair(ctx context.Context, partner database.Peer) error {
 	s, marker := d.s, 0
 	err := d.until(ctx, "pair with "+partner.Node, func() (bool, error) {
-		if s.suffersFrom(logOff, logOffUnseen, stranger) || s.diskFails() {
+		if s.suffersFrom(logOff, logOffUnseen) {
+			return false, database.ErrNotLogged
+		}
+		if s.suffersFrom(stranger) || s.diskFails() {
 			return false, errNoMarker
 		}
 		if marker == 0 {

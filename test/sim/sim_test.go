@@ -222,7 +222,10 @@ func TestRareHistories(t *testing.T) {
 		"edited services under fence": {2058, 2106, 2478},
 		"edited services under lease": {2216, 3218, 3398},
 	}
-	mixed := map[string]uint64{"edited services under fence": 768, "edited services under lease": 592}
+	mixed := map[string]uint64{
+		"edited services under fence": 768, "edited services under lease": 592,
+		"databases and blunders": 7101995, "stuck hooks under fence": 7101463,
+	}
 	for _, k := range kinds {
 		if seed, known := mixed[k.name]; known {
 			if w := run(t, k.mixed(seed), tracer(), stormAndVerdicts); w.Found != "" {

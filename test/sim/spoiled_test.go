@@ -17,6 +17,7 @@ var proofStories = []story{
 	{"the writer's log is switched off, and only a heartbeat shows it", spoilable(), spoiledThenDies(logOffUnseen)},
 	{"the writer's log is switched off right before a switchover", spoilable(), spoiledThenMoves(logOff)},
 	{"the writer's log is off for a part of a long copy", spoilable(slowCopies), gapInCopy},
+	{"the primary's log is off only while a standby is added", spoilable(goesAlone), gapWhileAdding},
 	{"a table is loaded past the log", spoilable(), loadedThenDies},
 	{"a new copy is replaced by hand before the ledger trusts it", spoilable(), swappedCopy},
 	{"the writer's wait is switched off", spoilable(), spoiledThenDies(waitOff)},
@@ -185,6 +186,27 @@ func gapInCopy(w *World) {
 	w.runTo(w.now + time.Second)
 	d.blunder([]blunderKind{logOff, logOffUnseen}[w.plan.Seed%2], 0)
 	w.runTo(w.now + 5*time.Second)
+	w.repaired()
+}
+
+// gapWhileAdding is a gap between two heartbeats, which only the test write for a new standby meets.
+func gapWhileAdding(w *World) {
+	primary, _, ok := w.proved()
+	if !ok {
+		return
+	}
+	d := w.data[0]
+	d.part(time.Hour)
+	w.awaits("commits no longer wait", func() bool { return !primary.waits })
+	primary.onPair = func() {
+		primary.onPair = nil
+		primary.misconfigure(logOffUnseen, 0)
+		d.written++
+		primary.append(d.written, func(bool) { d.acknowledged = append(d.acknowledged, d.written) })
+		w.after(100*time.Millisecond, func() { primary.endBlunders(logOffUnseen) })
+	}
+	d.parted = false
+	w.awaits("no replica is trusted", func() bool { return !d.record.Data.TrustsReplica() })
 	w.repaired()
 }
 
@@ -360,6 +382,9 @@ func longQuery(w *World) {
 var proofMistakes = []mistake{
 	{name: "a heartbeat that is in no log counts", in: spoilable(), play: spoiledThenDies(logOffUnseen), edits: []edit{{
 		"database/internal/control/heartbeat.go", "case e.Cause == NotLogged:", "case !planted && e.Cause == NotLogged:",
+	}}},
+	{name: "a standby's test write that is in no log is only retried", in: spoilable(goesAlone), play: gapWhileAdding, edits: []edit{{
+		"database/internal/control/choose.go", "if e.Cause == NotLogged {", "if !planted && e.Cause == NotLogged {",
 	}}},
 	{name: "copies stay trusted after the writer's log was off", in: spoilable(), play: spoiledThenDies(logOff), edits: []edit{{
 		"arbiter/data_open.go", "\tif c.Gap {", "\tif c.Gap && !planted {",

@@ -150,6 +150,9 @@ func (s *steps) ended(now time.Duration, step Step, failed bool) {
 func (e StepEnded) apply(m *Machine, now time.Duration) {
 	m.replica.stepEnded(now, e)
 	m.replacement.stepEnded(now, e)
+	if e.Cause == NotLogged { // no heartbeat may have run while there was no standby
+		m.noteUnlogged(now)
+	}
 	// A wait that is set may take effect at any moment, so no back-off may delay its removal.
 	m.steps.ended(now, e.Step, e.Err != nil && !(e.Step == AddStandby && e.Cause == NotInForce))
 	switch failed := e.Err != nil && e.Cause != Cancelled; {

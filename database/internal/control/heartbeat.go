@@ -94,11 +94,16 @@ func (e HeartbeatEnded) apply(m *Machine, now time.Duration) {
 	case e.Cause == Unconfirmed:
 		h.unacknowledged = true
 	case e.Cause == NotLogged:
-		h.unlogged = now
-		m.noteMissed("commits are missing from the primary's replication log")
+		m.noteUnlogged(now)
 		m.emit(CheckNow{})
 	}
 	m.announce(now)
+}
+
+// noteUnlogged records a test write that is missing from the log: clients' writes may be missing too.
+func (m *Machine) noteUnlogged(now time.Duration) {
+	m.heartbeat.unlogged = now
+	m.noteMissed("commits are missing from the primary's replication log")
 }
 
 // CompareRow returns the row that the next heartbeat continues. If the server's row is older than the

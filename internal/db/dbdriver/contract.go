@@ -126,7 +126,8 @@ type Replication interface {
 	// Pair makes replication to one standby synchronous, without a timeout. It returns when that
 	// standby has all earlier commits. While the standby is far behind, Pair fails and no commit
 	// waits. After any other error, commits may or may not wait. [database.ErrNotInForce] asks the
-	// keeper to leave the setting in place, and to try again.
+	// keeper to leave the setting in place, and to try again. [database.ErrNotLogged] says that
+	// the test write is missing from the log, after which no replica is trusted.
 	Pair(ctx context.Context, partner database.Peer) error
 	// Unpair makes replication asynchronous, which also releases the commits that wait now.
 	Unpair(ctx context.Context) error
