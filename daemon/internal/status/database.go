@@ -51,6 +51,15 @@ func dataSuccessor(cl *snapshot.Cluster, g *snapshot.Group) (node string, why pr
 	return g.Proof.Successor(cl.Now, DatabaseCase(cl, g))
 }
 
+// spare names the replica that the primary would make its standby. That choice may be a second old,
+// so the replica's own report must still support it.
+func spare(primary, replica proof.Side) string {
+	if primary.Nominee == "" && replica.Fresh && replica.Up {
+		return primary.Spare
+	}
+	return primary.Nominee
+}
+
 // databaseStatus is nil for a group without a database.
 func databaseStatus(cl *snapshot.Cluster, g *snapshot.Group, drift []database.Problem) *api.Database {
 	in := cl.Record.Groups[g.LedgerName]
@@ -62,9 +71,10 @@ func databaseStatus(cl *snapshot.Cluster, g *snapshot.Group, drift []database.Pr
 		DetachedBy: in.Data.DetachedBy, Restored: in.Data.Known() && in.Data.Writer == "",
 		Unopened: in.Data.Writer != "" && in.Data.Epoch == 0, Unread: unread(cl, in.Data), ReplicaProblems: []api.Problem{},
 	}
-	primary := DatabaseCase(cl, g).Side(in.Data.Writer)
+	known := DatabaseCase(cl, g)
+	primary := known.Side(in.Data.Writer)
 	s.NoWrites, s.Synchronous = dataDown(cl, g), primary.Open && primary.Waits
-	s.Spare = cmp.Or(primary.Nominee, primary.Spare)
+	s.Spare = spare(primary, known.Side(primary.Spare))
 	s.Named = s.Unopened || s.Partner == "" && in.Data.GivenUp > 0 && in.Data.Epoch == in.Data.GivenUp+1
 	for _, name := range slices.Sorted(maps.Keys(g.Config.Priority)) {
 		s.Nodes = append(s.Nodes, databaseNode(cl, g, name))

@@ -32,3 +32,21 @@ func TestServerStateOfAReplica(t *testing.T) {
 		}
 	}
 }
+
+func TestASpareNeedsAFreshReportOfItsOwn(t *testing.T) {
+	up := proof.Facts{Up: true}
+	for name, tt := range map[string]struct {
+		primary proof.Facts
+		replica proof.Side
+		want    string
+	}{
+		"it replicates":         {proof.Facts{Spare: "db3"}, proof.Side{Facts: up, Fresh: true}, "db3"},
+		"its machine is silent": {proof.Facts{Spare: "db3"}, proof.Side{Facts: up}, ""},
+		"its server is down":    {proof.Facts{Spare: "db3"}, proof.Side{Fresh: true}, ""},
+		"it is being added":     {proof.Facts{Nominee: "db3"}, proof.Side{}, "db3"},
+	} {
+		if got := spare(proof.Side{Facts: tt.primary}, tt.replica); got != tt.want {
+			t.Errorf("%s: the spare is %q, want %q", name, got, tt.want)
+		}
+	}
+}
