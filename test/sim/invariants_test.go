@@ -202,6 +202,8 @@ func renewal(c arbiter.Command) (arbiter.Boot, bool) {
 		return c.Boot, true
 	case arbiter.Take:
 		return c.Boot, true
+	case arbiter.Succeed:
+		return c.Boot, true
 	}
 	return arbiter.Boot{}, false
 }
