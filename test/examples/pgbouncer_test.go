@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"strconv"
 	"strings"
 	"syscall"
@@ -20,6 +21,10 @@ import (
 // TestPgBouncerSwitchover checks after each story that both pools serve their clients again.
 func TestPgBouncerSwitchover(t *testing.T) {
 	tier.Long(t)
+	if signal.Ignored(syscall.SIGHUP) { // under nohup, the script would inherit that
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+		t.Cleanup(func() { signal.Ignore(syscall.SIGHUP) })
+	}
 	server := newPostgres(t)
 	server.as("pg_ctl", "-D", server.data("a"), "-l", server.dir+"/log", "start")
 	play := func(name, settings string, story func(*poolBed)) {
@@ -47,22 +52,22 @@ func TestPgBouncerSwitchover(t *testing.T) {
 		b.start()
 		b.exitsUnmoved(1, "so_reuseport")
 	})
-	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGKILL} {
+	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGKILL} {
 		interrupted, done := 6, 0
-		if signal == syscall.SIGKILL {
+		if sig == syscall.SIGKILL {
 			interrupted, done = -1, -1
 		}
-		play(unix.SignalName(signal)+" during PAUSE", "", func(b *poolBed) {
+		play(unix.SignalName(sig)+" during PAUSE", "", func(b *poolBed) {
 			b.query(1, "shop", "BEGIN")
 			b.start()
 			b.await("both pools pause", b.bothPaused)
-			b.must(syscall.Kill(-b.script.Process.Pid, signal))
+			b.must(syscall.Kill(-b.script.Process.Pid, sig))
 			b.exitsUnmoved(interrupted, "")
 		})
-		play(unix.SignalName(signal)+" during the move", "", func(b *poolBed) {
+		play(unix.SignalName(sig)+" during the move", "", func(b *poolBed) {
 			b.start()
 			b.awaitMove()
-			b.must(syscall.Kill(-b.script.Process.Pid, signal))
+			b.must(syscall.Kill(-b.script.Process.Pid, sig))
 			time.Sleep(300 * time.Millisecond) // room for a RESUME that comes too early
 			b.awaitMove()
 			b.write("result", "0")
