@@ -19,7 +19,7 @@ func (f *facts) returnedAs(suspect arbiter.Boot) (arbiter.Boot, bool) {
 }
 
 // sparesReturned says why a suspect's node is not fenced although its former boot should be, if so.
-// It came back and has a group up, so that it would be a healthy holder that is shot (G3). Or it
+// It came back and holds a group, so that it would be a healthy holder that is shot (G3). Or it
 // fences this node at the same time, and began first: of two that came back together one must stay.
 func (f *facts) sparesReturned(now time.Duration) reason {
 	suspect := f.group.Suspect
@@ -27,7 +27,7 @@ func (f *facts) sparesReturned(now time.Duration) reason {
 	if !is || f.group.Protection == arbiter.ProtectLease || f.expired(back.Node, now) {
 		return reason{}
 	}
-	if name, holds := f.cfg.Shared.indexOf(f.rec).firstHeld[back]; holds {
+	if name := f.protectedLease(back); name != "" {
 		return becausef(problem.ReasonFormerBoot, "%s is back and holds %s, so it is not fenced", back.Node, name).ifFormerOff(back.Node)
 	}
 	for _, shot := range f.rec.Fences { // the oldest first
@@ -40,6 +40,19 @@ func (f *facts) sparesReturned(now time.Duration) reason {
 		}
 	}
 	return reason{}
+}
+
+// protectedLease names a group whose lease keeps a boot from being fenced, or returns "". A group
+// that waits for a fence counts, because it may come up at any moment. It doesn't count if that
+// fence's target has rebooted too: such nodes would spare each other for ever.
+func (f *facts) protectedLease(holder arbiter.Boot) (first string) {
+	for held, name := range f.cfg.Shared.indexOf(f.rec).firstHeld {
+		_, mutual := f.returnedAs(held.suspect)
+		if held.holder == holder && !mutual && (first == "" || name < first) {
+			first = name
+		}
+	}
+	return first
 }
 
 // suspectedBefore reports whether it is a former boot of this very node that is suspected, and

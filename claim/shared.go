@@ -18,12 +18,15 @@ type Shared struct {
 
 	quoted map[string]quotedBeat // by holder
 
-	indexed    arbiter.Record          // the fields below describe its groups
-	byIP       map[string][]string     // the groups that have an IP, on any link
-	unrecorded []string                // see [arbiter.Record.Unrecorded]
-	firstHeld  map[arbiter.Boot]string // the first group, by name, that a boot holds with no suspect
-	lastMiss   miss                    // of any group
+	indexed    arbiter.Record      // the fields below describe its groups
+	byIP       map[string][]string // the groups that have an IP, on any link
+	unrecorded []string            // see [arbiter.Record.Unrecorded]
+	firstHeld  map[heldWith]string // the first group, by name
+	lastMiss   miss                // of any group
 }
+
+// heldWith is a group's holder and its suspect, either of which may be zero.
+type heldWith struct{ holder, suspect arbiter.Boot }
 
 // seenAt is when the beat that a record has of a node was first seen, or now if that is not known.
 func (s *Shared) seenAt(now time.Duration, r arbiter.Record, node string) time.Duration {
@@ -45,14 +48,15 @@ func (s *Shared) indexOf(r arbiter.Record) *Shared {
 		return s
 	}
 	s.indexed, s.unrecorded = r, r.Unrecorded()
-	s.byIP, s.firstHeld = make(map[string][]string, len(r.Groups)), map[arbiter.Boot]string{}
+	s.byIP, s.firstHeld = make(map[string][]string, len(r.Groups)), map[heldWith]string{}
 	for name, g := range r.Groups {
 		for address := range strings.FieldsSeq(g.Addresses) {
 			ip, _, _ := strings.Cut(address, "%")
 			s.byIP[ip] = append(s.byIP[ip], name)
 		}
-		if first, some := s.firstHeld[g.Holder]; g.Suspect.IsZero() && (!some || name < first) {
-			s.firstHeld[g.Holder] = name
+		key := heldWith{g.Holder, g.Suspect}
+		if first, some := s.firstHeld[key]; !some || name < first {
+			s.firstHeld[key] = name
 		}
 	}
 	return s

@@ -22,6 +22,7 @@ var routineStories = []story{
 	{"all are shut down and started, with services", under(fenced, withServices, unattended, graced), shutDownAndStarted},
 	{"all are shut down and started, with a database", under(fenced, virtual, unattended, graced), shutDownAndStarted},
 	{"all lose power, without a database", under(fenced, unattended), allLosePowerAndBoot},
+	{"a rebooted node is taking over another group", under(fenced, unattended, twoGroupsOnThree), rebootsAndTakesOver},
 	{"a copy boots with an outdated release", under(fenced, unattended), copyWithOldRelease},
 	{"a check flaps in failsafe mode", under(fenced, failsafe), flapsInFailsafe},
 	{"a check flaps in failsafe mode, under lease", under(leased, failsafe), flapsInFailsafe},
@@ -49,6 +50,9 @@ var routineMistakes = []mistake{
 	}}},
 	{name: "a fence is undone while the target's next daemon is a suspect", in: under(fenced, unattended), play: restartsUnderFire, edits: []edit{{
 		"daemon/internal/fencer/cancelled.go", "if kernelOf(g.Suspect) ==", "if !planted && kernelOf(g.Suspect) ==",
+	}}},
+	{name: "a rebooted node is fenced while it takes over", in: under(fenced, unattended, twoGroupsOnThree), play: rebootsAndTakesOver, edits: []edit{{
+		"claim/returned.go", "&& !mutual", "&& !mutual && (!planted || held.suspect.IsZero())",
 	}}},
 	{name: "no grace after a boot", in: under(fenced, unattended, graced), play: shutDownAndStarted, edits: []edit{{
 		"claim/outage.go", "started && !o.Reloaded", "started && !o.Reloaded && !planted",
@@ -213,6 +217,34 @@ func allLosePowerAndBoot(w *World) {
 		w.after(w.upTo(time.Second), n.boot)
 	}
 	w.comesBack(1)
+}
+
+func twoGroupsOnThree(p *Plan) { p.Members, p.Groups = 3, 2 }
+
+// rebootsAndTakesOver is the last holder of g1, which has rebooted and is trying to fence the holder
+// of g2. A third node then takes g1, and must leave the rebooted one alone.
+func rebootsAndTakesOver(w *World) {
+	first := w.begun()
+	if w.Found != "" {
+		return
+	}
+	second, third := w.others(first)[0], w.others(first)[1]
+	holds := func(n *Node, group string) func() bool {
+		return func() bool { return w.ledger.record.Groups[group].Holder == n.bootID() }
+	}
+	w.check(first, "g2", false)
+	w.check(third, "g2", false)
+	w.check(third, "g1", false)
+	w.awaits("g2 is up on another node", func() bool { return second.answers("g2") })
+	second.bmc.mood = bmcRefuses
+	second.kill("daemon killed")
+	first.cutPower()
+	w.check(first, "g2", true)
+	first.boot()
+	w.awaits("the rebooted node takes g2", holds(first, "g2"))
+	w.check(third, "g1", true)
+	w.awaits("the third node takes g1", holds(third, "g1"))
+	w.runTo(w.now + 2*time.Second)
 }
 
 // copyWithOldRelease is a holder that once stopped without a quorum, and took the group again. A
