@@ -21,7 +21,7 @@ func TestDualMasterWithOldPlugins(t *testing.T) {
 	root, err := mysqld.Root()
 	need.Available(t, err)
 	if _, err := os.Stat(root + "/lib/plugin/semisync_master.so"); err != nil {
-		t.Skip("this MySQL doesn't have the old plugins")
+		tier.Skip(t, tier.Inapplicable, "this MySQL doesn't have the old plugins")
 	}
 	a, b := newServer(t, ""), newServer(t, "")
 	sources := map[*node]*node{a: b, b: a}
