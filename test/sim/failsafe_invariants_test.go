@@ -187,7 +187,9 @@ func (a *Audit) keepsPromise(p *Process, c arbiter.Command) {
 // sparesHolder is G3 for a holder that holds by promises: like one that beats, it is shot only for an
 // operator who insists, or for another group that it failed to stop.
 func (a *Audit) sparesHolder(p *Process, it *intent, target *Node, group string) {
-	if !it.forced && !a.tenancy(target.bootID()).dirty[group] && a.onPromises(target) {
+	// Promises that ran out during a pause still look valid by the machine's stopped clock.
+	expired := target.mayOverrun() && len(a.w.ledger.record.HeldBy(target.bootID())) == 0
+	if !it.forced && !expired && !a.tenancy(target.bootID()).dirty[group] && a.onPromises(target) {
 		a.w.fail("G3", "%v shoots %v, which holds by promises", p.boot, target.bootID())
 	}
 }

@@ -225,7 +225,7 @@ func TestRareHistories(t *testing.T) {
 	mixed := map[string]uint64{
 		"edited services under fence": 768, "edited services under lease": 592,
 		"databases and blunders": 7101995, "stuck hooks under fence": 7101463, "failsafe under fence": 7101270,
-		"databases and standby-detached": 7101813,
+		"databases and standby-detached": 7101813, "a rollout of standby-detached": 7100647,
 	}
 	for _, k := range kinds {
 		if seed, known := mixed[k.name]; known {
