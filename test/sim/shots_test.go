@@ -49,7 +49,7 @@ func (a *Audit) intends(c arbiter.Command, before, after arbiter.Record) {
 	case arbiter.Order:
 		a.replaces(c.Boot, c.Target, before)
 		a.intents[c.Target.Node] = &intent{by: c.Boot, target: c.Target, forced: c.Force, began: a.w.now, fired: map[*Process]int{}}
-		if left := a.leaseLeft(c.Target); left > 0 && !c.Force {
+		if left := a.leaseLeft(c.Target); left > 0 && !c.Force && !a.w.machine(c.Target).mayOverrun() {
 			a.w.fail("G3", "%s orders that %v is fenced, whose lease runs for another %v", c.Operator, c.Target, left)
 		}
 	}

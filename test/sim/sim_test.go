@@ -222,13 +222,17 @@ func TestRareHistories(t *testing.T) {
 		"edited services under fence": {2058, 2106, 2478},
 		"edited services under lease": {2216, 3218, 3398},
 	}
-	mixed := map[string]uint64{
-		"edited services under fence": 768, "edited services under lease": 592,
-		"databases and blunders": 7101995, "stuck hooks under fence": 7101463, "failsafe under fence": 7101270,
-		"databases and standby-detached": 7101813, "a rollout of standby-detached": 7100647,
+	mixed := map[string][]uint64{
+		"edited services under fence":    {768},
+		"edited services under lease":    {592},
+		"databases and blunders":         {7101995},
+		"stuck hooks under fence":        {7101463},
+		"failsafe under fence":           {7101270},
+		"databases and standby-detached": {7101813},
+		"a rollout of standby-detached":  {7100647, 7101703},
 	}
 	for _, k := range kinds {
-		if seed, known := mixed[k.name]; known {
+		for _, seed := range mixed[k.name] {
 			if w := run(t, k.mixed(seed), tracer(), stormAndVerdicts); w.Found != "" {
 				t.Errorf("%s, %s", k.name, w.report(t))
 			}
