@@ -173,6 +173,16 @@ func TestAPostmasterThatAcceptsNobodyHangs(t *testing.T) {
 	a.change()
 }
 
+// beginSmartShutdown waits until the postmaster has seen the promotion end, and has started the WAL
+// writer. With an earlier signal PostgreSQL never stops its background writer, and waits for it.
+func (n *node) beginSmartShutdown() {
+	n.t.Helper()
+	n.await("the WAL writer runs", func() bool {
+		return n.get("SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'walwriter'") == "1"
+	})
+	must(n.t, n.pg.postmaster().Signal(syscall.SIGTERM))
+}
+
 // TestASmartShutdownWaitsForClientsOnly: neither solevip's sessions nor its partner's hold it up.
 func TestASmartShutdownWaitsForClientsOnly(t *testing.T) {
 	tier.Lab(t)
@@ -180,7 +190,7 @@ func TestASmartShutdownWaitsForClientsOnly(t *testing.T) {
 	b.change()
 	a.change()
 	client, _ := a.visitor()
-	must(t, a.pg.postmaster().Signal(syscall.SIGTERM))
+	a.beginSmartShutdown()
 	a.isDown(database.ProcessRuns)
 	must(t, client.Do(a.ctx(), "INSERT INTO public.orders VALUES (1)"))
 	client.Drop()
@@ -235,6 +245,6 @@ func TestASetupDoesNotHoldUpASmartShutdown(t *testing.T) {
 	f, err := a.conns.facts(a.ctx())
 	must(t, err)
 	restart := a.installer.restart(a.ctx(), database.Plan{}, f, nil)
-	must(t, a.pg.postmaster().Signal(syscall.SIGTERM))
+	a.beginSmartShutdown()
 	a.await("the server ends", func() bool { return !restart.Look(a.ctx()).Up && !restart.Runs() })
 }
