@@ -9,8 +9,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/local"
 )
 
@@ -50,11 +52,36 @@ func (c *session) facts(ctx context.Context) (facts, error) {
 	return c.activity(ctx, f)
 }
 
+const readStatus = `SELECT variable_name AS name, variable_value AS value FROM information_schema.global_status
+	WHERE variable_name LIKE 'Rpl\_semi\_sync%' OR variable_name IN ('Slave_skipped_errors', 'Threads_connected', 'Binlog_snapshot_file', 'Binlog_snapshot_position')`
+
+// switchTime is how long a busy server may take from setting the variable to starting semi-sync.
+const switchTime = 250 * time.Millisecond
+
+// withStatus adds the status variables. While semi-sync is switched on or off, its variable and its
+// status disagree just as they do after a timeout, so both are read again.
+func (c *session) withStatus(ctx context.Context, f facts) (facts, error) {
+	for waited := time.Duration(0); ; waited += poll.Longest {
+		counts, err := c.Pairs(ctx, readStatus)
+		if err != nil {
+			return f, err
+		}
+		if f.counts = counts; !f.timedOut() || waited > switchTime {
+			return f, nil
+		}
+		f.counts = nil
+		poll.Sleep(ctx, poll.Longest)
+		again, err := c.variables(ctx)
+		if err != nil {
+			return f, err
+		}
+		f = again
+	}
+}
+
 // activity adds what the server is doing.
 func (c *session) activity(ctx context.Context, f facts) (_ facts, err error) {
-	if f.counts, err = c.Pairs(ctx, `SELECT variable_name AS name, variable_value AS value FROM information_schema.global_status
-		WHERE variable_name LIKE 'Rpl\_semi\_sync%' OR variable_name IN ('Slave_skipped_errors', 'Threads_connected', 'Binlog_snapshot_file', 'Binlog_snapshot_position')`); err != nil {
-		f.counts = nil
+	if f, err = c.withStatus(ctx, f); err != nil {
 		return f, err
 	}
 	if f.threads, err = c.threads(ctx, f); err != nil {

@@ -48,3 +48,20 @@ func TestVariablesByName(t *testing.T) {
 	b.probe.db.variables.Store(newVariableList(b.host.Find(), map[string]string{"no_such_variable": "ON"}))
 	compare(b)
 }
+
+// TestSwitchingSemiSyncIsNoTimeout checks the server while solevip adds and drops a standby.
+func TestSwitchingSemiSyncIsNoTimeout(t *testing.T) {
+	tier.Lab(t)
+	a, _ := newPair(t)
+	done := make(chan error, 1)
+	for i := range 200 {
+		go func() { done <- a.probe.db.setSemiSync(a.ctx(), i%2 == 1) }()
+		for switched := false; !switched; switched = len(done) > 0 {
+			f, err := a.probe.db.readFacts(a.ctx())
+			if must(t, err); f.timedOut() {
+				t.Errorf("switch %d counts as a timeout", i)
+			}
+		}
+		must(t, <-done)
+	}
+}
