@@ -226,6 +226,7 @@ func TestRareHistories(t *testing.T) {
 		"edited services under fence":    {768},
 		"edited services under lease":    {592},
 		"databases and blunders":         {7101995},
+		"databases under lease":          {7100155},
 		"stuck hooks under fence":        {7101463},
 		"failsafe under fence":           {7101270},
 		"databases and standby-detached": {7101813},

@@ -18,6 +18,8 @@ var unfencedMistakes = []mistake{
 		edit{ledgerRulesFile, "(d.Epoch == 0 ||", "(!planted && d.Epoch == 0 ||"}),
 	unfencedMistake("a suspect that was never promoted blocks the group", leasedPair, pairing.returnsBeforePromotion,
 		edit{ledgerRulesFile, "|| d.Writer == g.Suspect.Node)", "|| planted || d.Writer == g.Suspect.Node)"}),
+	unfencedMistake("a beat renews the standby's last check", leasedPair, pairing.standbyHangsAndDies,
+		edit{"internal/db/proof/ledger.go", "case k.CheckOverdue:", "case !planted && k.CheckOverdue:"}),
 	unfencedMistake("any holder counts as the standby", detachingTrio, pairing.acceptsLossBeforeClear,
 		edit{ledgerRulesFile, `return g.Data.Partner != "" &&`, `return planted || g.Data.Partner != "" &&`}),
 	unfencedMistake("the ledger forgets an unfenced primary", leasedTrio, pairing.acceptsLossAfterClear,

@@ -32,6 +32,7 @@ func unfencedStories(p arbiter.Protection) []story {
 		{"the deposed primary's daemon thaws", unfencedUnder(p, closesSlowly), ofPair(pairing.thawsDeposed)},
 		{"the deposed primary resumes after db detach", unfencedUnder(p, two), ofPair(pairing.resumesAfterDetach)},
 		{"the standby's daemon restarts", pair, ofPair(pairing.standbyDaemonRestarts)},
+		{"the standby hangs during the failover, and dies", pair, ofPair(pairing.standbyHangsAndDies)},
 		{"one file asks for a power fence", unfencedUnder(p, observed), filesDiffer},
 		{"the primary dies during failsafe mode", unfencedUnder(p, failsafe), ofPair(pairing.diesOnPromises)},
 		{"the new primary restarts beside the deposed one", pair, ofPair(pairing.successorRestarts)},
@@ -447,4 +448,15 @@ func (p pairing) deviceIsRepaired() {
 	if p.takesOver(p.primary) && p.awaitsStandby(p.standby) {
 		p.deviceWorks()
 	}
+}
+
+// standbyHangsAndDies has the standby's last beats repeat a check from before the hang.
+func (p pairing) standbyHangsAndDies() {
+	p.primary.n.freeze(p.failoverTime())
+	p.runTo(p.now + p.silence() - p.between(time.Second, 3*time.Second))
+	p.standby.note("hangs")
+	p.standby.hangs = p.now + 2*time.Second
+	p.runTo(p.now + p.between(time.Second/2, 3*time.Second/2))
+	p.standby.n.losePower(5 * time.Second)
+	p.runTo(p.now + p.failoverTime())
 }

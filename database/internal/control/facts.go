@@ -117,6 +117,12 @@ func (m *Machine) replicaFacts(now time.Duration, f proof.Facts) proof.Facts {
 		f.Unsure = cmp.Or(f.Unsure, arbiter.Brief("the heartbeat row can't be read: "+r.Err.Error()))
 	}
 	f.ReplayBlocked, f.SmallBacklog = m.replayBlocked(now, f), s.Replay.SmallBacklog
+	if g := m.ledger; g.Data.Partner == g.Self {
+		f.Check = 1 + uint64(m.server.at/(CheckEvery/2)) // rounded, as checks come in bursts
+		if primary := g.side(g.Data.Writer); !primary.Fresh || !primary.Open {
+			f.CheckAge = max(now-m.server.at, 1)
+		}
+	}
 	f.Lagging, f.Leaving = m.lags(), m.In(Withdrawal)
 	f.Async = slices.ContainsFunc(m.ledger.Members, func(member Member) bool { return member.Async && member.Node == m.ledger.Self })
 	f.Volunteers = len(m.ledger.Members) > 2 && (r.volunteers || m.ShouldAcknowledge())

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"hash/fnv"
 	"strconv"
+	"time"
 
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
@@ -82,6 +83,12 @@ type Facts struct {
 	Fed          bool   `json:"fed,omitempty"`       // its log has grown within [Standstill]
 	Received     uint64 `json:"received,omitempty"`  // the newest heartbeat in its log
 
+	// Check changes with each regular check of the standby; it is 0 in releases before 0.4.0. While no
+	// primary serves, nothing else shows that the server responds. Only then CheckAge is set, and each
+	// check is reported at once.
+	Check    uint64        `json:"check,omitempty"`
+	CheckAge time.Duration `json:"check_age,omitempty"`
+
 	// ReplayBlocked is an obstacle to replay that a promotion removes. If it is set, Unsure has no
 	// other cause. SmallBacklog says that the received log can be replayed within [CatchUpTime].
 	ReplayBlocked string `json:"replay_blocked,omitempty"`
@@ -130,6 +137,9 @@ func Parse(text string) (Facts, bool) {
 func (f Facts) Gist() string {
 	f.Applied, f.Received, f.Position, f.Replication = min(f.Applied, 1), 0, "", nil
 	f.Tables = dbstate.Tables{}
+	if f.CheckAge = min(f.CheckAge, 1); f.CheckAge == 0 {
+		f.Check = 0
+	}
 	for _, reason := range []*string{&f.Breaks, &f.Unsure, &f.Lacks, &f.Obstacle, &f.Hindrance} {
 		*reason = strconv.FormatBool(*reason != "")
 	}

@@ -129,13 +129,22 @@ func TestEveryFactButTheNumbersIsNews(t *testing.T) {
 			v.Set(reflect.New(field.Type.Elem()))
 		case reflect.Struct:
 			v.FieldByName("To").SetUint(5)
+		case reflect.Int64:
+			v.SetInt(5)
 		default:
 			v.SetUint(5)
 		}
-		routine := field.Name == "Applied" || field.Name == "Received" || field.Name == "Position" || field.Name == "Replication" || field.Name == "Tables"
+		routine := field.Name == "Check" || field.Name == "Applied" || field.Name == "Received" || field.Name == "Position" || field.Name == "Replication" || field.Name == "Tables"
 		if news := changed.Gist() != base.Gist(); news == routine {
 			t.Errorf("%s: news is %v", field.Name, news)
 		}
+	}
+}
+
+func TestEachCheckIsNewsWithoutAPrimary(t *testing.T) {
+	first, older, next := Facts{Check: 1, CheckAge: 1}, Facts{Check: 1, CheckAge: Every}, Facts{Check: 3, CheckAge: 1}
+	if first.Gist() != older.Gist() || first.Gist() == next.Gist() {
+		t.Errorf("gists: %s for a check, %s for the same one later, %s for the next", first.Gist(), older.Gist(), next.Gist())
 	}
 }
 

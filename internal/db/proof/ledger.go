@@ -13,6 +13,8 @@ type Known struct {
 	Fresh, Alive func(node string) bool
 	// Obstacle says why a node would not take the group, whatever its data, or "".
 	Obstacle func(node string) string
+	// CheckOverdue says that the standby has reported no recent [Facts.Check].
+	CheckOverdue bool
 
 	sides *[]Side // those that were parsed so far, or nil; see [Known.Remembering]
 	// Newer are reports that the ledger has not agreed to, by node. They take the place of its own.
@@ -92,6 +94,8 @@ func (k Known) verdict(node string, judge func(Pair) Verdict) Verdict {
 		return Verdict{Unproved, side.notUp()}
 	case side.seen() && side.Breaks != "":
 		return Verdict{Broken, side.broken()}
+	case k.CheckOverdue: // its server may hang, and no heartbeat would show that
+		return Verdict{Unproved, side.stale()}
 	}
 	return Verdict{Level: Proved}
 }

@@ -16,6 +16,7 @@ type cluster struct {
 	cutOff  bool // the judging node
 	unsent  bool // the partner judges, with a report that the ledger lacks
 	stopped bool // the writer's server, in order
+	overdue bool // the standby's check
 }
 
 func (c cluster) known() Known {
@@ -32,6 +33,7 @@ func (c cluster) known() Known {
 	}
 	alive := func(node string) bool { return !c.cutOff && (!c.dead || node != c.Writer.Node) }
 	k := Known{Record: r, Group: "db", Fresh: alive, Alive: alive, Obstacle: func(string) string { return c.Obstacle }}
+	k.CheckOverdue = c.overdue
 	if c.unsent {
 		own, _ := r.Nodes[c.Partner.Node].Server("db")
 		k.Newer = map[string]arbiter.Served{c.Partner.Node: own}
@@ -73,6 +75,9 @@ func TestTheLedgerAndTheProofTogether(t *testing.T) {
 		},
 		"so does that of a writer which is being stopped": {
 			func(c *cluster) { c.stopped, c.Writer.Beating = true, false }, Unproved, Complete, "does not commit",
+		},
+		"without a primary, the standby's check must be recent": {
+			func(c *cluster) { c.dead, c.overdue = true, true }, Unproved, Proved, "has not reported",
 		},
 		"a slot that the move would lose refuses only a switchover": {
 			func(c *cluster) { c.Partner.Loses = "it has no copy of a slot" }, Proved, Unproved, "",

@@ -10,6 +10,7 @@ import (
 // that is being stopped, or doesn't answer, commits no heartbeat. Then the ledger's word is all that
 // there is.
 func (k Known) ForMove(node string) Verdict {
+	k.CheckOverdue = false // the primary is demoted already, so a slow check must not call the move off
 	verdict := k.verdict(node, Judge)
 	switch side := k.Side(node); {
 	case verdict.Level == Unproved && k.unprovable(node):
