@@ -23,6 +23,9 @@ func (w *week) recoverToPointInTime() {
 	p := w.prepareBackups()
 	w.run(p.partner, "cd /\n"+manual.Blocks(w.t, "docs/recovery.md", "Before you need it", "sh", 3)[kind])
 	w.run(p.writer, w.engine.sql("create table precious (n int primary key); insert into precious values (42)"))
+	if w.engine.kind == nspawn.MariaDB { // one transaction in the log, and two when a client replays it
+		w.run(p.writer, w.engine.sql("set binlog_format = row; create table copied (primary key (n)) as select n from precious"))
+	}
 	w.awaitWrites()
 	_, kept, _ := w.client.progress()
 	target := w.recoveryTarget(p.writer)
