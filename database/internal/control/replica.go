@@ -88,7 +88,7 @@ func (m *Machine) chooseAsReplica(now time.Duration) (Step, string) {
 	case !s.Acknowledges && m.ShouldAcknowledge():
 		return Follow, "this replica is to become the synchronous standby of " + primary.Node
 	case s.Acknowledges && !m.ShouldAcknowledge():
-		return Follow, "this node becomes an asynchronous replica, because another is the synchronous standby"
+		return Follow, "this node becomes an asynchronous replica, because it is not the synchronous standby"
 	case interrupted < reconnectTime:
 		return nothing, "replicating from " + primary.Node
 	case g.isStandby() && g.side(primary.Node).Ails():
