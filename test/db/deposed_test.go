@@ -63,11 +63,17 @@ func deposedMissesAMove(b *bed, _, _ string) {
 	primary, standby, spare := b.roles()
 	defer b.patientClients(primary)()
 	defer b.easeOff(0)()
+	logged := b.logged(spare)
 	b.must(b.SignalDaemon(primary, syscall.SIGSTOP))
 	b.takenBy(standby)
 	b.rejoins(spare, standby)
+	defer b.pauseBackups()()
 	b.succeeds(standby, "switchover", group, "--to", spare)
 	b.takenBy(spare)
 	b.must(b.SignalDaemon(primary, syscall.SIGCONT))
+	if logged("rebuilding this replica") && !b.isPostgreSQL() { // it was ahead of the standby, and its new logs begin too late
+		b.tells(primary, "don't have the transactions that this replica needs; rebuild")
+		b.rebuild(primary)
+	}
 	b.rejoins(primary, spare)
 }

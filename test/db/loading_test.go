@@ -35,6 +35,9 @@ func ddlRaisesNoAlarm(b *bed, primary, standby string) {
 
 // loadSlowly begins a load, and checks that no rebuild is possible before it has ended.
 func (b *bed) loadSlowly(primary, standby, cause string, statements ...string) {
+	if b.production != nil {
+		b.production.logHasGap = true
+	}
 	db := b.local(primary)
 	defer db.Close()
 	db.SetMaxOpenConns(1)

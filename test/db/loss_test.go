@@ -90,7 +90,10 @@ func lossWithOlderDaemons(b *bed, primary, standby string) {
 		return err == nil
 	})
 	b.acceptsLoss(primary, standby, "older release", "lost since: +unknown")
+	defer b.freeConnections()() // the older daemon can't log in to a full server
 	b.must(b.PowerOn(primary))
 	b.rehearsesRebuild(primary, standby, "may be DELETED")
 	b.prints(primary, []string{"db", "rebuild", group}, "was rebuilt")
+	b.must(b.by.paired(b))
+	b.reloadUpgraded(standby, primary, "arb", primary, standby)
 }

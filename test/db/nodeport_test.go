@@ -167,7 +167,9 @@ func TestOperatingANodePort(t *testing.T) {
 		}
 	}
 	hosts := "postgresql://app@" + zoneAddress[standby] + ":5000," + zoneAddress[primary] + ":5000/postgres"
+	resume := b.freeConnections() // psql tries only once
 	b.shell(appHost, `"$0" -X "$1" -c "INSERT INTO shop.orders VALUES (1)"`, postgreSQL{}.programs()+"/psql", hosts)
+	resume()
 	reload := func(pattern, with string) {
 		b.replaceInConfig(pattern, with)
 		for _, node := range []string{"arb", standby, primary} {

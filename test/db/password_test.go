@@ -100,6 +100,7 @@ func passwordChanges(b *bed, primary, standby string) {
 	b.needsNobody() // the kept connections still prove that
 	b.blamesLogin(primary)
 
+	defer b.pauseBackups()() // their locks would be another reason to refuse a switchover
 	b.mustAsk(primary, "reload")
 	b.awaitLoginVerdict(api.StateUnknown)
 	time.Sleep(pastDownAfter)

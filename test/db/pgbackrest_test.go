@@ -193,7 +193,11 @@ func (b *bed) archives(node, file string) {
 func (b *bed) startRestored(host string, e engine) {
 	b.t.Helper()
 	b.must(e.furnish(b.file(host), lab.Node{Name: host, Priority: 1000 + int(beds.Add(1))}))
-	_, err := b.RunOn(b.t.Context(), host, private+"/server", "start")
+	start := []string{private + "/server", "start"}
+	if _, portTaken := b.by.(behindHAProxy); portTaken {
+		start = append(start, e.aloneOptions()...)
+	}
+	_, err := b.RunOn(b.t.Context(), host, start...)
 	b.must(err)
 	b.must(b.up(host))
 }

@@ -74,9 +74,14 @@ func (b *bed) useUpConnections(node string) {
 			conn.Close()
 		}
 		held = held[:len(held)-n]
+		p.greedyHold.Add(-int64(n))
 	}
 	b.t.Cleanup(func() { p.stop(); p.done.Wait(); release(len(held)); db.Close() })
 	p.repeat("the greedy client of "+node, greedyTurn-greedyMoment, func(ctx context.Context) error {
+		if p.greedyPause.Load() {
+			release(len(held))
+			return nil
+		}
 		release(min(1, len(held)))
 		time.Sleep(greedyMoment)
 		for {
@@ -94,8 +99,20 @@ func (b *bed) useUpConnections(node string) {
 				return err
 			}
 			held = append(held, conn)
+			p.greedyHold.Add(1)
 		}
 	})
+}
+
+// freeConnections has the greedy clients hold no connection until resume.
+func (b *bed) freeConnections() (resume func()) {
+	p := b.production
+	if p == nil {
+		return func() {}
+	}
+	p.greedyPause.Store(true)
+	b.await("the greedy clients have left", func() bool { return p.greedyHold.Load() == 0 })
+	return func() { p.greedyPause.Store(false) }
 }
 
 // lastWriter is the server that acknowledged the newest write.

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -73,6 +74,9 @@ type production struct {
 	archived  int64 // bytes, before the fault
 	logHasGap bool  // a scenario made writes that are in no log, so older copies can't be rolled forward
 	wasAhead  bool  // the further replica had more than a new writer
+
+	greedyHold  atomic.Int64 // connections, on all servers
+	greedyPause atomic.Bool
 }
 
 // achievement is something that shows that the profile is in force.

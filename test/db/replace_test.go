@@ -78,6 +78,7 @@ func (b *bed) replaces(what string, fault func(standby string)) (former string) 
 }
 
 func standbyOutOfService(b *bed, _, _ string) {
+	defer b.pauseBackups()() // a planned replacement waits for their locks
 	for range b.often(1, 4) {
 		former := b.replaces("out of service", func(standby string) { b.mustAsk("arb", "node", "standby", standby, "--reason", "new memory", "--yes") })
 		b.hasAll(former)
@@ -96,6 +97,7 @@ func standbyDies(b *bed, _, _ string) {
 }
 
 func switchoverToSpare(b *bed, _, _ string) {
+	defer b.pauseBackups()() // a switchover is refused while they block replay
 	for range b.often(1, 4) {
 		primary, standby, spare := b.roles()
 		if *all {

@@ -27,6 +27,13 @@ func onThreeIdleMembers(t *testing.T, test func(b *bed, primary, standby, replic
 			b := newBed(t, builtIn{}, s.o)
 			primary := b.writer()
 			b.load.end()
+			defer b.pauseBackups()() // a planned replacement waits for their locks
+			defer b.freeConnections()()
+			for _, node := range b.servers {
+				b.await(node+" is not full", func() bool {
+					return !slices.ContainsFunc(b.tasksAbout("arb", node), func(p api.Problem) bool { return p.Code == problem.ConnectionsFull })
+				})
+			}
 			b.must(b.by.paired(b))
 			standby := b.standing(primary).Partner
 			test(b, primary, standby, b.servers[slices.IndexFunc(b.servers, func(n string) bool { return n != primary && n != standby })])

@@ -68,7 +68,12 @@ func (b *bed) startAnswering(writer, partner string) (end func()) {
 	follow := b.engine.followAndAnswer(b, writer)
 	b.snapshot(partner, b.file(replicaHost))
 	b.must(os.RemoveAll(b.file(replicaHost, "data", "auto.cnf"))) // MySQL's UUID
-	return b.startCopy(replicaHost, follow)
+	defer b.freeConnections()()
+	end = b.startCopy(replicaHost, follow)
+	if b.production != nil { // a full server would put off its first login until the standby is cut off
+		time.Sleep(2 * heartbeat)
+	}
+	return end
 }
 
 // logReader is a backup tool that reads the writer's log.

@@ -34,10 +34,12 @@ func TestMemberTable(t *testing.T) {
 					replica: "replica streaming 0 s, [01] kB " + at + ` no \(async\)`,
 				})
 			}
+			resume := b.freeConnections() // a full server is not healthy
 			b.await("the healthy replica is named only in its row", func() bool {
 				out, _ := b.ask("arb", "db", "status")
 				return strings.Count(out, replica) == 1
 			})
+			resume()
 			b.lagsByMegabytes(primary, standby, kind)
 
 			b.must(b.by.paired(b))
