@@ -87,6 +87,8 @@ func asyncLosesPackets(b *bed, primary, standby string) {
 	b.confirmUnderLease(primary, standby)
 	b.succeeds(standby, promote...)
 	b.takenBy(third)
+	// Until then it would fetch the writes that were given up from a former primary that returns.
+	b.await(standby+" is the standby", func() bool { return b.member(standby).Complete })
 }
 
 func asyncIsRefused(b *bed, primary string) {
