@@ -194,7 +194,7 @@ func (b *bed) startRestored(host string, e engine) {
 	b.t.Helper()
 	b.must(e.furnish(b.file(host), lab.Node{Name: host, Priority: 1000 + int(beds.Add(1))}))
 	start := []string{private + "/server", "start"}
-	if _, portTaken := b.by.(behindHAProxy); portTaken {
+	if _, portTaken := b.by.(behindHAProxy); portTaken && !b.isPostgreSQL() { // which only warns of that
 		start = append(start, e.aloneOptions()...)
 	}
 	_, err := b.RunOn(b.t.Context(), host, start...)

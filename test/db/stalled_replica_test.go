@@ -92,6 +92,7 @@ func TestStatusAroundAStandbyOutOfService(t *testing.T) {
 	t.Parallel()
 	onThreeIdleMembers(t, func(b *bed, primary, standby, replica string) {
 		b.await("the replica is a spare", func() bool { return b.standing("arb").Spare == replica })
+		b.succeeds("arb", "switchover", group, "--to", replica, "--dry-run") // a backup's lock counts for 30 s more
 		logged, printed := b.watchLog(primary), make(chan string, 1)
 		go func() {
 			out, err := b.ask("arb", "node", "standby", standby, "--reason", "new memory")
