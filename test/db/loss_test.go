@@ -83,6 +83,7 @@ func errantWhileReplicating(b *bed, primary, standby string) {
 
 // lossWithOlderDaemons runs the new commands against daemons that know no dry run.
 func lossWithOlderDaemons(b *bed, primary, standby string) {
+	defer b.pauseBackups()() // beside an archive, those daemons can't start PostgreSQL with a checkpoint past the fork
 	b.loneWriterDies(primary, standby)
 	b.must(b.PowerOn(standby))
 	b.await(standby+" finds "+primary+" gone", func() bool {

@@ -86,6 +86,7 @@ func (b *bed) lagsByMegabytes(primary, standby string, kind kinds) {
 		write = "SELECT pg_logical_emit_message(true, 'bulk', repeat('x', 3 << 20))"
 		statements = append(b.engine.say(meetBlock), write, write)
 	}
+	defer b.pauseBackups()() // each one switches to a new WAL segment
 	defer b.begin(standby, blockApplier)()
 	_, err := b.do(primary, statements...)
 	b.must(err)
