@@ -188,7 +188,7 @@ func DataForMove(cl *snapshot.Cluster, g *snapshot.Group, node string) proof.Ver
 // Proof is the input with which package proof judges the data of a group's servers.
 func Proof(cl *snapshot.Cluster, g *snapshot.Group) proof.Known {
 	return proof.Known{
-		Record: cl.Record, Group: g.LedgerName, Fresh: cl.Fresh, CheckOverdue: cl.CheckOverdue(g.LedgerName),
+		Record: cl.Record, Group: g.LedgerName, Fresh: cl.Fresh, CheckOverdue: cl.Checks.Overdue(cl.Now, g.LedgerName),
 		Alive:    func(node string) bool { return !cl.Silent(node) },
 		Obstacle: func(node string) string { return Obstacle(cl, g, node) },
 	}.Remembering()

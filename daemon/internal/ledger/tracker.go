@@ -59,7 +59,7 @@ func (t *Tracker) Learn(now time.Duration, r arbiter.Record) (isNew bool) {
 	}
 	t.state.Record, t.state.Known, t.undelivered = r, true, true
 	t.state.NoteReturns(now, r)
-	t.state.NoteChecks(now, r)
+	t.state.Checks = t.state.Checks.After(now, r)
 	t.shared.Pulses.Observe(now, r)
 	t.state.Pulses = maps.Clone(t.shared.Pulses)
 	return true

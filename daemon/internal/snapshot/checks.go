@@ -15,16 +15,19 @@ type standbyCheck struct {
 	until time.Duration // when it stops counting as proof
 }
 
-// NoteChecks takes a newer record. It replaces the map, which earlier copies share.
-func (cl *Cluster) NoteChecks(now time.Duration, r arbiter.Record) {
-	checks := map[string]standbyCheck{}
+// StandbyChecks are keyed by the group's name in the ledger.
+type StandbyChecks map[string]standbyCheck
+
+// After returns the checks as of a newer record. Earlier snapshots share c, so it stays unchanged.
+func (c StandbyChecks) After(now time.Duration, r arbiter.Record) StandbyChecks {
+	checks := StandbyChecks{}
 	for name, g := range r.Groups {
 		if g.Data.Partner == "" {
 			continue
 		}
 		report, _ := r.Nodes[g.Data.Partner].Server(name)
 		facts, _ := proof.Parse(report.Facts)
-		check := cl.checks[name]
+		check := c[name]
 		if check.node != g.Data.Partner || check.id != facts.Check {
 			check = standbyCheck{node: g.Data.Partner, id: facts.Check, until: now + proof.Every} // it may have waited as long for a beat
 		}
@@ -33,11 +36,11 @@ func (cl *Cluster) NoteChecks(now time.Duration, r arbiter.Record) {
 		}
 		checks[name] = check
 	}
-	cl.checks = checks
+	return checks
 }
 
-// CheckOverdue reports whether the beats of a group's standby only repeat an old check of its server.
-func (cl *Cluster) CheckOverdue(group string) bool {
-	check := cl.checks[group]
-	return check.id != 0 && cl.Now > check.until
+// Overdue reports whether the beats of a group's standby only repeat an old check of its server.
+func (c StandbyChecks) Overdue(now time.Duration, group string) bool {
+	check := c[group]
+	return check.id != 0 && now > check.until
 }

@@ -34,7 +34,7 @@ type Cluster struct {
 	Paths   map[string]FencePath // by the node whose power they cut; absent before the first check
 
 	Returned map[string]time.Duration // when a node last beat again after a silence, in the same boot
-	checks   map[string]standbyCheck  // by the group's name in the ledger
+	Checks   StandbyChecks
 }
 
 // Node is a node's configuration.
