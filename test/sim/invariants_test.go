@@ -24,7 +24,7 @@ type Audit struct {
 
 	stirred    map[string]time.Duration // by node: when its beat changed last
 	intents    map[string]*intent       // by target: the newest right to shoot
-	fired      map[lease]arbiter.Boot   // by suspect and epoch: the boot that sent a power-off
+	fired      map[powerOff]bool        // those that were sent for a group
 	beatAt     time.Duration            // when a beat was agreed last, of anybody
 	resumed    time.Duration            // when one was after the ledger stood still
 	maintained time.Duration            // when the newest maintenance was agreed
@@ -78,7 +78,7 @@ func newAudit(w *World) *Audit {
 	return &Audit{
 		w: w, holders: map[epochOf]arbiter.Boot{}, owned: map[epochOf]time.Duration{}, unproved: map[string]map[arbiter.Boot]bool{}, copied: map[string]bool{},
 		granted: map[arbiter.Boot]time.Duration{}, leases: map[lease]time.Duration{}, settled: map[string]arbiter.Group{},
-		stirred: map[string]time.Duration{}, intents: map[string]*intent{}, words: map[string]bool{}, barred: map[string]bool{}, fired: map[lease]arbiter.Boot{},
+		stirred: map[string]time.Duration{}, intents: map[string]*intent{}, words: map[string]bool{}, barred: map[string]bool{}, fired: map[powerOff]bool{},
 		cycled: map[arbiter.Boot]int{}, owed: map[string]bool{}, met: map[situation]int{}, stopped: map[string]*stoppedItem{}, tenancies: map[arbiter.Boot]*tenancy{},
 		offs: map[reading]offReadings{}, lies: map[reading]bool{}, lied: map[life]bool{}, heard: map[*Process]bool{}, accused: map[lease]time.Duration{},
 	}

@@ -286,6 +286,7 @@ func (h handle) run(ctx context.Context, verb string, begin func(*Item) itemCall
 		it.call = &c
 		if c.takes > itemTime {
 			it.busyUntil = w.now + min(c.takes, max(itemTiming.Start, left))
+			w.settles = max(w.settles, it.busyUntil)
 		}
 		w.after(c.takes, func() {
 			if it.call != &c {

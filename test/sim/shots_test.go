@@ -95,9 +95,9 @@ func (a *Audit) fires(p *Process, s fence.Shot, target *Node) {
 	case it.ended > 0 && now > it.ended+stale:
 		a.w.fail("G3", "%v shoots %v; that is settled since %v", by, s.Boot, it.ended)
 	}
-	a.fired[lease{it.target, epochOf{plain(s.Group), s.Epoch}}] = by
 	a.sparesHolder(p, it, target, plain(s.Group))
 	if s.Group != "" {
+		a.fired[powerOff{by, it.target}] = true
 		a.entitled(p, s, target)
 	}
 	if !it.former.IsZero() && it.fired[p] > 0 && target.boots > it.boots && it.repeats < 2 {
@@ -181,11 +181,14 @@ func (a *Audit) revived(p *Process, s fence.Shot) {
 	}
 }
 
+// powerOff names no group: after two cancelled fences, a daemon can't know which command took effect.
+type powerOff struct{ by, target arbiter.Boot }
+
 // calledOff reports whether a daemon fenced a boot in vain that no group suspects any more. The ledger
 // may lack that fence: an intent for another group replaces its entry, and so does fence confirm.
 func (a *Audit) calledOff(p *Process, s fence.Shot, r arbiter.Record) bool {
 	return s.Group != "" && slices.ContainsFunc(r.Fences, func(f arbiter.Fence) bool {
-		fired := a.fired[lease{f.Target, epochOf{plain(s.Group), s.Epoch}}] == p.boot
+		fired := a.fired[powerOff{p.boot, f.Target}]
 		return f.Target.String() == s.Boot && fired && !r.Involves(f.Target) && (f.By == p.boot || !r.Nodes[s.Target].Fenced)
 	})
 }

@@ -227,8 +227,9 @@ func TestRareHistories(t *testing.T) {
 		"edited services under lease":    {592},
 		"databases and blunders":         {7101995},
 		"databases under lease":          {7100155},
+		"services under lease":           {8100327},
 		"stuck hooks under fence":        {7101463},
-		"failsafe under fence":           {7101270},
+		"failsafe under fence":           {7101270, 8100144},
 		"databases and standby-detached": {7101813},
 		"a rollout of standby-detached":  {7100647, 7101703},
 	}
