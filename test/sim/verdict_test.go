@@ -44,12 +44,17 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
-// TestRareVerdicts replays histories with services that few seeds bring about.
+// TestRareVerdicts replays histories that few seeds bring about.
 func TestRareVerdicts(t *testing.T) {
-	services := observedKinds[len(observedKinds)-1]
-	for _, seed := range []uint64{127, 226, 647, 1038, 1526, 1538} {
-		if w := run(t, services.mixed(seed), tracer(), lastingTroubles); w.Found != "" {
-			t.Error(w.report(t))
+	rare := map[string][]uint64{
+		"services":              {127, 226, 647, 1038, 1526, 1538},
+		"databases under lease": {8100142, 8100207, 8100395},
+	}
+	for _, k := range observedKinds {
+		for _, seed := range rare[k.name] {
+			if w := run(t, k.mixed(seed), tracer(), lastingTroubles); w.Found != "" {
+				t.Error(w.report(t))
+			}
 		}
 	}
 }

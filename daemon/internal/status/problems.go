@@ -123,7 +123,10 @@ func maintenanceProblem(snap *snapshot.Snapshot) api.Problem {
 	if !m.Active(snap.Cluster.Now) {
 		return api.Problem{}
 	}
-	if slices.ContainsFunc(snap.Groups, func(g *snapshot.Group) bool { return g.Config.Protection == arbiter.ProtectFence }) {
+	fences := func(g *snapshot.Group) bool { // the nodes' files differ while the protection is changed
+		return cmp.Or(snap.Cluster.Entry(g).Protection, g.Config.Protection) == arbiter.ProtectFence
+	}
+	if slices.ContainsFunc(snap.Groups, fences) {
 		effect = "no node is fenced, and a database or a group that needs fencing stays down if its node crashes"
 	}
 	if slices.ContainsFunc(snap.Groups, func(g *snapshot.Group) bool { return len(g.Config.Services) > 0 }) {
