@@ -189,6 +189,14 @@ func (k *Keeper) limitProof(ctx context.Context, within time.Duration, nominee b
 
 // follow also finds out whether a rebuild without an operator may remove errant transactions.
 func (k *Keeper) follow(ctx context.Context, m *control.Machine) error {
+	ctx, stop := cancelWhen(ctx, control.CheckEvery/10, func() error {
+		// A former primary may never respond. A rewind that has begun is left to finish.
+		if k.view().Primary() != m.Primary() && k.copies.running.Read().Phase == "" {
+			return context.Canceled
+		}
+		return nil
+	})
+	defer stop()
 	err := k.o.Server.Follow(ctx, Peer(m.Primary()), m.Volunteers())
 	errant, refused := errors.AsType[*Extra](err)
 	if server, can := k.o.Server.(Renewer); can && refused && k.o.Copy != nil {

@@ -15,6 +15,7 @@ type steps struct {
 	endedAt   time.Duration // of that
 	failures  int           // in a row
 	nextMinor time.Duration // the earliest start of a minor step
+	primary   string        // when the role lane was last free
 
 	doing    string // what is being done, or why nothing is
 	failed   string // the last step's error
@@ -36,6 +37,7 @@ func (e Decide) apply(m *Machine, now time.Duration) {
 	m.noteBreach(now)
 	m.considerFailover(now)
 	m.replica.lastFailover.note(m.ledger)
+	m.steps.notePrimary(m.ledger.Data.Writer)
 	step, why := m.choose(now, own)
 	m.replica.volunteers = step == Follow && m.ShouldAcknowledge()
 	if left := m.WaitsForNominee(now); left > 0 {
@@ -132,6 +134,14 @@ func (m *Machine) chooseMinor(now time.Duration, own proof.Facts) (Step, string)
 // backsOff reports whether the pause after a failed step still lasts.
 func (s *steps) backsOff(now time.Duration) bool {
 	return s.failures > 0 && now < s.endedAt+min(time.Second<<min(s.failures-1, 5), 30*time.Second)
+}
+
+// notePrimary forgets the attempts to replicate from a former primary, so that they delay nothing.
+func (s *steps) notePrimary(node string) {
+	if s.last == Follow && node != s.primary {
+		s.last, s.failures = nothing, 0
+	}
+	s.primary = node
 }
 
 func (s *steps) ended(now time.Duration, step Step, failed bool) {
