@@ -171,6 +171,9 @@ func (s *site) expectClosed(node string) {
 	const connect = "timeout 1 bash -c '</dev/tcp/%s/8080'"
 	s.run(node, `systemctl -q is-active listener || systemd-run --unit listener python3 -m http.server 8080`)
 	s.await("the server listens", func() error { return s.onAll([]string{node}, "ss -Hltn | grep :8080") })
+	s.await("firewalld has loaded its rules", func() error { // its unit is active before that
+		return s.onAll([]string{node}, "! systemctl -q is-enabled firewalld || firewall-cmd --state")
+	})
 	if _, err := s.try(nspawn.Client, fmt.Sprintf(connect, node)); err == nil {
 		s.t.Errorf("%s has lost its own rules:\n%s", node, s.run(node, "nft list ruleset"))
 	}
