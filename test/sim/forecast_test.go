@@ -18,21 +18,36 @@ func TestDryRuns(t *testing.T) {
 	for _, k := range observedKinds {
 		t.Run(k.name, func(t *testing.T) {
 			for seed, failed := *from, 0; seed < *from+max(8, *seeds/3) && failed < mostFailures; seed += *step {
-				w := run(t, k.mixed(seed), tracer(), func(w *World) {
-					w.startCalm()
-					w.suffer(w.someTroubles()...)
-					if group := oneOf(w, w.groups...); seed/4%2 == 0 {
-						w.checkStandby(group)
-					} else {
-						w.checkSwitchover(group)
-					}
-				})
-				if w.Found != "" {
+				if w := run(t, k.mixed(seed), tracer(), checkDryRun); w.Found != "" {
 					failed++
 					t.Error(w.report(t))
 				}
 			}
 		})
+	}
+}
+
+// TestRareDryRuns replays seeds whose combination of faults the usual range doesn't reach.
+func TestRareDryRuns(t *testing.T) {
+	rare := map[string][]uint64{
+		"services": {10100282}, // the first choice of three members can't start a service, in maintenance mode
+	}
+	for _, k := range observedKinds {
+		for _, seed := range rare[k.name] {
+			if w := run(t, k.mixed(seed), tracer(), checkDryRun); w.Found != "" {
+				t.Error(w.report(t))
+			}
+		}
+	}
+}
+
+func checkDryRun(w *World) {
+	w.startCalm()
+	w.suffer(w.someTroubles()...)
+	if group := oneOf(w, w.groups...); w.plan.Seed/4%2 == 0 {
+		w.checkStandby(group)
+	} else {
+		w.checkSwitchover(group)
 	}
 }
 

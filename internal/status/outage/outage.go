@@ -158,6 +158,8 @@ func (p planner) move(g api.Group) Move {
 			continue
 		}
 		switch c := p.candidate(g, node); {
+		case m.To != "" && p.Maintenance != nil && len(g.Services) > 0:
+			return m // in maintenance mode, a member whose service fails to start keeps the group
 		case c.Handover == api.HandoverPossible:
 			return Move{Group: g, To: node, Unheard: !p.isHeard(node)}
 		case c.Handover == api.HandoverDoubtful && m.To == "":

@@ -177,4 +177,12 @@ func TestThePublishedForecastDecides(t *testing.T) {
 	if m := Plan(*c.Status, c.change, 0)[0]; m.To != "arb" || m.Warns() {
 		t.Errorf("with a healthy third member: %+v", m)
 	}
+	c.Maintenance = &api.Maintenance{}
+	if m := Plan(*c.Status, c.change, 0)[0]; m.To != "arb" || m.Warns() {
+		t.Errorf("with a failed hook in maintenance mode: %+v", m)
+	}
+	c.db.Services = []api.Service{{Name: "nfs"}}
+	if m := Plan(*c.Status, c.change, 0)[0]; m.To != "db2" || m.Doubt != failed {
+		t.Errorf("with services in maintenance mode: %+v", m)
+	}
 }
