@@ -30,7 +30,7 @@ func TestDryRuns(t *testing.T) {
 // TestRareDryRuns replays seeds whose combination of faults the usual range doesn't reach.
 func TestRareDryRuns(t *testing.T) {
 	rare := map[string][]uint64{
-		"services": {10100282}, // the first choice of three members can't start a service, in maintenance mode
+		"services": {10100282, 10100386}, // the first choice of three members can't start a service, in maintenance mode
 	}
 	for _, k := range observedKinds {
 		for _, seed := range rare[k.name] {
