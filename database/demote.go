@@ -50,7 +50,7 @@ func (k *Keeper) demote(ctx context.Context, limit time.Duration, s *switchover)
 		return nil
 	}
 	if s != nil {
-		if err := cmp.Or(s.lastCheck(ctx), s.whyNotKill()); err != nil && !s.mandatory {
+		if err := cmp.Or(s.lastCheck(ctx), s.whyNotKill(), s.checkStandby()); err != nil && !s.mandatory {
 			return refusal{err}
 		}
 	}

@@ -90,6 +90,19 @@ func (s *switchover) whyNotKill() error {
 	return s.k.view().WhyNotKill(now)
 }
 
+// checkStandby fails if the standby that the switchover has waited for can no longer take over. It
+// may have been dropped since the last poll, or during the wait for the role lane, which the caller holds.
+func (s *switchover) checkStandby() error {
+	if s.forced() || s.mover == nil || s.Standby.Node == "" {
+		return nil
+	}
+	now := s.k.tick()
+	if err := s.k.view().WhyPointless(now, s.Handover); !errors.Is(err, control.ErrNotServing) {
+		return err
+	}
+	return nil
+}
+
 // lastCheck drops a standby that has become unsafe since the last check. The switchover is then off,
 // unless the server is about to be stopped. It waits for a busy server, which would otherwise be
 // killed as one that hangs.

@@ -68,6 +68,15 @@ var handOverStories = []story{
 
 func TestHandOverStories(t *testing.T) { playAll(t, handOverStories, *seeds/10) }
 
+// With these seeds, the standby is dropped between two polls of the switchover that waits for it.
+func TestSwitchoverNoticesADroppedStandby(t *testing.T) {
+	for _, seed := range []uint64{10100050, 10100095, 10100130} {
+		if w := run(t, spoilable().mixed(seed), tracer(), restsAndLosesPartner); w.Found != "" {
+			t.Error(w.report(t))
+		}
+	}
+}
+
 // staysWhileBlocked asks for a move before any report shows a lock on the partner.
 func (w *World) staysWhileBlocked(ask func(writer, partner *Server)) (writer, partner *Server, ok bool) {
 	if writer, partner, ok = w.proved(); !ok {
@@ -130,7 +139,7 @@ func restsThroughReload(w *World) {
 }
 
 func (w *World) restsAlone(meanwhile func(writer *Node)) {
-	writer, partner, ok := w.staysWhileBlocked(rest)
+	writer, _, ok := w.staysWhileBlocked(rest)
 	if !ok {
 		return
 	}
@@ -140,7 +149,11 @@ func (w *World) restsAlone(meanwhile func(writer *Node)) {
 	if w.runTo(w.now + 14*time.Second); !writer.writable {
 		w.fail("planned move", "%s has closed its server, and has no partner", writer.n.name)
 	}
-	w.awaits("the partner opens when it is back", func() bool { return partner.writable })
+	// With three members, either replica may reconnect first and become the synchronous standby.
+	w.awaits("a replica takes over when replication resumes", func() bool {
+		n := w.openOn("g1")
+		return n != nil && n != writer.n && !writer.writable
+	})
 }
 
 var handOverMistakes = []mistake{
