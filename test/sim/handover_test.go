@@ -166,6 +166,9 @@ var handOverMistakes = []mistake{
 	{name: "a writer on standby closes when it is alone", in: spoilable(), play: restsAndLosesPartner, edits: []edit{{
 		"database/internal/control/demote.go", "case !paired && needsStandby", "case !planted && !paired && needsStandby",
 	}}},
+	{name: "the standby is not checked again before the demotion", in: spoilable(), play: restsAndLosesPartner, edits: []edit{{
+		"database/switchover.go", "if s.forced() || s.mover == nil ||", "if planted || s.forced() || s.mover == nil ||",
+	}}},
 	{name: "a standby closes the writer at once", in: spoilable(), play: blockedThenRests, edits: []edit{{
 		"daemon/database.go", "\t\treturn resting\n", "if planted {\n return failing\n}\n\t\treturn resting\n",
 	}}},
