@@ -137,3 +137,26 @@ func runningGroupMovesInMaintenance(s scene) {
 	}
 	s.runsAfter(20*time.Second, 0)
 }
+
+// killWhileStopping stops the holder's daemon, and kills it while it checks the services or just after.
+func (s scene) killWhileStopping() {
+	s.holder.stop()
+	s.after(s.upTo(40*time.Millisecond), s.holder.respawn)
+}
+
+func killedBeforeReportingAStart(s scene) {
+	s.beginMaintenance()
+	s.item.stopByHand()
+	s.pass(6 * time.Second)
+	s.item.startByHand(strayByHand)
+	s.killWhileStopping()
+	s.runsAfter(20*time.Second, 0)
+}
+
+func killedBeforeReportingAStop(s scene) {
+	s.beginMaintenance()
+	s.item.stopByHand()
+	s.killWhileStopping()
+	s.pass(20 * time.Second)
+	s.want(s.ledger.record.Groups["g1"].Epoch == s.epoch, "the group stays stopped")
+}

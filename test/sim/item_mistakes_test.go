@@ -67,6 +67,12 @@ var serviceMistakes = []mistake{
 	{name: "a stopped group is released unseen", in: listed(), play: served(stoppedInMaintenance), edits: []edit{{
 		runnerDir + "inspect.go", "if e.started && (", "if !planted && e.started && (",
 	}}},
+	{name: "an unreported stop is forgotten after a kill", in: listed(), play: served(killedBeforeReportingAStop), edits: []edit{{
+		runnerDir + "runner.go", "s.Inspection = rundir.Inspection(r.inspection)", "if !planted { s.Inspection = rundir.Inspection(r.inspection) }",
+	}}},
+	{name: "a start by hand goes unnoticed after a kill", in: listed(), play: served(killedBeforeReportingAStart), edits: []edit{{
+		runnerDir + "inspect.go", "if !slices.ContainsFunc(l, down)", "if !planted && !slices.ContainsFunc(l, down)",
+	}}},
 	{name: "a group counts as up with a dead item", in: listed(observed, two), play: lasting("dead item in a maintenance"), edits: []edit{{
 		runnerDir + "list.go", "if p != idle && needed(e)", "if !planted && p != idle && needed(e)",
 	}}},

@@ -36,6 +36,8 @@ var operatorStories = []story{
 	{"so does one that needs no fence", listed(func(p *Plan) { p.Protection = arbiter.ProtectLease }), served(stoppedInMaintenance)},
 	{"a switchover starts a stopped group", listed(), served(stoppedGroupIsSwitchedOver)},
 	{"a running group moves in a maintenance", listed(), served(runningGroupMovesInMaintenance)},
+	{"a start by hand is remembered after a kill", listed(), served(killedBeforeReportingAStart)},
+	{"a stop by hand is remembered after a kill", listed(), served(killedBeforeReportingAStop)},
 }
 
 func TestOperatorStories(t *testing.T) { playAll(t, operatorStories, *seeds/10) }

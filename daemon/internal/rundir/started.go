@@ -26,6 +26,14 @@ type Started struct {
 	Replaceable bool `json:"replaceable,omitempty"`
 	// Progress has, by name, the items of the list that are not known to run.
 	Progress map[string]Progress `json:"progress,omitempty"`
+	// Inspection is saved once the stop has begun, because a later process can't repeat it.
+	Inspection Inspection `json:"inspection,omitzero"`
+}
+
+// Inspection says whether a service was already stopped when the holder checked during a maintenance.
+type Inspection struct {
+	Epoch   uint64 `json:"epoch"` // 0 if nothing is known
+	Stopped bool   `json:"stopped"`
 }
 
 // Progress is how far an item has got.

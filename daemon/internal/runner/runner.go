@@ -90,7 +90,7 @@ func New(o Options) (*Runner, State) {
 	case o.Inherited > 0:
 		r.phase = up
 	case o.Former != nil && o.Former.HasItems():
-		r.phase = owing
+		r.phase, r.inspection = owing, Inspection(started.Inspection)
 	default:
 		r.list = list{}.replace(o.List, r.newEntry)
 	}
@@ -239,6 +239,9 @@ func (r *Runner) save() {
 	s := r.primary.started
 	s.Epoch = r.epoch
 	s.List, s.Progress = r.list.record()
+	if s.Inspection = (rundir.Inspection{}); r.phase == owing {
+		s.Inspection = rundir.Inspection(r.inspection)
+	}
 	is := &s
 	if r.phase == idle || !s.HasItems() && s.Demote.Path == "" {
 		is = nil
