@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/internal/db/hold"
 )
 
@@ -37,6 +38,8 @@ type NarrowGuard interface {
 const (
 	// logAfter is how long a hold lasts before it is logged. It may still be narrowed by then.
 	logAfter = 500 * time.Millisecond
+	// releaseWithin is how long a planned demotion waits for a hold to end.
+	releaseWithin = 4 * hold.Every
 	// progressWithin is how long a poll may take before its connection is given up.
 	progressWithin = 2 * time.Second
 	// quickRetries is how many polls fail before they pause: a server may log each refused login.
@@ -106,6 +109,17 @@ func (h *replyHold) begin() {
 	_ = h.watchStandby(0, hold.Alone, nil) // ends the hold of an earlier term; each step retries
 	h.term++
 	h.wake.send()
+}
+
+// awaitRelease gives held replies a chance to reach their clients before a planned demotion discards
+// them. The standby may have confirmed the last commit since the last poll.
+func (h *replyHold) awaitRelease(ctx context.Context) {
+	if h == nil || h.guard == nil || !h.guard.Holds() {
+		return
+	}
+	if poll.Briefly(ctx, releaseWithin, func() (bool, error) { return !h.guard.Holds(), nil }) {
+		poll.Sleep(ctx, hold.Every) // TCP has to send them again
+	}
 }
 
 // end discards what is held. The server must be read-only: otherwise a client could connect again,

@@ -201,3 +201,24 @@ func TestAHoldRaisesNoWarningAboutSlowLogins(t *testing.T) {
 		warns("long after the hold", true)
 	})
 }
+
+func TestASwitchoverWaitsBrieflyForHeldReplies(t *testing.T) {
+	playHold(t, false, func(s holdStory) {
+		wait := func() time.Duration {
+			began := time.Now()
+			s.k.hold.awaitRelease(s.Context())
+			return time.Since(began)
+		}
+		if d := wait(); d != 0 {
+			s.Errorf("waited %v without a hold", d)
+		}
+		s.getsStuck()
+		if d := wait(); d != releaseWithin || !s.Holds() {
+			s.Errorf("with an unconfirmed commit: waited %v, held: %v", d, s.Holds())
+		}
+		s.reports(Progress{Waits: true, Written: 2, Confirmed: 2})
+		if d := wait(); d >= releaseWithin || s.Holds() {
+			s.Errorf("with a confirmed commit: waited %v, held: %v", d, s.Holds())
+		}
+	})
+}

@@ -167,6 +167,7 @@ func (s *switchover) drainAndDemote(ctx context.Context) error {
 			return s.whyBehind("the last writes")
 		}
 	}
+	s.k.hold.awaitRelease(limited)
 	// The waits are over. A demotion that times out half-way may be irreversible.
 	deadline, _ := limited.Deadline()
 	last, cancel := context.WithTimeout(ctx, max(time.Until(deadline), killLimit))

@@ -35,6 +35,7 @@ func TestHandOver(t *testing.T) {
 		{"62 open transactions", onAll, 0, inTurn(openTransactionCommits, overlappingTransactionsCommit, endlessTransactionIsRefused)},
 		{"62 the close is taken back", onAll, 0, lateTransactionIsRefused},
 		{"62 the partner is blocked during the close", withBinaryLog, 0, partnerIsBlockedLate},
+		{"62 the standby stalls during the last commit", onAll, 0, lastCommitSurvivesStall},
 		{"62 an open transaction", 0, onMariaDB, openTransactionCommits},
 		{"63 the daemon stops beside an open transaction", onAll, 0, transactionOutlivesDaemon},
 		{"64 failover to a partner under a global lock", withBinaryLog, 0, failsOverDespite("FLUSH TABLES WITH READ LOCK")},
@@ -298,6 +299,24 @@ func partnerIsBlockedLate(b *bed, writer, partner string) {
 	if !b.lives(lock) {
 		b.t.Error("the session on the partner was ended for a switchover")
 	}
+}
+
+// lastCommitSurvivesStall checks that a reply that was held back for the standby reaches its client
+// before the switchover resets the connections.
+func lastCommitSurvivesStall(b *bed, primary, standby string) {
+	commit, finished := b.closing(standby)
+	logged := b.logged(primary)
+	b.signalServer(standby, syscall.SIGSTOP)
+	committed := make(chan error, 1)
+	go func() {
+		_, err := commit()
+		committed <- err
+	}()
+	b.await("replies are held back", func() bool { return logged("blocking replies to clients") })
+	b.signalServer(standby, syscall.SIGCONT)
+	b.must(<-committed)
+	b.t.Log(<-finished)
+	b.takenBy(standby)
 }
 
 // failsOverDespite cuts the writer's power while an idle session on the partner holds a lock.
