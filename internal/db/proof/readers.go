@@ -40,7 +40,8 @@ func (k Known) NextForReaders(limit time.Duration) string {
 	primary := k.Side(data.Writer)
 	next := k.Side(cmp.Or(primary.Nominee, primary.Spare))
 	lags := next.ReplaysSlowly() || limit > 0 && primary.Applied > next.Applied+uint64(limit/Every)
-	if !primary.Fresh || !primary.Waits || !next.seen() || lags || k.Obstacle(next.Node) != "" {
+	// Fresh would be too strict: it is false for a moment whenever two beats of a node overlap.
+	if !k.Alive(primary.Node) || !primary.Waits || !next.Up || !k.Alive(next.Node) || lags || k.Obstacle(next.Node) != "" {
 		return ""
 	}
 	return next.Node

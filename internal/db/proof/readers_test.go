@@ -55,14 +55,16 @@ func TestLagsForReaders(t *testing.T) {
 
 func TestReadersMoveOnlyToANomineeThatSuitsThem(t *testing.T) {
 	for name, row := range map[string]struct {
-		standby, outOfService, want string
-		applied                     uint64
+		standby, outOfService, silent, want string
+		applied                             uint64
 	}{
 		"the standby is dropped":        {applied: 99, want: "db3"},
 		"the standby is out of service": {standby: "db2", outOfService: "db2", applied: 99, want: "db3"},
 		"the standby may yet stay":      {standby: "db2", applied: 99},
 		"the nominee is out of service": {outOfService: "db3", applied: 99},
 		"the nominee exceeds max_lag":   {applied: 94},
+		"the nominee is silent":         {silent: "db3", applied: 99},
+		"the primary is silent":         {silent: "db1", applied: 99},
 	} {
 		k := Known{
 			Record: arbiter.Record{
@@ -74,6 +76,7 @@ func TestReadersMoveOnlyToANomineeThatSuitsThem(t *testing.T) {
 				"db3": {Facts: Facts{Up: true, Applying: true, Applied: row.applied}.String()},
 			},
 		}
+		k.Alive = func(node string) bool { return node != row.silent }
 		k.Obstacle = func(node string) string { return k.Record.Nodes[node].Standby }
 		if got := k.NextForReaders(5 * time.Second); got != row.want {
 			t.Errorf("%s: %q", name, got)
