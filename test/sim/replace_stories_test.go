@@ -37,7 +37,7 @@ var (
 	standbyIsUnfit      = replacedAfter(plannedPause, func(t trio) { t.check(t.former.n, "g1", false); t.undisturbed(t.primary, 14*time.Second) })
 	standbyLosesDaemon  = replacedAfter(plannedPause, func(t trio) { t.former.n.kill("daemon killed"); t.undisturbed(t.primary, 14*time.Second) })
 
-	lateWithoutFormer    = lateProposal(trio.retireStandby, func(t trio) { t.former.n.kill("daemon killed"); t.restartDaemon() })
+	lateWithoutFormer    = lateProposal(trio.retireStandby, trio.loseBothDaemons)
 	lateWithMissedChecks = lateProposal(trio.cutStandby, func(t trio) { t.after(time.Second, func() { t.primary.contract(lateLooks, 6*time.Second) }) })
 	lateWithAsyncFormer  = lateProposal(trio.cutStandby, func(t trio) { t.after(time.Second, t.restartDaemon) })
 
@@ -77,6 +77,29 @@ var replacementStories = []story{
 func TestReplacementStories(t *testing.T) {
 	playAll(t, replacementStories, storySeeds(2))
 	playAll(t, interruptedReplacements(), storySeeds(1))
+}
+
+func TestRareReplacements(t *testing.T) {
+	readersMove := ofTrio(trio.readersMoveOnce)
+	for _, tt := range []struct {
+		name  string
+		in    kind
+		play  func(*World)
+		seeds []uint64
+	}{
+		{"the former standby has just become asynchronous", threeMembers(), goesBack(trio.muteNominee, defaultAloneAfter), []uint64{10100012, 10100013}},
+		{"the spare has just become asynchronous", threeMembers(), standbyCrashes, []uint64{10100181}},
+		{"two beats of the nominee overlap", threeMembers(withReaders), readersMove, []uint64{10100009, 10100026, 10100163}},
+		{"no replica can acknowledge", threeMembers(), lateWithoutFormer, []uint64{10100084}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			for _, seed := range tt.seeds {
+				if w := run(t, tt.in.mixed(seed), tracer(), tt.play); w.Found != "" {
+					t.Error(w.report(t))
+				}
+			}
+		})
+	}
 }
 
 // storySeeds plays only the given seed when a history is replayed.
@@ -287,6 +310,21 @@ func lateProposal(cause, meanwhile func(trio)) func(*World) {
 func (t trio) restartDaemon() {
 	t.primary.n.kill("daemon killed")
 	t.primary.n.start()
+}
+
+// loseBothDaemons leaves the former standby without its daemon. If it is asynchronous already, no
+// replica can acknowledge, so with alone_after: never commits must wait until that daemon is back.
+func (t trio) loseBothDaemons() {
+	t.former.n.kill("daemon killed")
+	t.restartDaemon()
+	t.after(20*time.Second, func() {
+		if t.plan.Never && t.former.n.process == nil && !t.former.acknowledges {
+			if t.d.single > 0 {
+				t.fail("two copies", "%d commits ended with one copy", t.d.single)
+			}
+			t.former.n.start()
+		}
+	})
 }
 
 func withReaders(p *Plan) { p.Groups, p.Readers = 2, true }

@@ -16,6 +16,7 @@ type steps struct {
 	failures  int           // in a row
 	nextMinor time.Duration // the earliest start of a minor step
 	primary   string        // when the role lane was last free
+	wanted    bool          // this replica was to acknowledge then
 
 	doing    string // what is being done, or why nothing is
 	failed   string // the last step's error
@@ -37,7 +38,7 @@ func (e Decide) apply(m *Machine, now time.Duration) {
 	m.noteBreach(now)
 	m.considerFailover(now)
 	m.replica.lastFailover.note(m.ledger)
-	m.steps.notePrimary(m.ledger.Data.Writer)
+	m.steps.noteGoal(m.ledger.Data.Writer, m.ShouldAcknowledge())
 	step, why := m.choose(now, own)
 	m.replica.volunteers = step == Follow && m.ShouldAcknowledge()
 	if left := m.WaitsForNominee(now); left > 0 {
@@ -136,12 +137,13 @@ func (s *steps) backsOff(now time.Duration) bool {
 	return s.failures > 0 && now < s.endedAt+min(time.Second<<min(s.failures-1, 5), 30*time.Second)
 }
 
-// notePrimary forgets the attempts to replicate from a former primary, so that they delay nothing.
-func (s *steps) notePrimary(node string) {
-	if s.last == Follow && node != s.primary {
+// noteGoal forgets the attempts to replicate from a former primary, or from before this replica was
+// asked to acknowledge. They must delay nothing, because commits may wait for it.
+func (s *steps) noteGoal(primary string, wanted bool) {
+	if s.last == Follow && (primary != s.primary || wanted && !s.wanted) {
 		s.last, s.failures = nothing, 0
 	}
-	s.primary = node
+	s.primary, s.wanted = primary, wanted
 }
 
 func (s *steps) ended(now time.Duration, step Step, failed bool) {

@@ -65,6 +65,8 @@ func (m *Machine) grade(now time.Duration, own proof.Facts, member Member) grade
 	// The nominee reconnects in order to acknowledge, and its failed proof has shut the others out.
 	if failed := r.nominee.node != "" && r.nominee.at == 0; (failed || member.Node == r.nominee.node) && m.ledger.Data.Partner == "" {
 		p.Partner.Receiving = true
+		// A report is stale for a moment when two beats overlap. That must not end the nominee's turn.
+		p.Partner.Fresh = p.Partner.Fresh || !failed && now-r.nominee.at < CheckEvery
 	}
 	switch {
 	case member.Async || !member.Alive || member.Life == "" || proof.WhyNoSpare(p) != "":
