@@ -59,6 +59,7 @@ func (d *statements) Drain(ctx context.Context) error {
 }
 
 var handOverStories = []story{
+	{"the standby catches up right after it is dropped", pairOnly, droppedAndCatchesUp},
 	{"a lock stops the applier right before a switchover", spoilable(), blockedThenMoves},
 	{"a lock stops the applier right before a standby", spoilable(), blockedThenRests},
 	{"the partner of a writer on standby goes away", spoilable(), restsAndLosesPartner},
@@ -156,6 +157,29 @@ func (w *World) restsAlone(meanwhile func(writer *Node)) {
 	})
 }
 
+var pairOnly = spoilable(func(p *Plan) { p.Members, p.Arbiter, p.Never = 2, true, false })
+
+// droppedAndCatchesUp lets a switchover wait for a standby that catches up right after it is dropped.
+func droppedAndCatchesUp(w *World) {
+	primary, standby, ok := w.proved()
+	if !ok {
+		return
+	}
+	d := w.data[0]
+	d.blunder(blocked, time.Minute)
+	w.runTo(w.now + 100*time.Millisecond)
+	rest(primary, standby)
+	w.runTo(w.now + w.between(100*time.Millisecond, 600*time.Millisecond))
+	d.blunder(filtered, time.Minute)
+	if !(trio{World: w}).reach("the standby is dropped", func() bool { return d.record.Data.Partner == "" }) {
+		return
+	}
+	standby.stuck, standby.blocked = 0, 0
+	if w.runTo(w.now + 2*time.Second); !primary.writable {
+		w.fail("planned move", "%s was demoted without a standby", primary.n.name)
+	}
+}
+
 var handOverMistakes = []mistake{
 	{name: "a switchover doesn't look at the partner", in: spoilable(), play: blockedThenMoves, edits: []edit{{
 		"database/switchover_prepare.go", "\treturn s.awaitStandby(ctx)\n", "if planted {\n return nil\n}\n\treturn s.awaitStandby(ctx)\n",
@@ -166,7 +190,7 @@ var handOverMistakes = []mistake{
 	{name: "a writer on standby closes when it is alone", in: spoilable(), play: restsAndLosesPartner, edits: []edit{{
 		"database/internal/control/demote.go", "case !paired && needsStandby", "case !planted && !paired && needsStandby",
 	}}},
-	{name: "the standby is not checked again before the demotion", in: spoilable(), play: restsAndLosesPartner, edits: []edit{{
+	{name: "the standby is not checked again before the demotion", in: pairOnly, play: droppedAndCatchesUp, edits: []edit{{
 		"database/switchover.go", "if s.forced() || s.mover == nil ||", "if planted || s.forced() || s.mover == nil ||",
 	}}},
 	{name: "a standby closes the writer at once", in: spoilable(), play: blockedThenRests, edits: []edit{{
