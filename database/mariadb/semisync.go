@@ -144,7 +144,10 @@ func (re *replication) commitMarker(ctx context.Context, release func() error) (
 		return nil, err
 	}
 	defer c.Close()
-	err = c.BeginMarker(ctx)
+	before, err := c.gtids(ctx, "@@last_gtid") // a pooled session may have written earlier
+	if err == nil {
+		err = c.BeginMarker(ctx)
+	}
 	if err == nil {
 		err = meanwhile(stuckAfter/10, release, func() error { return c.Exec(ctx, "COMMIT") })
 	}
@@ -152,7 +155,7 @@ func (re *replication) commitMarker(ctx context.Context, release func() error) (
 		return nil, fmt.Errorf("test write for synchronous replication: %w", err)
 	}
 	at, err := c.gtids(ctx, "@@last_gtid")
-	if err == nil && len(at) == 0 {
+	if err == nil && (len(at) == 0 || at.String() == before.String()) {
 		err = database.ErrNotLogged
 	}
 	return at, err
