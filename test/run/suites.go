@@ -25,9 +25,10 @@ var quick = suite{
 	steps: []step{{packages: everyPackage, flags: "-p=6 -parallel=8"}},
 }
 
+// CI runs race at a low priority beside the lab, so its timeout must outlast the whole lab.
 var race = suite{
 	name: "race", about: "quick tests under the race detector, which needs a C compiler", level: tier.LevelQuick,
-	steps: []step{{packages: []string{"raftnode", "daemon", "database"}, flags: "-race -p=3 -parallel=8", env: []string{"CGO_ENABLED=1"}}},
+	steps: []step{{packages: []string{"raftnode", "daemon", "database"}, flags: "-race -p=3 -parallel=8 -timeout=70m", env: []string{"CGO_ENABLED=1"}}},
 }
 
 var lab = suite{
