@@ -132,6 +132,10 @@ func TestWhatALogLeavesOut(t *testing.T) {
 	isGap("was reset")
 	isGap("was reset")
 
+	for range 3 { // the pool's sessions keep the GTIDs of these writes
+		_, err := a.replication.commitMarker(a.ctx(), func() error { return nil })
+		must(t, err)
+	}
 	must(t, os.Mkdir(a.o.Data+"/binlog.~rec~", 0o700)) // the server needs that name for each new log
 	a.client("root").Exec("FLUSH BINARY LOGS")
 	isGap("turned its binary log off")
