@@ -162,7 +162,7 @@ func (c Census) Classify(all []Sender, awaited []string, e database.Expected) Co
 		switch {
 		case len(e.Members) == 0: // there is nobody to ask
 			o.member = one.From
-		case !decided:
+		case !decided && !out.withdrawn(one.Name):
 			o.member = c.memberAt(one.From, e.Members)
 		}
 		switch counts := out.awaits(one.Name); {

@@ -30,6 +30,11 @@ func (a Connected) awaits(who string) bool {
 	return slices.ContainsFunc(a.awaited, func(one string) bool { return strings.EqualFold(one, who) })
 }
 
+// withdrawn reports whether a name is a former one of the synchronous standby, as an evicted copy has.
+func (a Connected) withdrawn(who string) bool {
+	return len(a.awaited) > 0 && !a.awaits(who) && IncarnationOf(who) == IncarnationOf(a.awaited[0])
+}
+
 // Addresses returns the addresses of the members that have caught up.
 func (a Connected) Addresses() (out []netip.Addr) {
 	for _, m := range a.members {

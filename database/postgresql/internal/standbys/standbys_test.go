@@ -34,6 +34,26 @@ func TestWhoseAConnectionIs(t *testing.T) {
 	}
 }
 
+func TestAnEvictedCopyDoesNotPassForTheStandbyBeforeTheCensus(t *testing.T) {
+	standby := database.Peer{Node: "b", Address: netip.MustParseAddrPort("10.0.0.2:5432")}
+	e := database.Expected{Partner: standby, Members: []database.Peer{standby}}
+	const old, current = PartnerPrefix + "L_old", PartnerPrefix + "L_new"
+	all := []Sender{{id: "1", Name: old, From: standby.Address.Addr(), streaming: true}}
+	for name, row := range map[string]struct {
+		awaited []string
+		want    int
+	}{
+		"the name is withdrawn":   {[]string{current}, 0},
+		"the name is still valid": {[]string{current, old}, 1},
+		"commits wait for nobody": {[]string{Nobody}, 1},
+		"commits don't wait":      {nil, 1},
+	} {
+		if got := (Census{}).Classify(all, row.awaited, e).Addresses(); len(got) != row.want {
+			t.Errorf("%s: %v count as connected", name, got)
+		}
+	}
+}
+
 func TestOnlySolevipsOwnSettingNamesAPartner(t *testing.T) {
 	for value, want := range map[string]int{
 		`"solevip_nobody"`: 1,
