@@ -121,7 +121,7 @@ slave_parallel_workers = 2
 optimizer_switch = index_merge=off
 plugin_load_add = connection_control.so
 connection_control_min_connection_delay = 2000`)
-	b := newServer(t, "tmp_table_size = 1M")
+	b := newServer(t, "tmp_table_size = 1M\ninnodb_io_capacity = 200\ninnodb_io_capacity_max = 2000")
 	a.do(`SET GLOBAL init_connect = 'DO "a#b\\\\"'`, "SET GLOBAL bulk_insert_buffer_size = 1 << 45", "SET PERSIST_ONLY back_log = 77")
 	steps := tuning.Adopt(t, b, a, func() {
 		must(t, b.host.Stop(b.ctx))

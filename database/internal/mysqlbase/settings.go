@@ -195,9 +195,23 @@ func (c *Session) Adopt(ctx context.Context, scope string, all []database.Settin
 				taken = append(taken, set)
 			}
 		}
+		for _, set := range taken {
+			c.repeatIfCapped(ctx, scope, set)
+		}
 		return ctx.Err()
 	})
 	return taken, err
+}
+
+// repeatIfCapped assigns a number again if another variable's old value has limited it, as
+// innodb_io_capacity_max does. MySQL applies persisted values in the order of their last assignment.
+func (c *Session) repeatIfCapped(ctx context.Context, scope string, set database.Setting) {
+	if !numeric.MatchString(set.Configured()) {
+		return
+	}
+	if r, err := c.Row(ctx, "SELECT @@global."+set.Name+" <> "+set.Configured()+" AS capped"); err == nil && r["capped"] == "1" {
+		_ = c.assign(ctx, scope, set) // the status reports a difference that remains
+	}
 }
 
 // IfItStaysDown takes settings back when the server started neither with a base backup nor with its
