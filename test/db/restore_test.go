@@ -309,12 +309,14 @@ func backupIsUnfit(b *bed, writer, partner string) {
 func backupPredatesGap(b *bed, writer, partner string) {
 	old := b.takeBackup(writer)
 	reset := "RESET MASTER"
-	if _, is := b.engine.(mySQL); is {
+	version, err := b.do(writer, "SELECT @@version")
+	b.must(err)
+	if _, is := b.engine.(mySQL); is && !strings.HasPrefix(version, "8.0.") {
 		reset = "RESET BINARY LOGS AND GTIDS"
 	}
 	before := len(b.acked())
 	b.load.eased.Store(false)
-	_, err := b.do(writer, reset)
+	_, err = b.do(writer, reset)
 	b.must(err)
 	b.unpaired(writer, "after the gap")
 	b.more(2*before + 500)
