@@ -70,7 +70,9 @@ func (m *Machine) chooseAsReplica(now time.Duration) (Step, string) {
 	g, s := m.ledger, m.server
 	primary, known := g.member(g.Data.Writer)
 	follows := s.Source.IsValid() && s.Source == primary.Address
-	interrupted := since(&m.replica.interruptedSince, now, follows && !(s.Connected && s.Applying))
+	// An incomplete check may lack the source. The former primary is known to have none.
+	unread := !s.Source.IsValid() && s.Unsure != "" && g.Data.Former != g.Self
+	interrupted := since(&m.replica.interruptedSince, now, unread || follows && !(s.Connected && s.Applying))
 	// A standby that has restarted can't take over, so it has nothing to lose, and commits wait for it.
 	restarted := g.isStandby() && s.Life != "" && s.Life != g.Data.Life
 	present := primary.Alive || primary.Promised && (restarted || follows && s.Connected && s.Acknowledges && g.isStandby())
@@ -83,6 +85,8 @@ func (m *Machine) chooseAsReplica(now time.Duration) (Step, string) {
 		return nothing, "waiting for " + primary.Node + ", the last primary, to be available again, or for a failover"
 	case m.ReplicatesOnlyIfVouched():
 		return nothing, "the data were replaced or restored, and stay as they are until db rebuild, db init or db accept-loss"
+	case unread && interrupted < reconnectTime:
+		return nothing, s.Unsure
 	case !follows:
 		return Follow, "not replicating from " + primary.Node
 	case !s.Acknowledges && m.ShouldAcknowledge():
