@@ -3,6 +3,7 @@ package raftnode
 import (
 	"context"
 	"math/rand/v2"
+	"net"
 	"strconv"
 	"sync"
 	"testing"
@@ -122,6 +123,39 @@ func TestAFollowerThatEndsMovesNoLeadership(t *testing.T) {
 			time.Sleep(c.ttl)
 			if now := c.nodes["arb"].state.Raft().CurrentTerm(); now != term {
 				t.Errorf("%s leads in term %d, after the arbiter in %d", c.leader(), now, term)
+			}
+		})
+	}
+}
+
+// The node starts after the leader has tried it, and before the other follower does.
+func TestAFollowerThatReturnsMovesNoLeadership(t *testing.T) {
+	const refusalTakes = 10 * time.Millisecond
+	for away := refusalTakes / 2; away < 4*refusalTakes; away += refusalTakes {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, "a", "b", "arb")
+			defer c.stopAll()
+			c.tuneup = func(o *Options) {
+				dial := o.Dial
+				o.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+					conn, err := dial(ctx, address)
+					if err != nil {
+						time.Sleep(refusalTakes)
+					}
+					return conn, err
+				}
+			}
+			c.startSettled()
+			c.until("the arbiter leading", 10*time.Second, func() bool { return c.leader() == "arb" })
+			time.Sleep(c.ttl)
+			term := c.nodes["arb"].state.Raft().CurrentTerm()
+			c.stop("a")
+			c.nodes["arb"].mesh.Poll(t.Context())
+			time.Sleep(away)
+			c.start("a")
+			time.Sleep(c.ttl)
+			if now := c.nodes["arb"].state.Raft().CurrentTerm(); now != term {
+				t.Errorf("away for %v: %s leads in term %d, after the arbiter in %d", away, c.leader(), now, term)
 			}
 		})
 	}

@@ -251,6 +251,10 @@ func (s *Steerer) improveReach(ctx context.Context, r *raft.Raft) bool {
 		if err != nil || len(more) == 0 || s.mesh.ReachesMoreThan(a) || s.mesh.AllAnswer(ctx, more) || !s.mesh.PeerReaches(ctx, name, more) {
 			continue
 		}
+		// A reloading node may have started between the two tries. An election would delay its renewal.
+		if s.mesh.AllAnswer(ctx, more) {
+			continue
+		}
 		err = s.Transfer(ctx, name)
 		s.cfg.Log.Warn(handOverOutcome(err), "to", name, "reason", "the new leader can reach "+strings.Join(more, ", ")+", and this node can't", "err", err)
 		return true
