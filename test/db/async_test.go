@@ -70,7 +70,7 @@ func asyncLosesPackets(b *bed, primary, standby string) {
 	b.undisturbed(primary, standby, func() {
 		b.must(b.Cut(slices.Concat(lab.Lossy(third, primary, 30), lab.Lossy(third, standby, 30), lab.Lossy(third, "arb", 30))...))
 		time.Sleep(5 * ttl)
-	})
+	}, third)
 	b.must(b.Heal())
 	b.catchesUp(primary, third)
 	b.must(b.PowerOff(standby))

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -97,8 +98,8 @@ func TestTheDatabaseOutlivesItsLedger(t *testing.T) {
 }
 
 // undisturbed checks that a client on one connection notices nothing of a fault, and that the
-// daemons leave the pair as it is.
-func (b *bed) undisturbed(writer, partner string, fault func()) {
+// daemons leave the pair as it is. A replica in mayReconnect may resume interrupted replication.
+func (b *bed) undisturbed(writer, partner string, fault func(), mayReconnect ...string) {
 	b.t.Helper()
 	epoch, from := b.epoch(writer), now()
 	ctx, stop := context.WithCancel(b.t.Context())
@@ -122,7 +123,8 @@ func (b *bed) undisturbed(writer, partner string, fault func()) {
 	b.must(err)
 	harm := regexp.MustCompile(`power off|powering off|demoted|switching to asynchronous|abling synchronous replication|replication from the primary|(ing|problem on) the database server`)
 	for _, e := range events {
-		if e.At.After(from) && harm.MatchString(e.Text) {
+		reconnects := slices.Contains(mayReconnect, e.Who) && strings.Contains(e.Text, "replication has been interrupted")
+		if e.At.After(from) && !reconnects && harm.MatchString(e.Text) {
 			b.t.Errorf("%s: %s", e.Who, e.Text)
 		}
 	}
