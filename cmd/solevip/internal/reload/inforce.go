@@ -3,6 +3,7 @@ package reload
 import (
 	"fmt"
 	"os"
+	"reflect"
 	"syscall"
 	"time"
 
@@ -25,6 +26,20 @@ type InForce struct {
 
 // InLedger reports whether the daemon takes part in a ledger.
 func (is InForce) InLedger() bool { return is.Known && is.Conf.Protected() && !is.refuses }
+
+// sameNetwork reports whether a configuration keeps the cluster, the ledger, and all addresses,
+// routes and ports.
+func (is InForce) sameNetwork(next config.Config) bool {
+	network := func(c config.Config) []any {
+		c.Ledger.Failsafe = false // its default depends on the groups
+		all := []any{c.Cluster, c.Ledger, c.VirtualServers}
+		for _, g := range c.Groups {
+			all = append(all, g.Name, g.Members, g.Instances, g.NodePort, g.VirtualServers)
+		}
+		return all
+	}
+	return is.Known && reflect.DeepEqual(network(is.Conf), network(next))
+}
 
 // ReadInForce reads what the daemon saved in its run directory.
 func ReadInForce(file, runDir string) InForce {

@@ -41,6 +41,7 @@ type Source struct {
 	began         time.Time
 	node          string
 	excluded      Excluded
+	sameNetwork   bool // see [InForce.sameNetwork]
 
 	mu      sync.Mutex
 	inForce bool // the daemon has started with text, so it no longer rolls back
@@ -124,9 +125,10 @@ func (s *Source) PreviousTexts() *config.Texts { return s.previousTexts }
 // isNew reports whether the text differs from the one that the previous process used.
 func (s *Source) isNew() bool { return s.previous != nil && !bytes.Equal(s.text, s.previous) }
 
-// isTrial reports whether the text, or a file or variable that it refers to, has changed.
+// isTrial reports whether the text, or a file or variable that it refers to, has changed in a way
+// that may cut this node off. Otherwise a rollback can't help a late renewal, and uses up the lease.
 func (s *Source) isTrial() bool {
-	return s.isNew() || !s.RolledBack() && s.previousTexts != nil && !reflect.DeepEqual(s.texts, *s.previousTexts)
+	return s.isNew() && !s.sameNetwork || !s.RolledBack() && s.previousTexts != nil && !reflect.DeepEqual(s.texts, *s.previousTexts)
 }
 
 // NodeName returns this node's name. While groups may be up, a new text can't change the name,
@@ -185,6 +187,7 @@ func (s *Source) Configure(o config.Options, f app.Paths) (config.Config, error)
 		return conf, err
 	}
 	is := former()
+	s.sameNetwork = s.previousTexts != nil && is.sameNetwork(conf)
 	if bad := append(Obstacles(s.file, node, is, conf), releasedGroups(s.file, is.Conf, conf, node, is.held)...); len(bad) > 0 {
 		return conf, bad
 	}
