@@ -174,3 +174,28 @@ func TestAFurtherReplicaRisksNoWrite(t *testing.T) {
 		}
 	}
 }
+
+func TestAThirdMemberMayStartSlowly(t *testing.T) {
+	starts := database.State{Process: database.ProcessRuns}
+	for name, row := range map[string]struct {
+		standby string
+		state   database.State
+		after   time.Duration
+		down    bool
+	}{
+		"it starts":             {"db3", starts, time.Minute - 1, false},
+		"it hangs":              {"db3", starts, time.Minute, true},
+		"it has no process":     {"db3", database.State{}, restartTime, true},
+		"it is the standby":     {"db1", starts, restartTime, true},
+		"needed as the standby": {"", starts, restartTime, true},
+	} {
+		snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2"), Data: arbiter.Data{Writer: "db2", Epoch: 1, Partner: row.standby}})
+		g, is, r := snap.Group("db"), dangers{}, database.Report{At: 1, State: row.state}
+		g.Server = &snapshot.Server{DownAt: ServerDownAt(sysclock.Never, snap.Cluster.Now, r)}
+		snap.Cluster.Now += row.after
+		databaseDangers(snap.Cluster, g, r, is)
+		if kinds := is.kinds(); kinds[danger{group: "db", kind: serverDownKind}] != row.down {
+			t.Errorf("%s: %v", name, kinds)
+		}
+	}
+}
