@@ -25,6 +25,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter/arbitertest"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/ports"
 )
 
 // debianEtcd is the server that Debian 12 has, 3.4.
@@ -132,17 +133,13 @@ func startEtcdAt(t *testing.T, scheme string, tls *TLS, binary string, extra ...
 	return e
 }
 
-// usedPorts are those that any test was given. A port looks free while its server starts or is down.
-var usedPorts sync.Map
-
 func ownPort(t *testing.T) int {
 	t.Helper()
-	for {
-		port := arbitertest.Ports(t, 1)[0]
-		if _, used := usedPorts.LoadOrStore(port, true); !used {
-			return port
-		}
+	port, err := ports.Reserve()
+	if err != nil {
+		t.Fatal(err)
 	}
+	return int(port)
 }
 
 // sender reads from a peer's first request which member it is of.
