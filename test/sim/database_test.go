@@ -106,6 +106,7 @@ func (d *statements) Look(ctx context.Context) database.State {
 	err := d.call(ctx, "look", func(done func(error)) {
 		if unanswered = s.unanswered(); !s.up || !s.has(lateLooks) {
 			d.when(func() error {
+				s.checks++
 				answered = s.state()
 				answered.Due = d.letInDue()
 				return nil

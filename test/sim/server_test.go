@@ -20,6 +20,8 @@ type Server struct {
 	hangs  time.Duration // until this true instant it does nothing, and may go on after it
 	lives  int
 	starts int
+	// checks counts the checks that it has answered.
+	checks int
 	// unlisted is when the ledger last lacked the id of a copy that solevip made; 0 once all know of it.
 	unlisted time.Duration
 

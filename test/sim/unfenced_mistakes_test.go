@@ -20,6 +20,8 @@ var unfencedMistakes = []mistake{
 		edit{ledgerRulesFile, "|| d.Writer == g.Suspect.Node)", "|| planted || d.Writer == g.Suspect.Node)"}),
 	unfencedMistake("a beat renews the standby's last check", leasedPair, pairing.standbyHangsAndDies,
 		edit{"internal/db/proof/ledger.go", "case k.CheckOverdue:", "case !planted && k.CheckOverdue:"}),
+	unfencedMistake("a check that timed out counts from its end", leasedPair, pairing.standbyHangsInCheck,
+		edit{"database/internal/control/facts.go", `if f.Unsure != "" { // the check`, `if !planted && f.Unsure != "" { // the check`}),
 	unfencedMistake("any holder counts as the standby", detachingTrio, pairing.acceptsLossBeforeClear,
 		edit{ledgerRulesFile, `return g.Data.Partner != "" &&`, `return planted || g.Data.Partner != "" &&`}),
 	unfencedMistake("the ledger forgets an unfenced primary", leasedTrio, pairing.acceptsLossAfterClear,

@@ -33,6 +33,7 @@ func unfencedStories(p arbiter.Protection) []story {
 		{"the deposed primary resumes after db detach", unfencedUnder(p, two), ofPair(pairing.resumesAfterDetach)},
 		{"the standby's daemon restarts", pair, ofPair(pairing.standbyDaemonRestarts)},
 		{"the standby hangs during the failover, and dies", pair, ofPair(pairing.standbyHangsAndDies)},
+		{"the standby hangs during a check, and dies", pair, ofPair(pairing.standbyHangsInCheck)},
 		{"one file asks for a power fence", unfencedUnder(p, observed), filesDiffer},
 		{"the primary dies during failsafe mode", unfencedUnder(p, failsafe), ofPair(pairing.diesOnPromises)},
 		{"the new primary restarts beside the deposed one", pair, ofPair(pairing.successorRestarts)},
@@ -448,6 +449,19 @@ func (p pairing) deviceIsRepaired() {
 	if p.takesOver(p.primary) && p.awaitsStandby(p.standby) {
 		p.deviceWorks()
 	}
+}
+
+// standbyHangsInCheck has the standby answer only the first part of a check, and die once that is reported.
+func (p pairing) standbyHangsInCheck() {
+	p.primary.n.freeze(p.failoverTime())
+	p.runTo(p.now + p.silence() - p.between(time.Second, 4*time.Second))
+	for before, end := p.standby.checks, p.now+2*time.Second; p.standby.checks == before && p.now < end && p.act(); {
+	}
+	p.standby.note("hangs")
+	p.standby.hangs = p.now + 2*time.Second
+	p.runTo(p.now + p.between(time.Second*3/4, 2*time.Second))
+	p.standby.n.losePower(5 * time.Second)
+	p.runTo(p.now + p.failoverTime())
 }
 
 // standbyHangsAndDies has the standby's last beats repeat a check from before the hang.

@@ -120,7 +120,11 @@ func (m *Machine) replicaFacts(now time.Duration, f proof.Facts) proof.Facts {
 	if g := m.ledger; g.Data.Partner == g.Self {
 		f.Check = 1 + uint64(m.server.at/(CheckEvery/2)) // rounded, as checks come in bursts
 		if primary := g.side(g.Data.Writer); !primary.Fresh || !primary.Open {
-			f.CheckAge = max(now-m.server.at, 1)
+			responded := m.server.at
+			if f.Unsure != "" { // the check may have ended by a timeout
+				responded = m.server.began
+			}
+			f.CheckAge = max(now-responded, 1)
 		}
 	}
 	f.Lagging, f.Leaving = m.lags(), m.In(Withdrawal)
