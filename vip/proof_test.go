@@ -62,6 +62,37 @@ func TestGuardThatWasArmedTooLateIsArmedAnew(t *testing.T) {
 	}
 }
 
+// On a busy machine with many addresses, every attempt may take longer than mostSlack.
+func TestGuardOpensAlthoughEveryAttemptIsSlow(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	s := newStage(t)
+	clock := &watchedClock{s: s}
+	k := s.kernel(func(o *Options) { o.Clock = clock.now })
+	permit := s.permit("db", time.Minute)
+	clock.look = func(int) { <-time.After(mostSlack * 6 / 10) } // twice between the choice of a timeout and its commit
+	err := k.Bind(permit)
+	clock.look = nil
+	if err != nil {
+		t.Fatal(err)
+	}
+	now := s.now()
+	if open := s.group(k, "db").Addresses[0].Open; open <= 0 || now+open > permit.Until()+guard.Jitter {
+		t.Errorf("the guard is open for %v, and the permit has %v left", open, permit.Until()-now)
+	}
+}
+
+func TestSlackOfRetriesDoesNotUseUpAShortPermit(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	s := newStage(t)
+	k := s.kernel()
+	k.timing.slack = mostRetrySlack
+	if err := k.Bind(s.permit("db", mostRetrySlack)); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // Something takes away what opened the guard, before it is read back. Then no address may have come to its link, not even for a moment.
 func TestNoAddressIsThereBeforeItsGuardIsReadBack(t *testing.T) {
 	tier.Lab(t)

@@ -13,6 +13,8 @@ const (
 	// others take over after five (MAX_STALLED_JIFFIES). That is 20 ms at Debian's 250 Hz.
 	leastSlack = 30 * time.Millisecond
 	mostSlack  = 200 * time.Millisecond
+	// mostRetrySlack applies while mostSlack is too little, as with many addresses on a busy machine.
+	mostRetrySlack = 8 * mostSlack
 )
 
 // armTiming computes timeouts that close the guard before a permit ends, although arming takes time
@@ -41,7 +43,9 @@ func (t *armTiming) entries(groups []*group) (entries []guard.Entry, short []*gr
 	slew, err := t.readSlew()
 	now := t.clock()
 	for _, g := range groups {
-		timeout := (shorten(g.permit.Until()-now, slew, err) - slack).Truncate(time.Millisecond)
+		left := shorten(g.permit.Until()-now, slew, err)
+		affordable := max(mostSlack, left/4) // the guard must stay open until the next renewal
+		timeout := (left - min(slack, affordable)).Truncate(time.Millisecond)
 		if timeout < guard.MinTimeout {
 			short = append(short, g)
 			continue
@@ -67,7 +71,7 @@ func (t *armTiming) readSlew() (slew float64, err error) {
 // adjust learns from how long arming took. The slack grows at once, and shrinks slowly.
 func (t *armTiming) adjust(took time.Duration, late bool) {
 	if late {
-		t.slack = min(max(2*took, 2*t.slack), mostSlack)
+		t.slack = max(min(2*took, mostSlack), min(2*t.slack, mostRetrySlack))
 		return
 	}
 	t.slack = max(t.slack*7/8, 2*took, leastSlack)
