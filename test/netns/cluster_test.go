@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/need"
@@ -43,6 +45,26 @@ func tolerant(ttl time.Duration) time.Duration {
 // longTTL is for tests in which a restart or an election must end within a lease.
 func longTTL(o *lab.Options) { o.TTL = tolerant(3 * time.Second) }
 
+// machineDir returns a temporary directory for the files of a test's machines. If a disk that they
+// share stalls, all voters fail at once. So the directory is in memory in the tiers that may run on
+// a busy machine.
+func machineDir(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	if tier.Exhaustive() {
+		return dir
+	}
+	if err := unix.Mount("solevip-test", dir, "tmpfs", 0, "mode=755"); err != nil {
+		t.Fatalf("mount a tmpfs on %s: %v", dir, err)
+	}
+	t.Cleanup(func() {
+		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {
+			t.Errorf("unmount %s: %v", dir, err)
+		}
+	})
+	return dir
+}
+
 // cluster is a lab with its judge, and with the test that it is for.
 type cluster struct {
 	t *testing.T
@@ -67,7 +89,7 @@ func newCluster(t *testing.T, change ...func(*lab.Options)) *cluster {
 func newClusterOff(t *testing.T, change ...func(*lab.Options)) *cluster {
 	t.Helper()
 	need.Available(t, lab.Available(lab.Solevip))
-	o := lab.Options{Name: "t" + unique(), Dir: t.TempDir() + "/lab", Binary: solevip, Switch: []string{solevipLab}, TTL: tolerant(ttl)}
+	o := lab.Options{Name: "t" + unique(), Dir: machineDir(t) + "/lab", Binary: solevip, Switch: []string{solevipLab}, TTL: tolerant(ttl)}
 	for _, f := range change {
 		f(&o)
 	}

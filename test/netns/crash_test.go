@@ -92,7 +92,7 @@ func TestDaemonKilledAndFenced(t *testing.T) {
 func TestDaemonRestarted(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
-	c := newCluster(t)
+	c := newCluster(t, longTTL)
 	before, holder := c.epoch("db1"), c.holder()
 	from := time.Now()
 	c.must(c.Kill(holder))

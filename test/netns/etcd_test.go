@@ -93,7 +93,7 @@ func newClusterOnEtcd(t *testing.T, change ...func(*lab.Options)) etcds {
 		urls = append(urls, etcdURL(i))
 	}
 	c := newClusterOff(t, append(change, func(o *lab.Options) { o.Etcd = urls })...)
-	e := etcds{cluster: c, dir: t.TempDir(), running: map[int]*exec.Cmd{}}
+	e := etcds{cluster: c, dir: machineDir(t), running: map[int]*exec.Cmd{}}
 	t.Cleanup(func() {
 		for i := range e.running {
 			e.running[i].Process.Kill()
