@@ -28,9 +28,9 @@ type proposer struct {
 	maintenance ledger.MaintenanceTimer
 }
 
-// errMute answers a proposal in the name of a boot that another daemon may be using. See
-// [claim.Session.Mute].
-var errMute = fmt.Errorf("a second daemon may be running as this node: %w", arbiter.ErrNotProposed)
+// errMute answers a proposal that [claim.Session.Mute] holds back. That is normal just after a
+// start. A second daemon with this boot is reported separately, once it is proven.
+var errMute = fmt.Errorf("this daemon is not registered with the cluster: %w", arbiter.ErrNotProposed)
 
 // propose sends a command to the ledger as a task, and calls done in the loop. The clock is read
 // before the command is sent, because a grant counts from then.
