@@ -63,7 +63,7 @@ func (m Machine) Prepare(tap *os.File) (*exec.Cmd, error) {
 	cmd.Dir, cmd.SysProcAttr = m.Dir, &syscall.SysProcAttr{Setsid: true}
 	cmd.Args = append(cmd.Args, strings.Fields(hardware)...)
 	cmd.Args = append(cmd.Args, "-m", strconv.Itoa(cmp.Or(m.MemoryMB, 512)),
-		"-kernel", m.Kernel, "-initrd", m.Initramfs, "-append", kernelOptions+systemdOptions+" shared="+m.Shared+" dir="+m.Dir,
+		"-kernel", m.Kernel, "-initrd", m.Initramfs, "-append", kernelOptions+clockOption()+systemdOptions+" shared="+m.Shared+" dir="+m.Dir,
 		"-serial", "stdio", "-serial", "pipe:jobs", "-qmp", "unix:monitor,server=on,wait=off",
 		"-virtfs", "local,mount_tag=modules,security_model=none,readonly=on,path="+m.Modules,
 		"-virtfs", "local,mount_tag=shared,security_model=none,multidevs=remap,path="+m.Shared)

@@ -45,6 +45,7 @@ func TestGuestKernels(t *testing.T) {
 	for _, s := range stackedLinks {
 		c.story(s.name+" is recreated", func(c cluster) { c.followsInterface(s) })
 	}
+	c.story("clocks have the right rate", cluster.keepsTime)
 	c.story("ruleset is flushed", cluster.keepsGuard)
 	c.story("saved ruleset is loaded", cluster.replacesCopy)
 	c.story("daemon is killed", cluster.fallsSilentAndIsFenced)
@@ -133,5 +134,25 @@ func (c cluster) fallsSilentAndIsFenced() {
 	c.expectTakeover(backup, "power-off-verified")
 	if c.Powered(holder) {
 		c.t.Errorf("%s still has power", holder)
+	}
+}
+
+// keepsTime checks that the guests' clocks run as fast as the host's, which every lease assumes.
+func (c cluster) keepsTime() {
+	const pause, tolerance = 3 * time.Second, 50 * time.Millisecond
+	for _, n := range c.Machines() {
+		uptime := func() time.Duration {
+			seconds, _, _ := strings.Cut(c.sh(n.Name, "cat /proc/uptime"), " ")
+			d, err := time.ParseDuration(seconds + "s")
+			c.must(err)
+			return d
+		}
+		began := time.Now()
+		first := uptime()
+		c.must(c.observer.Watch(c.ctx(), pause))
+		counted := uptime() - first
+		if most := time.Since(began); counted < pause-tolerance || counted > most+tolerance {
+			c.t.Errorf("%s counted %v while %v to %v passed", n.Name, counted, pause, most)
+		}
 	}
 }
