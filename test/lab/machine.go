@@ -288,6 +288,9 @@ func (l *Lab) startDaemon(n Node) error {
 	if argv == nil {
 		return nil
 	}
+	if err := l.awaitFormerDaemon(n.Name); err != nil {
+		return err
+	}
 	if err := os.MkdirAll(l.RunDir(n.Name), 0o755); err != nil {
 		return err
 	}

@@ -110,7 +110,7 @@ func parseLog(line string) (Event, bool) {
 	var rest []string
 	for _, p := range pairs {
 		switch key, value := p[0], p[1]; key {
-		case "time":
+		case "time", "ts": // "ts" is etcd's
 			e.At, _ = time.Parse(time.RFC3339Nano, value)
 		case "msg":
 			e.Text = value
@@ -121,7 +121,7 @@ func parseLog(line string) (Event, bool) {
 			if value == "WARN" || value == "ERROR" { // a fence has a level, too
 				rest = append([]string{value}, rest...)
 			}
-		case "component", "node":
+		case "component", "node", "caller", "stacktrace":
 		default:
 			if strings.ContainsAny(value, " ") {
 				value = strconv.Quote(value)

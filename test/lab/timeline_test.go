@@ -12,6 +12,7 @@ func TestDaemonLogs(t *testing.T) {
 		{"text", `time=2026-11-22T20:05:02.572Z level=INFO msg="address up" component=vip vip=10.77.0.50 epoch=2`, "address up  vip=10.77.0.50 epoch=2"},
 		{"text with quotes", `time=2026-11-22T20:05:02.572Z level=WARN msg=fence reason="the \"stuck\" one" n=1`, `fence  WARN reason="the \"stuck\" one" n=1`},
 		{"JSON in its order", `{"time":"2026-11-22T20:05:02.572Z","level":"INFO","msg":"address up","vip":"10.77.0.50","epoch":2}`, "address up  vip=10.77.0.50 epoch=2"},
+		{"etcd's", `{"level":"fatal","ts":"2026-11-22T20:05:02.572Z","caller":"a.go:1","msg":"failed","error":"in use","stacktrace":"main"}`, `failed  error="in use"`},
 		{"debug is left out", `time=2026-11-22T20:05:02.572Z level=DEBUG msg=packet`, ""},
 		{"another form is left out", `Sun Nov 22 20:05:02 2026: (db) Entering MASTER STATE`, ""},
 		{"a panic is left out", `goroutine 1 [running]:`, ""},
