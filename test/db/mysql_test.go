@@ -62,6 +62,7 @@ func TestMySQLUnit(t *testing.T) {
 		})
 		b.mustAsk(partner, "maintenance", "off")
 		b.whole()
+		b.catchesUp(partner, writer) // a switchover to a replica with a backlog is refused
 
 		if out := b.mustAsk(partner, "db", "leave", group, "--stopping"); !strings.Contains(out, partner+" -> "+writer) {
 			t.Errorf("the group was not handed over: %s", out)
