@@ -184,7 +184,7 @@ func (mariaDB) say(what phrase) []string {
 		spoilReplica: {"SET sql_log_bin = 0", "INSERT INTO shop.odd VALUES (1)", "SET sql_log_bin = 1"},
 		spoilWriter:  {"INSERT INTO shop.odd VALUES (1)"},
 		mendReplica:  {"SET sql_log_bin = 0", "DELETE FROM shop.odd", "SET sql_log_bin = 1", "START SLAVE"},
-		slowRead:     {"SELECT SLEEP(60) FROM shop.orders"},
+		slowRead:     {"SELECT SLEEP(60) FROM shop.orders LIMIT 1"}, // a disconnect ends only the sleep of one row
 		backup:       {"FLUSH TABLES WITH READ LOCK", "DO SLEEP(60)"},
 		prepare:      {"XA START 'x'", "INSERT INTO shop.odd VALUES (5)", "XA END 'x'", "XA PREPARE 'x'"},
 		settle:       {"XA COMMIT 'x'"},
