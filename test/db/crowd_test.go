@@ -5,6 +5,7 @@ package db_test
 import (
 	"context"
 	"database/sql"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -114,6 +115,27 @@ func fullServersMoveAndPair(b *bed, writer, partner string) {
 	b.answers(writer, askLimit, limit)
 }
 
+// beginLogin returns a connection on which the server has sent its greeting. A full server sends an
+// error instead, and closes the connection.
+func (b *bed) beginLogin(node string) (conn net.Conn) {
+	b.t.Helper()
+	const headerSize, protocolVersion = 4, 10
+	b.await(node+" greets a client", func() bool {
+		var err error
+		conn, err = b.dialer(node)(b.t.Context())
+		b.must(err)
+		b.must(conn.SetReadDeadline(time.Now().Add(patience)))
+		var first [headerSize + 1]byte
+		if _, err = io.ReadFull(conn, first[:]); err == nil && first[headerSize] == protocolVersion {
+			return true
+		}
+		b.t.Logf("no greeting from %s: % x, %v", node, first, err)
+		conn.Close()
+		return false
+	})
+	return conn
+}
+
 // slowLoginsMoveNothing delays every session but an administrator's, so the members', too.
 func slowLoginsMoveNothing(b *bed, writer, partner string) {
 	epoch := b.epoch(writer)
@@ -121,8 +143,7 @@ func slowLoginsMoveNothing(b *bed, writer, partner string) {
 		b.mustDo(node, "SET GLOBAL init_connect = 'DO SLEEP(3)'")
 	}
 	// The servers show nothing of init_connect, so a client that lingers in its login brings the warning.
-	lingers, err := b.dialer(writer)(b.t.Context())
-	b.must(err)
+	lingers := b.beginLogin(writer)
 	b.tells(writer, "logins take")
 	lingers.Close()
 	time.Sleep(12 * time.Second) // longer than down_after
