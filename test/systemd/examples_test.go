@@ -23,11 +23,10 @@ func TestREADMEWebhookPair(t *testing.T) {
 		s.typeExample(manual.WebhookPair(t))
 		s.run(nspawn.Client, "echo app | "+manual.Quoted(t, "mysql -h")+" -e 'insert into t values (-2)'")
 
-		powerTest := "echo db1 | " + manual.Quoted(t, "ssh -t root@db2 solevip fence test")
-		t.Log(s.run(nspawn.Client, powerTest))
+		t.Log(s.run(nspawn.Client, "echo db1 | "+manual.Quoted(t, "ssh -t root@db2 solevip fence test")))
 		s.await("db1 is back", func() error { return s.onAll([]string{"db2"}, "solevip status | grep '^✓.*db1 can take over'") })
 		s.run("db2", "solevip switchover orders")
-		t.Log(s.run(nspawn.Client, strings.NewReplacer("db1", "db2", "db2", "db1").Replace(powerTest)))
+		t.Log(s.run(nspawn.Client, "echo db2 | "+manual.Quoted(t, "ssh -t root@db1 solevip fence test")))
 		s.awaitNoProblem()
 
 		s.unplugPrimary()
