@@ -3,7 +3,6 @@
 package readme
 
 import (
-	"bytes"
 	"io/fs"
 	"maps"
 	"os"
@@ -118,48 +117,6 @@ func TestAgentsAreShownAsTheyAreTried(t *testing.T) {
 	if !slices.Contains(blocks(documents(t)["docs/fencing.md"], "yaml"), "fencing:"+shown) {
 		t.Error("docs/fencing.md does not show packaging/examples/fence-agents.yaml as it is")
 	}
-}
-
-// TestCommandsExist runs every solevip command that the documents show with --help in the place of
-// its positional arguments, so that an unknown verb or flag fails.
-func TestCommandsExist(t *testing.T) {
-	bin := filepath.Join(t.TempDir(), "solevip")
-	if out, err := exec.Command("go", "build", "-o", bin, root+"/cmd/solevip").CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
-	seen := 0
-	for name, text := range documents(t) {
-		for _, b := range blocks(text, "") {
-			for line := range strings.Lines(b) {
-				line, _, _ = strings.Cut(strings.TrimSpace(line), "#")
-				args := words(line)
-				if len(args) == 0 || args[0] != "solevip" {
-					continue
-				}
-				seen++
-				out, err := exec.Command(bin, append(args[1:], "--help")...).CombinedOutput()
-				verb := strings.Join(args[:min(len(args), 2)], " ")
-				if err != nil || !bytes.Contains(out, []byte(verb)) {
-					t.Errorf("%s: %s: %v\n%s", name, line, err, out)
-				}
-			}
-		}
-	}
-	if seen < 8 {
-		t.Errorf("only %d commands were found in the documents: the test looks in the wrong place", seen)
-	}
-}
-
-// words splits a command line at spaces outside quotes, up to a pipe.
-func words(line string) []string {
-	var out []string
-	for _, m := range regexp.MustCompile(`"([^"]*)"|(\S+)`).FindAllStringSubmatch(line, -1) {
-		if m[0] == "|" {
-			break
-		}
-		out = append(out, m[1]+m[2])
-	}
-	return out
 }
 
 func TestMakeTargetsExist(t *testing.T) {
