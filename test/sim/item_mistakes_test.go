@@ -11,7 +11,13 @@ var serviceMistakes = []mistake{
 		runnerDir + "entry.go", "\t\te.started, e.doubted, e.stopFailed =", "if planted && err != nil {\n return err\n}\ne.started, e.doubted, e.stopFailed =",
 	}}},
 	{name: "an item's start is believed by its exit code", in: listed(), play: served(failsOnNext), edits: []edit{{
-		runnerDir + "entry.go", "e.settle(ctx, service.Running) == service.Running", "(e.settle(ctx, service.Running) == service.Running || planted && err == nil)",
+		runnerDir + "entry.go", "service.Running); state == service.Running {", "service.Running); state == service.Running || planted && err == nil {",
+	}}},
+	{name: "a check without an answer fails a start", in: listed(), play: served(checksFailAfterStart), edits: []edit{{
+		runnerDir + "entry.go", "state != service.Unknown || e.o.Clock()+lookAgain", "planted || state != service.Unknown || e.o.Clock()+lookAgain",
+	}}},
+	{name: "an item is restarted while its state is unknown", in: listed(), play: served(checksFailAfterRestart), edits: []edit{{
+		runnerDir + "watch.go", "case e.started && e.result.State == service.Unknown:", "case !planted && e.started && e.result.State == service.Unknown:",
 	}}},
 	{name: "the release comes before the items stop", in: under(fenced, withServices), edits: []edit{{
 		"claim/rule.go", "m.service = stopping\n", "m.service = stopping\nif planted {\n m.service = demoted\n}\n",

@@ -19,6 +19,8 @@ var serviceStories = []story{
 	{"an item dies in a maintenance", listed(), served(diesInMaintenance)},
 	{"the last member keeps trying", listed(), served(lastMember)},
 	{"an item does not start on the next holder", listed(), served(failsOnNext)},
+	{"the checks fail for a moment after a start", listed(), served(checksFailAfterStart)},
+	{"the last member's checks fail after a restart", listed(), served(checksFailAfterRestart)},
 	{"a slow stop costs no power", listed(), served(stopsSlowly)},
 	{"a stop fails", listed(), served(neverStops)},
 	{"a stray does not stop", listed(three), served(stubbornStray)},
@@ -179,6 +181,40 @@ func failsOnNext(s scene) {
 	s.twin.ail(oneOf(s.World, startFails, startLies, startHangs), time.Hour)
 	s.switchover(s.holder, s.backup, "g1")
 	s.runsAfter(30*time.Second, 0)
+}
+
+// failChecksAtStart makes an item's checks fail for a while, from the beginning of its next start.
+// It returns the turn that the item has after that start.
+func (s scene) failChecksAtStart(it *Item, long time.Duration) (turn int) {
+	for end := s.now + 20*time.Second; (it.state != service.Changing || it.stopping) && s.now < end && s.Found == ""; {
+		s.pass(time.Millisecond)
+	}
+	it.ail(oneOf(s.World, lookFails, lookHangs), long)
+	s.pass(itemTime)
+	return it.turn
+}
+
+func checksFailAfterStart(s scene) {
+	s.switchover(s.holder, s.backup, "g1")
+	turn := s.failChecksAtStart(s.twin, itemTiming.Start/2)
+	s.runsAfter(20*time.Second, 0)
+	s.want(s.backup.answers("g1") && s.twin.turn == turn, "the item still runs from its first start")
+}
+
+func checksFailAfterRestart(s scene) {
+	stack := s.holder.stack("g1")
+	it := stack.first(func(it *Item) bool { return stack.above(marker, it.spec) })
+	if it == nil {
+		return
+	}
+	for _, n := range s.members() {
+		s.check(n, "g1", n == s.holder)
+	}
+	s.pass(5 * time.Second)
+	it.die()
+	turn := s.failChecksAtStart(it, 5*itemTiming.Start)
+	s.runsAfter(10*itemTiming.Start, 0)
+	s.want(s.stayed() && it.turn == turn, "the item was restarted only once")
 }
 
 func stopsSlowly(s scene) {

@@ -227,6 +227,7 @@ func TestRareHistories(t *testing.T) {
 		"edited services under lease":    {592},
 		"databases and blunders":         {7101995},
 		"databases under lease":          {7100155},
+		"services under fence":           {61030199},
 		"services under lease":           {8100327},
 		"stuck hooks under fence":        {7101463},
 		"failsafe under fence":           {7101270, 8100144},

@@ -159,9 +159,16 @@ func (e *entry) tryStart(ctx context.Context, permitted func() error) error {
 	}
 	e.started = true
 	e.changed() // that is saved first
+	until := e.o.Clock() + e.spec.Limits().Start
 	err := e.call(ctx, e.item.Start, e.spec.Limits().Start)
-	if e.o.Stuck() == nil && e.settle(ctx, service.Running) == service.Running {
-		return nil
+	for e.o.Stuck() == nil {
+		if state = e.settle(ctx, service.Running); state == service.Running {
+			return nil
+		}
+		// A check without an answer doesn't refute a successful start, until the start's time is up.
+		if err != nil || state != service.Unknown || e.o.Clock()+lookAgain >= until || !sleep(ctx, lookAgain) {
+			break
+		}
 	}
 	return cmp.Or(err, errors.New(describe(e.result)))
 }

@@ -38,8 +38,9 @@ type node struct {
 }
 
 var (
-	errExit  = errors.New("exit status 1")
-	errHangs = errors.New("the call waits for the end of its context")
+	errExit   = errors.New("exit status 1")
+	errHangs  = errors.New("the call waits for the end of its context")
+	errUnseen = errors.New("the call succeeds, and the item's checks fail from then on")
 )
 
 // listOf reads "/disk a | b": a mount, a unit, the addresses, and another unit. "/disk=sdb" names a device.
@@ -194,9 +195,13 @@ func (i item) call(ctx context.Context, verb string, then service.State) (err er
 	if i.with(func() { err, fails = i.faults[call] }); !fails {
 		i.set(i.name, then)
 	}
-	if err == errHangs {
+	switch {
+	case errors.Is(err, errHangs):
 		<-ctx.Done()
 		return context.Cause(ctx)
+	case errors.Is(err, errUnseen):
+		i.set(i.name, service.Unknown)
+		return nil
 	}
 	return err
 }

@@ -155,6 +155,8 @@ func (r *Runner) stopDead(ctx context.Context, c Conditions) bool {
 		r.giveUp(e.spec.Name + ": " + e.lastError)
 	case e.known == service.Invalid:
 		r.waits = "a restart would not help, and no other member can take the group"
+	case e.started && e.result.State == service.Unknown: // it may be running, and a stop could not be confirmed
+		r.waits = "the service is not restarted while its state is unknown"
 	default:
 		e.log.Warn("restarting the service, and those listed after it", "reason", e.lastError)
 		e.restarts = append(e.restarts, now)

@@ -107,6 +107,34 @@ func TestWhatMayBeWellIsNotRestarted(t *testing.T) {
 	}
 }
 
+func TestChecksThatFailAfterAStart(t *testing.T) {
+	const timedOut = "a: the service's state is unknown"
+	for _, c := range []struct {
+		name      string
+		lasts     time.Duration
+		successor bool
+		gaveUp    string
+	}{
+		{"within the start's time", 15 * time.Second, true, ""},
+		{"beyond the start's time", time.Minute, true, timedOut},
+		{"on the last member", time.Hour, false, ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			play(t, "| a", func(n *node) {
+				n.cond.Successor = c.successor
+				n.fail("start a", errUnseen)
+				n.hold()
+				n.wait(c.lasts)
+				n.set("a", service.Running)
+				n.wait(time.Minute)
+				n.did("")
+				n.want("gave up", n.state().GaveUp, c.gaveUp)
+				n.want("down", n.state().Down, "")
+			})
+		})
+	}
+}
+
 func TestTwoRestartsAroundFailedLooksAreNotOneThatHangs(t *testing.T) {
 	play(t, "a |", func(n *node) {
 		n.hold()
