@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -20,6 +21,13 @@ func (e *members) preferred(l *Ledger) *member {
 	}
 	e.t.Fatalf("no member at %s", url)
 	return nil
+}
+
+// doubted returns the members that have not answered a ledger since they missed a request.
+func (e *members) doubted(l *Ledger) []*member {
+	return slices.DeleteFunc(slices.Clone(e.members), func(m *member) bool {
+		return !slices.ContainsFunc(l.ends.links, func(k *link) bool { return k.url == "http://"+m.clients.Address() && k.inDoubt() })
+	})
 }
 
 // hops is how many answers of etcd an operation may take, beside the one that is lost.
@@ -171,7 +179,10 @@ func TestAMemberThatHangsIsLeft(t *testing.T) {
 	ls := newCluster(t, e, longTTL, "a")
 	l := ls["a"]
 	must(t, l, arbiter.Register{Boot: arbitertest.Boot("a")})
-	for range 3 {
+	for round, left := 0, 0; left < 3; round++ {
+		if round == 30 {
+			t.Fatalf("the member that hangs was put in doubt in only %d of %d rounds", left, round)
+		}
 		m := e.preferred(l)
 		if m == e.leader() { // the election is another story: faults
 			for _, o := range e.members {
@@ -198,8 +209,13 @@ func TestAMemberThatHangsIsLeft(t *testing.T) {
 		if took > tier.Limit(l.opt.TTL/4+hops*lag) {
 			t.Errorf("a beat took %v past a member that hangs, and etcd %v; the next is due after %v", took, lag, l.opt.TTL/4)
 		}
-		if e.preferred(l) == m {
-			t.Error("the member that hangs is asked again")
+		// On a busy machine the preference may move before the beat is sent, or all members may miss
+		// a request. The ledger then has no reason to avoid this one, and the round is repeated.
+		if doubted := e.doubted(l); slices.Contains(doubted, m) && len(doubted) < len(e.members) {
+			left++
+			if e.preferred(l) == m {
+				t.Error("the member that hangs is asked again")
+			}
 		}
 		m.clients.Heal()
 	}
