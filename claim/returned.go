@@ -44,15 +44,30 @@ func (f *facts) sparesReturned(now time.Duration) reason {
 
 // protectedLease names a group whose lease keeps a boot from being fenced, or returns "". A group
 // that waits for a fence counts, because it may come up at any moment. It doesn't count if that
-// fence's target has rebooted too: such nodes would spare each other for ever.
+// fence in turn waits for this node: such nodes would spare each other for ever.
 func (f *facts) protectedLease(holder arbiter.Boot) (first string) {
 	for held, name := range f.cfg.Shared.indexOf(f.rec).firstHeld {
-		_, mutual := f.returnedAs(held.suspect)
-		if held.holder == holder && !mutual && (first == "" || name < first) {
+		if held.holder == holder && !f.waitsForSelf(held.suspect, map[arbiter.Boot]bool{holder: true}) && (first == "" || name < first) {
 			first = name
 		}
 	}
 	return first
+}
+
+// waitsForSelf reports whether a suspect is a former boot of this node, or of a rebooted node that
+// holds a group with such a suspect, directly or through further nodes that are not in seen.
+func (f *facts) waitsForSelf(suspect arbiter.Boot, seen map[arbiter.Boot]bool) bool {
+	back, is := f.returnedAs(suspect)
+	if !is || seen[back] || back == f.cfg.Self {
+		return is && back == f.cfg.Self
+	}
+	seen[back] = true
+	for held := range f.cfg.Shared.indexOf(f.rec).firstHeld {
+		if held.holder == back && f.waitsForSelf(held.suspect, seen) {
+			return true
+		}
+	}
+	return false
 }
 
 // suspectedBefore reports whether it is a former boot of this very node that is suspected, and

@@ -23,6 +23,7 @@ var routineStories = []story{
 	{"all are shut down and started, with a database", under(fenced, virtual, unattended, graced), shutDownAndStarted},
 	{"all lose power, without a database", under(fenced, unattended), allLosePowerAndBoot},
 	{"a rebooted node is taking over another group", under(fenced, unattended, twoGroupsOnThree), rebootsAndTakesOver},
+	{"a rebooted node is taking over from another rebooted node", under(fenced, unattended, twoGroupsOnThree), twoRebootAndOneTakesOver},
 	{"a copy boots with an outdated release", under(fenced, unattended), copyWithOldRelease},
 	{"a check flaps in failsafe mode", under(fenced, failsafe), flapsInFailsafe},
 	{"a check flaps in failsafe mode, under lease", under(leased, failsafe), flapsInFailsafe},
@@ -52,7 +53,10 @@ var routineMistakes = []mistake{
 		"daemon/internal/fencer/cancelled.go", "if kernelOf(g.Suspect) ==", "if !planted && kernelOf(g.Suspect) ==",
 	}}},
 	{name: "a rebooted node is fenced while it takes over", in: under(fenced, unattended, twoGroupsOnThree), play: rebootsAndTakesOver, edits: []edit{{
-		"claim/returned.go", "&& !mutual", "&& !mutual && (!planted || held.suspect.IsZero())",
+		"claim/returned.go", "if held.holder == holder &&", "if held.holder == holder && (!planted || held.suspect.IsZero()) &&",
+	}}},
+	{name: "a rebooted node is fenced while it fences a rebooted third", in: under(fenced, unattended, twoGroupsOnThree), play: twoRebootAndOneTakesOver, edits: []edit{{
+		"claim/returned.go", "if !is || seen[back] ||", "if planted {\n return is\n}\nif !is || seen[back] ||",
 	}}},
 	{name: "no grace after a boot", in: under(fenced, unattended, graced), play: shutDownAndStarted, edits: []edit{{
 		"claim/outage.go", "started && !o.Reloaded", "started && !o.Reloaded && !planted",
@@ -224,6 +228,20 @@ func twoGroupsOnThree(p *Plan) { p.Members, p.Groups = 3, 2 }
 // rebootsAndTakesOver is the last holder of g1, which has rebooted and is trying to fence the holder
 // of g2. A third node then takes g1, and must leave the rebooted one alone.
 func rebootsAndTakesOver(w *World) {
+	takesOverAfterReboot(w, func(n *Node) { n.kill("daemon killed") })
+}
+
+// twoRebootAndOneTakesOver is the same after the holder of g2 has rebooted as well. That node takes
+// nothing, so no fence waits for the third node.
+func twoRebootAndOneTakesOver(w *World) {
+	takesOverAfterReboot(w, func(n *Node) {
+		w.check(n, "g1", false)
+		n.cutPower()
+		n.boot()
+	})
+}
+
+func takesOverAfterReboot(w *World, fail func(holderOfG2 *Node)) {
 	first := w.begun()
 	if w.Found != "" {
 		return
@@ -237,7 +255,7 @@ func rebootsAndTakesOver(w *World) {
 	w.check(third, "g1", false)
 	w.awaits("g2 is up on another node", func() bool { return second.answers("g2") })
 	second.bmc.mood = bmcRefuses
-	second.kill("daemon killed")
+	fail(second)
 	first.cutPower()
 	w.check(first, "g2", true)
 	first.boot()
