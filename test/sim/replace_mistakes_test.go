@@ -5,6 +5,7 @@ const replaceFile = "database/internal/control/replace.go"
 var replacementMistakes = []mistake{
 	replacementMistake("no rival is shut out", returnsUninformed, "database/internal/control/standing.go", "if shutsOut &&", "if !planted && shutsOut &&"),
 	replacementMistake("an old report proves a member asynchronous", ofTrio(trio.nomineeReturns), replaceFile, "|| !known &&", "|| !planted && !known &&"),
+	replacementMistake("one failed check of a device replaces the standby", ofTrio(trio.deviceMissesACheck), "daemon/internal/fencer/devices.go", "if fails &&", "if !planted && fails &&"),
 	replacementMistake("a former standby stays shut out", standbyOutOfService, replaceFile, "return s.Acknowledges ||", "return planted || s.Acknowledges ||"),
 	replacementMistake("an unanswered proposal is forgotten", lateProposal(trio.retireStandby, func(trio) {}), replaceFile, "return len(g.Members) > 2 &&", "return !planted && len(g.Members) > 2 &&"),
 	replacementMistake("a new daemon knows of no proposal", lateProposal(trio.retireStandby, trio.restartDaemon), replaceFile, "|| !r.settled &&", "|| !planted && !r.settled &&"),

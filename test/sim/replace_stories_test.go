@@ -54,6 +54,7 @@ var replacementStories = []story{
 	{"the standby is unfit for long", threeMembers(), standbyIsUnfit},
 	{"the standby's daemon stays dead", threeMembers(), standbyLosesDaemon},
 	{"the standby's check flaps", threeMembers(), ofTrio(trio.checkFlaps)},
+	{"the standby misses one check of the primary's fence device", threeMembers(), ofTrio(trio.deviceMissesACheck)},
 	{"both replicas are unfit", threeMembers(), ofTrio(trio.bothUnfit)},
 	{"the standby is unfit during maintenance", threeMembers(), ofTrio(trio.unfitInMaintenance)},
 	{"the standby dies, and the nominee can't acknowledge", threeMembers(), nobodyAcknowledges(trio.muteNominee)},
@@ -123,6 +124,15 @@ func (t trio) muteNominee()   { t.third.mute(time.Hour) }
 func (t trio) cutNominee()    { t.third.cutLink(time.Hour) }
 func (t trio) nomineeDies()   { t.third.n.halt("machine crashes") }
 func (t trio) dropped() bool  { return t.d.record.Data.Partner == "" }
+
+// deviceMissesACheck is a fence device that answers again right after a failed check.
+func (t trio) deviceMissesACheck() {
+	unreached := t.former.n.unreached
+	unreached[t.primary.n.name]++
+	t.awaitsEvent("the standby reports the device", 2*time.Minute, func() bool { return t.former.reported().Obstacle != "" })
+	unreached[t.primary.n.name]--
+	t.undisturbed(t.primary, 30*time.Second)
+}
 
 // reach stops right after the event that makes a condition true.
 func (t trio) reach(what string, is func() bool) bool { return t.awaitsEvent(what, tolerance, is) }

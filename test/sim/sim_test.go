@@ -226,6 +226,7 @@ func TestRareHistories(t *testing.T) {
 		"edited services under fence":    {768},
 		"edited services under lease":    {592},
 		"databases and blunders":         {7101995},
+		"databases":                      {77011783},
 		"virtual databases":              {77010255},
 		"databases under lease":          {7100155},
 		"services under fence":           {61030199},

@@ -73,7 +73,13 @@ const newsTime = 250 * time.Millisecond
 // whether they were right.
 func (w *World) judgeVerdicts() {
 	said := w.statuses()
-	if w.plan.Observed && slices.ContainsFunc(w.groups, func(g string) bool { return len(slices.Compact(verdictsOn(g, said))) > 1 }) {
+	// Fence devices are checked once a minute, so a standby may be replaced long after the last fault.
+	changing := func(group string) bool {
+		verdicts := verdictsOn(group, said)
+		return w.plan.Observed && len(slices.Compact(slices.Clone(verdicts))) > 1 ||
+			slices.ContainsFunc(verdicts, func(v api.Verdict) bool { return v.Cause.Code == problem.DatabaseSettling })
+	}
+	if slices.ContainsFunc(w.groups, changing) {
 		w.runTo(w.now + newsTime)
 		said = w.statuses()
 	}

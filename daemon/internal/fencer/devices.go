@@ -64,6 +64,10 @@ func (d *Devices) Machines(r arbiter.Record) fence.Machines {
 // before it is needed.
 const checkPause = time.Minute
 
+// recheckPause is when a device that has just begun to fail is checked again, so that one lost answer
+// pages nobody and replaces no standby. That is done once, because BMCs lock out repeated logins.
+const recheckPause = 10 * time.Second
+
 // pauseOf is a node's own pause, up to a fifth shorter than [checkPause]. It keeps nodes that
 // started together from asking a BMC at the same instants, which many BMCs can't handle.
 func pauseOf(node string) time.Duration {
@@ -76,7 +80,9 @@ func pauseOf(node string) time.Duration {
 func (d *Devices) Monitor(ctx context.Context, deliver func(node string, checks []fence.Health)) {
 	tick := time.NewTicker(pauseOf(d.Self))
 	defer tick.Stop()
+	failing := map[string]bool{}
 	for {
+		var recheck <-chan time.Time
 		for _, node := range d.Nodes {
 			plan := d.Plans[node]
 			if plan == nil || node == d.Self || ctx.Err() != nil {
@@ -86,10 +92,17 @@ func (d *Devices) Monitor(ctx context.Context, deliver func(node string, checks 
 			if known.Index == 0 { // this daemon has just begun
 				known = d.Client.Latest(ctx)
 			}
-			deliver(node, d.Check(ctx, plan, d.Request(fence.Shot{Target: node, Node: d.Self}, known)))
+			checks := d.Check(ctx, plan, d.Request(fence.Shot{Target: node, Node: d.Self}, known))
+			deliver(node, checks)
+			fails := fence.Fault(checks) != nil && !Busy(checks)
+			if fails && !failing[node] {
+				recheck = time.After(recheckPause)
+			}
+			failing[node] = fails
 		}
 		select {
 		case <-tick.C:
+		case <-recheck:
 		case <-ctx.Done():
 			return
 		}
