@@ -40,6 +40,7 @@ func (k blunderKind) String() string {
 // blunder is one that is in force. It lasts at least until it could be noticed: nobody can see a
 // setting that comes and goes between two looks.
 type blunder struct {
+	shown        bool // a test write has met it
 	kind         blunderKind
 	began, until time.Duration
 	noticed      bool
@@ -107,6 +108,14 @@ func (s *Server) endBlunders(kind blunderKind) {
 	s.blunders = slices.DeleteFunc(s.blunders, func(b *blunder) bool { return b.kind == kind })
 }
 
+// logsNothing reports whether a test write is missing from the log, which shows the blunder to the daemon.
+func (s *Server) logsNothing() bool {
+	for _, b := range s.blunders {
+		b.shown = true
+	}
+	return s.suffersFrom(logOff, logOffUnseen)
+}
+
 // excuse notes that blunders of some kinds put a write at risk.
 func (s *Server) excuse(id int, kinds ...blunderKind) {
 	for _, b := range s.blunders {
@@ -123,7 +132,9 @@ func (s *Server) ageBlunders() {
 	w := s.n.w
 	s.blunders = slices.DeleteFunc(s.blunders, func(b *blunder) bool {
 		ofWriter := b.kind < filtered
-		if ofWriter && !s.serves() {
+		// While commits wait for a standby that doesn't exist, no heartbeat is sent that could show it.
+		hidden := b.kind == logOffUnseen && !b.shown && w.plan.Never && s.waits && s.data.record.Data.Partner == ""
+		if ofWriter && !s.serves() || hidden {
 			b.began = w.now
 		}
 		if !b.noticed && b.kind != timidStranger && w.known(max(b.began, s.unwatched)) {

@@ -181,7 +181,7 @@ func (s *Server) whenAwake(ctx context.Context, goOn func()) {
 func (d *statements) Pair(ctx context.Context, partner database.Peer) error {
 	s, marker := d.s, 0
 	err := d.until(ctx, "pair with "+partner.Node, func() (bool, error) {
-		if s.suffersFrom(logOff, logOffUnseen) {
+		if s.logsNothing() {
 			return false, database.ErrNotLogged
 		}
 		if s.suffersFrom(stranger) || s.diskFails() {

@@ -36,7 +36,7 @@ func (d *statements) CommitHeartbeat(ctx context.Context, h database.Heartbeat) 
 				switch {
 				case !ok:
 					done(errDown)
-				case s.suffersFrom(logOff, logOffUnseen):
+				case s.logsNothing():
 					done(database.ErrNotLogged)
 				default:
 					s.committed(id)

@@ -15,6 +15,7 @@ import (
 var proofStories = []story{
 	{"the writer's log is switched off", spoilable(), spoiledThenDies(logOff)},
 	{"the writer's log is switched off, and only a heartbeat shows it", spoilable(), spoiledThenDies(logOffUnseen)},
+	{"the writer's log stays off after a test write has shown it", spoilable(pairThatWaits), gapOutlastsTestWrite},
 	{"the writer's log is switched off right before a switchover", spoilable(), spoiledThenMoves(logOff)},
 	{"the writer's log is off for a part of a long copy", spoilable(slowCopies), gapInCopy},
 	{"the primary's log is off only while a standby is added", spoilable(goesAlone), gapWhileAdding},
@@ -210,6 +211,28 @@ func gapWhileAdding(w *World) {
 	w.repaired()
 }
 
+func pairThatWaits(p *Plan) { p.Members, p.Never = 2, true }
+
+// gapOutlastsTestWrite is a log that stays off after the test write for a new standby has shown it.
+// No heartbeat has run before, because commits wait for a standby that doesn't exist.
+func gapOutlastsTestWrite(w *World) {
+	primary, partner, ok := w.proved()
+	if !ok {
+		return
+	}
+	d := w.data[0]
+	d.blunder(filtered, 0)
+	w.awaits("the standby is dropped", func() bool { return d.record.Data.Partner == "" })
+	primary.misconfigure(logOffUnseen, 30*time.Second)
+	partner.rebuild()
+	w.awaits("the primary reports the gap", func() bool { return primary.reported().Gap })
+	for range 10 {
+		if w.runTo(w.now + time.Second); !primary.reported().Gap {
+			w.fail("promise", "the log is still off, and the primary reports no gap")
+		}
+	}
+}
+
 // harmless is that the partnership lasts through what acknowledges nothing, or is stopped at once.
 func harmless(w *World) {
 	writer, partner, ok := w.proved()
@@ -385,6 +408,9 @@ var proofMistakes = []mistake{
 	}}},
 	{name: "a standby's test write that is in no log is only retried", in: spoilable(goesAlone), play: gapWhileAdding, edits: []edit{{
 		"database/internal/control/choose.go", "if e.Cause == NotLogged {", "if !planted && e.Cause == NotLogged {",
+	}}},
+	{name: "the log counts as on again without a heartbeat", in: spoilable(pairThatWaits), play: gapOutlastsTestWrite, edits: []edit{{
+		"database/internal/control/heartbeat.go", "untilRetested; !m.Heartbeats {", "untilRetested; planted || !m.Heartbeats {",
 	}}},
 	{name: "copies stay trusted after the writer's log was off", in: spoilable(), play: spoiledThenDies(logOff), edits: []edit{{
 		"arbiter/data_open.go", "\tif c.Gap {", "\tif c.Gap && !planted {",

@@ -3,6 +3,7 @@ package control
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -15,6 +16,9 @@ import (
 // SlowHeartbeat is how long a heartbeat may take before the machine asks what it waits for.
 const SlowHeartbeat = proof.Fresh - proof.Every
 
+// untilRetested is [heartbeat.logOffUntil] before another heartbeat has begun.
+const untilRetested = time.Duration(math.MaxInt64)
+
 // heartbeat is what the primary knows of its heartbeats.
 type heartbeat struct {
 	committed      arbiter.Heartbeat // the newest that succeeded
@@ -23,7 +27,7 @@ type heartbeat struct {
 	incarnation    string            // of the server that committed it; "" once that was down
 	unacknowledged bool              // since then a commit has waited for the standby in vain
 	last           Outcome           // of the newest attempt
-	unlogged       time.Duration     // when one was last missing from the log
+	logOffUntil    time.Duration     // how long the log counts as off, after a test write was missing from it
 
 	began   time.Duration // of the running one; 0 without one
 	running struct {
@@ -65,12 +69,13 @@ func (e HeartbeatDue) apply(m *Machine, now time.Duration) {
 	// While nobody acknowledges, a heartbeat is only one more commit that waits. But it shows whether
 	// the log is still off. And while the standby may be dropped, it shows whose fault the silence is.
 	wouldWait := (s.Waits || m.Never) && len(s.Answering) == 0
-	needed := h.last.Cause == NotLogged || m.ledger.Data.Partner != "" && (!m.Never || h.fails() || s.FullDisk != "")
+	needed := h.logOffUntil == untilRetested || m.ledger.Data.Partner != "" && (!m.Never || h.fails() || s.FullDisk != "")
 	switch {
 	case !m.writes() || !s.Writable || e.Stopped || m.Rejection() != "":
 	case !wouldWait || needed:
 		h.began, h.running.epoch, h.running.incarnation = now, m.ledger.Epoch, s.Life
 		h.running.proof = m.upkeep.Acks.BeginHeartbeat(now)
+		h.logOffUntil = min(h.logOffUntil, now+SlowHeartbeat) // one that is not logged ends at once
 		m.emit(CommitHeartbeat{})
 	case !m.SameServer(s): // no standby acknowledges a server with older data
 		m.emit(VerifyData{})
@@ -102,7 +107,9 @@ func (e HeartbeatEnded) apply(m *Machine, now time.Duration) {
 
 // noteUnlogged records a test write that is missing from the log: clients' writes may be missing too.
 func (m *Machine) noteUnlogged(now time.Duration) {
-	m.heartbeat.unlogged = now
+	if m.heartbeat.logOffUntil = untilRetested; !m.Heartbeats {
+		m.heartbeat.logOffUntil = now + proof.Fresh
+	}
 	m.noteMissed("commits are missing from the primary's replication log")
 }
 

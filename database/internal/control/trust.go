@@ -58,7 +58,7 @@ func (m *Machine) noteGap(now time.Duration, s dbstate.State) {
 		m.noteMissed(m.trust.recalled)
 		m.trust.recalled = ""
 	}
-	lasts := g.isPrimary() && s.Writable && (why != "" || m.heartbeat.unlogged != 0 && now-m.heartbeat.unlogged <= proof.Fresh)
+	lasts := g.isPrimary() && s.Writable && (why != "" || now < m.heartbeat.logOffUntil)
 	switch {
 	case g.Data.Writer == "" || g.Data.IsDetached() || g.KnowsCopies && !lasts && !m.trustsAffectedCopy():
 		m.trust.missed = ""
