@@ -145,7 +145,8 @@ func (s *switchover) demoteOrUndo(ctx context.Context, epoch uint64) error {
 	}
 	again, cancel := context.WithTimeout(ctx, killLimit)
 	defer cancel()
-	if back := k.o.Server.Reopen(again); back != nil {
+	g := k.view().Standing()
+	if replaced := g.Taken || g.Data.Epoch > epoch; replaced || k.o.Server.Reopen(again) != nil { // as after a pause
 		return k.forceReadOnly(again)
 	}
 	k.Inherit(epoch)

@@ -228,7 +228,7 @@ func TestRareHistories(t *testing.T) {
 		"databases and blunders":         {7101995, 78011363, 78011915},
 		"databases":                      {77011783},
 		"virtual databases":              {77010255},
-		"databases under lease":          {7100155},
+		"databases under lease":          {7100155, 78010425},
 		"services under fence":           {61030199},
 		"services under lease":           {8100327},
 		"stuck hooks under fence":        {7101463},

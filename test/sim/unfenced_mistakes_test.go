@@ -18,6 +18,8 @@ var unfencedMistakes = []mistake{
 		edit{ledgerRulesFile, "(d.Epoch == 0 ||", "(!planted && d.Epoch == 0 ||"}),
 	unfencedMistake("a suspect that was never promoted blocks the group", leasedPair, pairing.returnsBeforePromotion,
 		edit{ledgerRulesFile, "|| d.Writer == g.Suspect.Node)", "|| planted || d.Writer == g.Suspect.Node)"}),
+	unfencedMistake("a deposed primary undoes its switchover", leasedTrio, pairing.resumesIntoSwitchover,
+		edit{"database/switchover.go", "epoch; replaced ||", "epoch; !planted && replaced ||"}),
 	unfencedMistake("a beat renews the standby's last check", leasedPair, pairing.standbyHangsAndDies,
 		edit{"internal/db/proof/ledger.go", "case k.CheckOverdue:", "case !planted && k.CheckOverdue:"}),
 	unfencedMistake("a check that timed out counts from its end", leasedPair, pairing.standbyHangsInCheck,

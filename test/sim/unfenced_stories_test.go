@@ -31,6 +31,7 @@ func unfencedStories(p arbiter.Protection) []story {
 		{"the deposed primary's daemon starts without the ledger", unfencedUnder(p, closesSlowly), ofPair(pairing.startsCutOff)},
 		{"the deposed primary's daemon thaws", unfencedUnder(p, closesSlowly), ofPair(pairing.thawsDeposed)},
 		{"the deposed primary resumes after db detach", unfencedUnder(p, two), ofPair(pairing.resumesAfterDetach)},
+		{"the deposed primary resumes, and begins a switchover", withThird, ofPair(pairing.resumesIntoSwitchover)},
 		{"the standby's daemon restarts", pair, ofPair(pairing.standbyDaemonRestarts)},
 		{"the standby hangs during the failover, and dies", pair, ofPair(pairing.standbyHangsAndDies)},
 		{"the standby hangs during a check, and dies", pair, ofPair(pairing.standbyHangsInCheck)},
@@ -204,6 +205,23 @@ func (p pairing) resumesAfterDetach() {
 	n.kernel.broken = n.resumesAt + time.Second // so the address is still up when the daemon learns of that
 	p.runTo(n.resumesAt)
 	p.demotesAtOnce()
+}
+
+// resumesIntoSwitchover is a switchover that was requested during the pause, and whose target has died
+// since. The deposed primary must not undo its demotion when that switchover fails.
+func (p pairing) resumesIntoSwitchover() {
+	n := p.primary.n
+	n.cutForGood = true
+	n.pauseWithClock(p.failoverTime() + 3*time.Second)
+	p.runTo(p.now + 500*time.Millisecond)
+	p.switchover(p.third.n, p.standby.n, "g1")
+	p.takesOver(p.standby)
+	p.runTo(n.resumesAt - time.Second)
+	p.standby.n.losePower(time.Minute)
+	p.runTo(n.resumesAt + 20*time.Second)
+	if p.primary.writable {
+		p.fail("story", "%s is still writable", n.name)
+	}
 }
 
 // standbyDaemonRestarts must end no session of the standby's readers.
