@@ -89,9 +89,11 @@ func (s *Server) reaches(source *Server) bool {
 }
 
 // judgeAcknowledgement is the invariant that only the ledger's standby ends commits, if it names one.
+// An acknowledgement may also arrive after its sender was promoted, if the sender has those writes.
 func (s *Server) judgeAcknowledgement(by *Server, upTo int) {
 	standby := s.data.record.Data.Partner
-	if standby != "" && standby != by.n.name && len(s.commits) > 0 && s.commits[0].at <= upTo {
+	promoted := by.source == nil && s.data.record.Data.Writer == by.n.name && prefix(s.log[:min(upTo, len(s.log))], by.log)
+	if !promoted && standby != "" && standby != by.n.name && len(s.commits) > 0 && s.commits[0].at <= upTo {
 		s.n.w.fail("one standby", "%s ends a commit of %s, and the ledger names %s", by.n.name, s.n.name, standby)
 	}
 }
