@@ -213,7 +213,7 @@ func (w *World) heal() {
 		if n.running {
 			n.kernel.broken = min(n.kernel.broken, w.now)
 		}
-		if n.process != nil {
+		if n.process != nil && !n.clockStopped {
 			n.process.thaw()
 		}
 		for _, g := range w.groups {

@@ -14,6 +14,7 @@ import (
 type pausing struct {
 	resumesAt     time.Duration
 	overrunsUntil time.Duration // it may believe in a lease that the others have seen end
+	clockStopped  bool          // its daemon must not run before the clock is set back
 }
 
 func (n *Node) isPaused() bool { return n.w.now < n.resumesAt }
@@ -48,8 +49,9 @@ func (n *Node) pauseWithClock(long time.Duration) {
 	}
 	w, k, up, was := n.w, n.kernel, n.kernel.up, n.read()
 	k.up = map[string]*address{} // out of the dead-man's reach
+	n.clockStopped = true
 	w.after(long, func() {
-		if n.kernel != k {
+		if n.clockStopped = false; n.kernel != k {
 			return
 		}
 		w.log("%s: resumes, and its clock has stood still", n.name)
