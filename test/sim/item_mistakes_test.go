@@ -51,6 +51,8 @@ var serviceMistakes = []mistake{
 	}}},
 	{name: "an item is restarted for a look that fails", in: under(fenced, withServices), edits: []edit{{
 		runnerDir + "entry.go", "\t\tcase service.Changing:\n", "case service.Unknown:\n return planted\ncase service.Changing:\n",
+	}, { // the restart itself checks that, too
+		runnerDir + "watch.go", "while its state is unknown\"\n", "while its state is unknown\"\nif !planted {\n break\n}\nfallthrough\n",
 	}}},
 	{name: "an item is restarted in a maintenance", in: under(fenced, withServices), edits: []edit{{
 		runnerDir + "watch.go", "case c.Passive:", "case c.Passive && !planted:",
