@@ -25,10 +25,12 @@ var quick = suite{
 	steps: []step{{packages: everyPackage, flags: "-p=6 -parallel=8"}},
 }
 
-// CI runs race at a low priority beside the lab, so its timeout must outlast the whole lab.
+// CI runs race at a low priority beside the lab, so its timeout must outlast the whole lab. Each test
+// program gets one processor, because the detector itself crashes when two threads run the timers of
+// one synctest bubble (go.dev/issue/78156). It reports unsynchronized accesses on one processor, too.
 var race = suite{
 	name: "race", about: "quick tests under the race detector, which needs a C compiler", level: tier.LevelQuick,
-	steps: []step{{packages: []string{"raftnode", "daemon", "database"}, flags: "-race -p=3 -parallel=8 -timeout=70m", env: []string{"CGO_ENABLED=1"}}},
+	steps: []step{{packages: []string{"raftnode", "daemon", "database"}, flags: "-race -cpu=1 -p=3 -parallel=8 -timeout=70m", env: []string{"CGO_ENABLED=1"}}},
 }
 
 var lab = suite{
