@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/nspawn"
 	"github.com/solevip/solevip/test/tier"
@@ -242,12 +241,10 @@ func (w *week) maintain() {
 	if after.epoch != before.epoch {
 		w.t.Fatalf("the pair went from %+v to %+v", before, after)
 	}
-	began := time.Now()
 	w.reboot(after.writer)
 	w.awaitWrites()
 	w.run(after.partner, "solevip maintenance off") // only then do the others follow the new primary
 	w.expectOneMove(after)
-	w.mayPage = time.Since(began) >= proof.PairingTime // a primary that has no standby for so long must say so
 }
 
 // upgrade installs solevip's package with a higher version, and then the service's packages.
