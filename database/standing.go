@@ -23,7 +23,7 @@ type Standing struct {
 	Taken bool
 	// HandedOver says that the previous holder released the group on purpose.
 	HandedOver bool
-	// Aside says that maintenance is on: servers are neither started nor reconfigured.
+	// Aside says that maintenance is on: servers are only started or reconfigured to complete a move.
 	Aside bool
 	// KnowsCopies says that the ledger keeps trusted copies and heartbeats. Heartbeat is the newest.
 	KnowsCopies bool

@@ -243,7 +243,7 @@ func (w *week) maintain() {
 	}
 	w.reboot(after.writer)
 	w.awaitWrites()
-	w.run(after.partner, "solevip maintenance off") // only then do the others follow the new primary
+	w.run(after.partner, "solevip maintenance off") // only then does the rebooted server rejoin
 	w.expectOneMove(after)
 }
 

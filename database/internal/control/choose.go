@@ -36,6 +36,7 @@ func (e Decide) apply(m *Machine, now time.Duration) {
 	}
 	own := m.facts(now)
 	m.noteBreach(now)
+	m.noteRejoined()
 	m.considerFailover(now)
 	m.replica.lastFailover.note(m.ledger)
 	m.steps.noteGoal(m.ledger.Data.Writer, m.ShouldAcknowledge())
@@ -89,7 +90,7 @@ func (m *Machine) choose(now time.Duration, own proof.Facts) (Step, string) {
 		return nothing, "failing over to " + g.Data.Partner + ", because " + m.failover.why
 	case backsOff && !(serves && s.Writable && m.steps.last != DropStandby && (g.Data.Partner != "" || m.replacement.began != 0)): // no other failure delays a drop
 		return nothing, ""
-	case g.Maintenance && !(s.Up && serves) && !m.completesEviction():
+	case g.Maintenance && !(s.Up && serves) && !m.completesEviction() && now >= m.rejoin.until:
 		return nothing, "solevip doesn't manage this server during maintenance"
 	case !s.Up:
 		return m.chooseWhileDown(now)

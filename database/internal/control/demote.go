@@ -24,7 +24,9 @@ const (
 )
 
 func (e DemotionBegan) apply(m *Machine, _ time.Duration) {
-	m.emit(Demote{m.demotionMethod(e), m.role.epoch})
+	method := m.demotionMethod(e)
+	m.emit(Demote{method, m.role.epoch})
+	m.rejoin = rejoin{drained: method == Drain}
 	m.role.epoch, m.role.neverWritable = 0, false
 	m.replacement = replacement{}
 }

@@ -48,6 +48,7 @@ type Machine struct {
 	standby     standby
 	replacement replacement
 	replica     replica
+	rejoin      rejoin
 	heartbeat   heartbeat
 	stall       stall
 	failover    failover

@@ -131,7 +131,7 @@ func (m *Machine) ExpectsSwap() bool {
 func (g Standing) mayFollow(node string) bool {
 	m, _ := g.member(node)
 	s := g.side(node)
-	return !g.Maintenance && !g.Sealed && !m.Async && m.Alive && m.Report.Note == "" && s.Trusted && s.Up && !s.Stopped && s.Breaks == "" && s.FullDisk == ""
+	return !g.Sealed && !m.Async && m.Alive && m.Report.Note == "" && s.Trusted && s.Up && !s.Stopped && s.Breaks == "" && s.FullDisk == ""
 }
 
 // Follower returns the member that can become the standby during a swap, or zero if there is none yet.

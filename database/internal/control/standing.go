@@ -34,6 +34,9 @@ type Member struct {
 func (e Recorded) apply(m *Machine, _ time.Duration) {
 	was, g := m.ledger, e.Standing
 	m.ledger = g
+	if g.Data.Writer != was.Data.Writer {
+		m.noteMove(was)
+	}
 	reported := g.Data.Writer != was.Data.Writer || !slices.Equal(g.Members, was.Members)
 	if reported {
 		m.trust.primaryLacks = !g.isPrimary() && g.side(g.Data.Writer).Lacks != ""
