@@ -45,13 +45,9 @@ func machineCommands(p *place) []*cobra.Command {
 func machineCommand(p *place, use, short string, do func(*cobra.Command, *lab.Lab, string) error) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Args: cobra.ExactArgs(1),
-		RunE: func(c *cobra.Command, args []string) error {
-			l, err := p.open()
-			if err != nil {
-				return err
-			}
+		RunE: p.withLab(func(c *cobra.Command, l *lab.Lab, args []string) error {
 			return do(c, l, args[0])
-		},
+		}),
 	}
 }
 
@@ -97,17 +93,13 @@ func cutCommand(p *place) *cobra.Command {
 			"  solevip-lab cut db1 --peers         db1 from the other machines, not from the client\n" +
 			"  solevip-lab cut db1-bmc             db1's BMC from everything\n" +
 			"  solevip-lab cut --vrrp              VRRP everywhere, as a firewall does",
-		RunE: func(_ *cobra.Command, args []string) error {
-			l, err := p.open()
-			if err != nil {
-				return err
-			}
+		RunE: p.withLab(func(_ *cobra.Command, l *lab.Lab, args []string) error {
 			cuts, err := k.cuts(l.Options, args)
 			if err != nil {
 				return err
 			}
 			return l.Cut(cuts...)
-		},
+		}),
 	}
 	k.register(c)
 	return c
@@ -118,11 +110,7 @@ func healCommand(p *place) *cobra.Command {
 	c := &cobra.Command{
 		Use: "heal [A [B]]", Short: "reconnect all cables, or those named as for cut", Args: cobra.MaximumNArgs(2),
 		Example: "  solevip-lab heal\n  solevip-lab heal db1 db2",
-		RunE: func(_ *cobra.Command, args []string) error {
-			l, err := p.open()
-			if err != nil {
-				return err
-			}
+		RunE: p.withLab(func(_ *cobra.Command, l *lab.Lab, args []string) error {
 			if len(args) == 0 && k == (cutting{}) {
 				return l.Heal()
 			}
@@ -131,7 +119,7 @@ func healCommand(p *place) *cobra.Command {
 				return err
 			}
 			return l.Heal(cuts...)
-		},
+		}),
 	}
 	k.register(c)
 	return c
@@ -144,17 +132,13 @@ func bmcCommand(p *place) *cobra.Command {
 		Long: "Break a member's BMC: stuck accepts commands and does nothing, refuse rejects them, slow delays them\n" +
 			"(--by), freeze stops responding. Cutting its cable is `solevip-lab cut NODE-bmc`.",
 		Example: "  solevip-lab bmc db1 stuck\n  solevip-lab bmc db1 heal",
-		RunE: func(_ *cobra.Command, args []string) error {
-			l, err := p.open()
-			if err != nil {
-				return err
-			}
+		RunE: p.withLab(func(_ *cobra.Command, l *lab.Lab, args []string) error {
 			b, err := l.BMC(args[0])
 			if err != nil {
 				return err
 			}
 			return breakBMC(b, args[1], slow)
-		},
+		}),
 	}
 	c.Flags().DurationVar(&slow, "by", 3*time.Second, "the delay of a slow BMC")
 	return c
@@ -180,29 +164,21 @@ func breakBMC(b *bmc.BMC, how string, slow time.Duration) error {
 func chassisCommand(p *place) *cobra.Command {
 	return &cobra.Command{
 		Use: "chassis NODE get power | set power 0|1", Hidden: true, Args: cobra.MinimumNArgs(3),
-		RunE: func(c *cobra.Command, args []string) error {
-			l, err := p.open()
-			if err != nil {
-				return err
-			}
+		RunE: p.withLab(func(c *cobra.Command, l *lab.Lab, args []string) error {
 			return l.Chassis(c.OutOrStdout(), args)
-		},
+		}),
 	}
 }
 
 func pduCommand(p *place) *cobra.Command {
 	return &cobra.Command{
 		Use: "pdu NODE off|on|status", Hidden: true, Args: cobra.ExactArgs(2),
-		RunE: func(_ *cobra.Command, args []string) error {
-			l, err := p.open()
-			if err != nil {
-				return err
-			}
+		RunE: p.withLab(func(_ *cobra.Command, l *lab.Lab, args []string) error {
 			code, err := l.Strip(args)
 			if err == nil && code != 0 {
 				return exitCode(code)
 			}
 			return err
-		},
+		}),
 	}
 }

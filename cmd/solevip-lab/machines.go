@@ -51,14 +51,10 @@ func execCommand(p *place) *cobra.Command {
 	return &cobra.Command{
 		Use: "exec NODE -- COMMAND...", Short: "run a command on a machine", Args: cobra.MinimumNArgs(2),
 		Example: "  solevip-lab exec db1 -- ip address",
-		RunE: func(c *cobra.Command, args []string) error {
-			l, err := p.open()
-			if err != nil {
-				return err
-			}
+		RunE: p.withLab(func(c *cobra.Command, l *lab.Lab, args []string) error {
 			out, err := l.RunOn(c.Context(), args[0], args[1:]...)
 			fmt.Fprint(c.OutOrStdout(), out)
 			return err
-		},
+		}),
 	}
 }

@@ -71,6 +71,17 @@ type place struct{ name, dir string }
 
 func (p place) open() (*lab.Lab, error) { return lab.Open(p.directory()) }
 
+// withLab makes a command's action from one that needs the running lab.
+func (p *place) withLab(do func(*cobra.Command, *lab.Lab, []string) error) func(*cobra.Command, []string) error {
+	return func(c *cobra.Command, args []string) error {
+		l, err := p.open()
+		if err != nil {
+			return err
+		}
+		return do(c, l, args)
+	}
+}
+
 func (p place) directory() string {
 	if p.dir != "" {
 		return p.dir

@@ -17,13 +17,9 @@ import (
 func statusCommand(p *place) *cobra.Command {
 	return &cobra.Command{
 		Use: "status", Short: "show the VIP's holder, power states, cut cables and each daemon's status", Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			l, err := p.open()
-			if err != nil {
-				return err
-			}
+		RunE: p.withLab(func(c *cobra.Command, l *lab.Lab, _ []string) error {
 			return showStatus(c.Context(), c.OutOrStdout(), l)
-		},
+		}),
 	}
 }
 
@@ -87,11 +83,7 @@ func logsCommand(p *place) *cobra.Command {
 	c := &cobra.Command{
 		Use: "logs", Short: "show the injected faults and the daemons' logs on one timeline", Args: cobra.NoArgs,
 		Example: "  solevip-lab logs --last 30s",
-		RunE: func(c *cobra.Command, _ []string) error {
-			l, err := p.open()
-			if err != nil {
-				return err
-			}
+		RunE: p.withLab(func(c *cobra.Command, l *lab.Lab, _ []string) error {
 			now := time.Now()
 			events, err := l.Timeline(lab.Report{From: now.Add(-last), To: now})
 			if err != nil {
@@ -101,7 +93,7 @@ func logsCommand(p *place) *cobra.Command {
 				fmt.Fprintf(c.OutOrStdout(), "%s  %-6s %s\n", e.At.Local().Format("15:04:05.000"), e.Who, e.Text)
 			}
 			return nil
-		},
+		}),
 	}
 	c.Flags().DurationVar(&last, "last", 24*time.Hour, "how far back")
 	return c
