@@ -20,6 +20,8 @@ type Standing struct {
 	Heartbeat   arbiter.Heartbeat
 
 	Holds, Taken, HandedOver, Maintenance, KnowsCopies, Sealed, CutOff, Failsafe bool
+
+	sides []proof.Side // of Members, parsed once for the many decisions that read them
 }
 
 // Member is one node that may hold the group. database.Member documents the fields.
@@ -33,6 +35,12 @@ type Member struct {
 
 func (e Recorded) apply(m *Machine, _ time.Duration) {
 	was, g := m.ledger, e.Standing
+	if g.sides = was.sides; g.Data != was.Data || !slices.Equal(g.Members, was.Members) {
+		g.sides = nil // copies of the machine share the old slice
+		for _, member := range g.Members {
+			g.sides = append(g.sides, g.side(member.Node))
+		}
+	}
 	m.ledger = g
 	if g.Data.Writer != was.Data.Writer {
 		m.noteMove(was)
@@ -68,6 +76,9 @@ func (m *Machine) Primary() dbstate.Peer {
 func (m *Machine) Side(node string) proof.Side { return m.ledger.side(node) }
 
 func (g Standing) side(node string) proof.Side {
+	if i := slices.IndexFunc(g.sides, func(s proof.Side) bool { return s.Node == node }); i >= 0 {
+		return g.sides[i]
+	}
 	m, _ := g.member(node)
 	report := m.Report
 	report.Life = m.Life
