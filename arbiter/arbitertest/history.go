@@ -16,6 +16,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // Load is what the nodes do at once, and what is asked of it.
@@ -66,7 +67,7 @@ func Concurrent(t *testing.T, ledgers map[string]Ledger, load Load, disturb func
 	}
 	disturb()
 	for end := time.Now().Add(patience); !h.varied() && time.Now().Before(end); {
-		sleep(ctx, commandEvery) // a busy machine has completed too few operations so far
+		sleep.For(ctx, commandEvery) // a busy machine has completed too few operations so far
 	}
 	cancel()
 	wg.Wait()
@@ -175,7 +176,7 @@ func (h *history) writer(ctx context.Context, write func(context.Context) error)
 		if write(ctx) == nil {
 			h.plain = append(h.plain, granted{sent, time.Since(h.began)})
 		}
-		sleep(ctx, beatEvery)
+		sleep.For(ctx, beatEvery)
 	}
 }
 
@@ -189,7 +190,7 @@ func (h *history) beater(ctx context.Context, l Ledger, node string) {
 			h.do(ctx, l, node, arbiter.Register{Boot: boot, Seen: r.Nodes[node].Beat})
 			life++
 		}
-		sleep(ctx, beatEvery)
+		sleep.For(ctx, beatEvery)
 	}
 }
 
@@ -208,14 +209,7 @@ func (h *history) proposer(ctx context.Context, l Ledger, node string, seed uint
 		if r, err := h.do(ctx, l, node, c); err == nil || arbiter.RefusedAs(err) != "" {
 			seen = r
 		}
-		sleep(ctx, commandEvery)
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
+		sleep.For(ctx, commandEvery)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/raftnode"
 )
 
@@ -68,7 +69,7 @@ func (c *raftCluster) node(name string) *raftnode.Node {
 // leader waits for one.
 func (c *raftCluster) leader() string {
 	c.t.Helper()
-	for until := time.Now().Add(patience); time.Now().Before(until); sleep(c.t.Context(), 10*time.Millisecond) {
+	for until := time.Now().Add(patience); time.Now().Before(until); sleep.For(c.t.Context(), 10*time.Millisecond) {
 		for _, n := range Nodes {
 			if c.node(n).Status().State == raftnode.Leader {
 				return n
@@ -124,7 +125,7 @@ func TestRaftUnderFaults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newRaft(t)
 		c.leader()
-		wait := func(d time.Duration) { sleep(t.Context(), d) }
+		wait := func(d time.Duration) { sleep.For(t.Context(), d) }
 		Concurrent(t, c.ledgers(), Load{Seed: 11, Repeats: true, NotProposed: arbiter.ErrNotProposed}, func() {
 			wait(500 * time.Millisecond)
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // indexLeap is more revisions than other nodes can have seen beyond those that this one has.
@@ -42,7 +43,7 @@ func (l *Ledger) ConfirmGroups(ctx context.Context, operator, reason string, gro
 	if why == "" {
 		return fmt.Errorf("confirm the ledger: this node has seen no rollback; there is nothing to confirm: %w", arbiter.ErrNotProposed)
 	}
-	pause(ctx, l.timing.wait-time.Since(since))
+	sleep.For(ctx, l.timing.wait-time.Since(since))
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("confirm the ledger: waiting for all leases to expire: %w: %w", err, arbiter.ErrNotProposed)
 	}

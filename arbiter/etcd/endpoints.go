@@ -18,6 +18,8 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // endpoints are the connections to etcd's members, one client each, so that it is known who
@@ -273,7 +275,7 @@ func (e *endpoints) verify(life context.Context, l *link) {
 	go func() {
 		defer e.wg.Done()
 		for life.Err() == nil && !e.answers(life, l) {
-			pause(life, e.timing.probe)
+			sleep.For(life, e.timing.probe)
 		}
 		l.mu.Lock()
 		l.doubted = false
@@ -362,13 +364,4 @@ func hint(err error) string {
 		return "if etcd has authentication enabled, give a user and a password; if it says too many operations, raise its --max-txn-ops"
 	}
 	return ""
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/arbitertest"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/test/tier"
 )
 
@@ -18,7 +19,7 @@ import (
 // majority answers, no grant may run out.
 func faults(t *testing.T, e *members) {
 	ledgers := newCluster(t, e, longTTL, arbitertest.Nodes...)
-	wait := func(d time.Duration) { pause(t.Context(), d) }
+	wait := func(d time.Duration) { sleep.For(t.Context(), d) }
 	began := time.Now()
 	say := func(format string, args ...any) {
 		t.Logf("%v: "+format, append([]any{time.Since(began).Round(time.Millisecond)}, args...)...)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/feed"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // Ledger is one node's access to its cluster's ledger.
@@ -209,7 +210,7 @@ func (l *Ledger) remember(ctx context.Context) {
 		l.mu.Lock()
 		early := l.early()
 		l.mu.Unlock()
-		pause(ctx, early)
+		sleep.For(ctx, early)
 		if err := l.keep(); err != nil {
 			l.log.Error("cannot save the ledger's position: after a restart this node would not notice a rollback of etcd", "err", err)
 		}

@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // Propose has a command agreed. A nil error means that it was carried out, a *arbiter.Refusal that
@@ -143,7 +144,7 @@ func (l *Ledger) admit(ctx context.Context, cmds ...arbiter.Command) error {
 	left = max(left, l.early())
 	l.mu.Unlock()
 	if left > 0 {
-		pause(ctx, left)
+		sleep.For(ctx, left)
 	}
 	if ctx.Err() != nil {
 		return fmt.Errorf("%w, and waits %v before taking a group: %w", errJustConnected, l.timing.wait, arbiter.ErrNotProposed)
@@ -274,7 +275,7 @@ func (l *Ledger) commit(ctx context.Context, t transaction, lost *error) (*view,
 		if ctx.Err() != nil {
 			return nil, false, unknownOr(*lost, withHint(err))
 		}
-		pause(ctx, between(n))
+		sleep.For(ctx, between(n))
 		if len(t.puts) > maxOps { // on a slow link, attempts in a row would leave no room for a beat
 			l.turns.beating.await(ctx)
 		}

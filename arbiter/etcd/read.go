@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -70,7 +71,7 @@ func (l *Ledger) repeat(ctx context.Context, do func(context.Context, *clientv3.
 		if permanent(err) || ctx.Err() != nil {
 			return withHint(err)
 		}
-		pause(ctx, between(n))
+		sleep.For(ctx, between(n))
 	}
 }
 

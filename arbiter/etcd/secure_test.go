@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/arbitertest"
 	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/test/tier"
 )
 
@@ -100,7 +101,7 @@ func enableAuth(t *testing.T, c *clientv3.Client) {
 		}
 		// A repeated step is refused if the unanswered one was carried out.
 		for unanswered(err) && ctx.Err() == nil {
-			pause(ctx, 20*time.Millisecond)
+			sleep.For(ctx, 20*time.Millisecond)
 			_, err = step()
 		}
 	}

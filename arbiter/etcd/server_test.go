@@ -24,6 +24,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/solevip/solevip/arbiter/arbitertest"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/ports"
 )
@@ -281,7 +282,7 @@ func (e *members) lag(do func()) time.Duration {
 	for i, m := range e.members {
 		c, due := e.client(m), time.Now()
 		wg.Go(func() {
-			for last := false; !last && ctx.Err() == nil; pause(ctx, every) {
+			for last := false; !last && ctx.Err() == nil; sleep.For(ctx, every) {
 				last = done.Load()
 				_, _ = c.Put(ctx, "plain", "x") // a write that an election drops has lagged, too
 				now := time.Now()
@@ -314,7 +315,7 @@ func (e *members) put(key, value string) {
 // until waits for something that must come about.
 func (e *members) until(what string, cond func(ctx context.Context) bool) {
 	e.t.Helper()
-	for end := time.Now().Add(patience); time.Now().Before(end); pause(e.t.Context(), 20*time.Millisecond) {
+	for end := time.Now().Add(patience); time.Now().Before(end); sleep.For(e.t.Context(), 20*time.Millisecond) {
 		ctx, cancel := context.WithTimeout(e.t.Context(), time.Second)
 		ok := cond(ctx)
 		cancel()

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -168,7 +169,7 @@ func (l *Ledger) oversee(ctx context.Context) {
 		if l.roster.undecided() {
 			every /= 5
 		}
-		pause(ctx, every)
+		sleep.For(ctx, every)
 	}
 }
 

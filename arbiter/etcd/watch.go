@@ -6,6 +6,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // follow keeps the newest view at what etcd pushes. It is only there to be quick: whatever is lost
@@ -31,7 +33,7 @@ func (l *Ledger) follow(ctx context.Context) {
 			}
 		}
 		l.ends.leave(link)
-		pause(ctx, between(n))
+		sleep.For(ctx, between(n))
 	}
 }
 

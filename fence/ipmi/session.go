@@ -16,6 +16,7 @@ import (
 
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/fence/ipmi/internal/verify"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -42,24 +43,12 @@ func (d *Device) session(ctx context.Context, do func(*client.Client) error) err
 		case opened && !dropped && timedOut(err):
 			dropped = true
 		case errors.Is(err, ErrFull) && time.Since(began) < fullTimeout:
-			if !pause(ctx, fullPause) {
+			if !sleep.For(ctx, fullPause) {
 				return err
 			}
 		default:
 			return d.explain(ctx, err)
 		}
-	}
-}
-
-// pause waits, and reports whether it did so to the end.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 

@@ -62,7 +62,7 @@ var daemonArea = area{
 			why: "it sees the loop's state only as snapshots",
 		},
 		"daemon/internal/runner": {
-			may: []string{"arbiter", "daemon/internal/rundir", "daemon/internal/sysclock", "hook", "internal/service", "proc"},
+			may: []string{"arbiter", "daemon/internal/rundir", "daemon/internal/sysclock", "hook", "internal/service", "proc", "internal/host/sleep"},
 			why: "it keeps a list's order, and knows no kind of item",
 		},
 		"daemon/internal/rundir": {

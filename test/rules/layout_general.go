@@ -31,7 +31,7 @@ var generalArea = area{
 		"internal/text/spelling":     {why: leaf},
 
 		"fence":                  {why: "it declares Fencer and runs levels; devices know it, not the other way round"},
-		"fence/ipmi":             {may: []string{"fence", "fence/ipmi/internal/verify"}, why: adapter},
+		"fence/ipmi":             {may: []string{"fence", "fence/ipmi/internal/verify", "internal/host/sleep"}, why: adapter},
 		"fence/redfish":          {may: []string{"fence", "internal/network/web"}, why: adapter},
 		"fence/webhook":          {may: []string{"fence", "internal/text/mask", "internal/network/web", "internal/network/webtemplate"}, why: adapter},
 		"internal/text/mask":     {why: leaf},
@@ -55,6 +55,7 @@ var generalArea = area{
 		"internal/db/proof":         {may: []string{"arbiter", "internal/db/dbstate", "internal/db/lag"}, why: "it is pure: the verdict on a partner, from what the nodes report"},
 		"internal/db/drift":         {may: []string{"database", "internal/text/printable"}, why: "it compares settings, and knows no kind of server and no transport"},
 
+		"internal/host/sleep":    {why: leaf},
 		"internal/host/sockdiag": {why: leaf},
 		"internal/host/thread":   {why: leaf},
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/service"
 	"github.com/solevip/solevip/proc"
 )
@@ -97,7 +98,7 @@ func (e *entry) look(ctx context.Context, expected service.State) service.State 
 func (e *entry) settle(ctx context.Context, expected service.State) service.State {
 	for until := e.o.Clock() + e.spec.Timing.Look; ; {
 		state := e.look(ctx, expected)
-		if state != service.Unknown && state != service.Changing || e.o.Clock()+lookAgain >= until || !sleep(ctx, lookAgain) {
+		if state != service.Unknown && state != service.Changing || e.o.Clock()+lookAgain >= until || !sleep.For(ctx, lookAgain) {
 			return state
 		}
 	}
@@ -117,7 +118,7 @@ func (e *entry) monitor(ctx context.Context) {
 		}
 		return false
 	}
-	if bad() && !e.dead && sleep(ctx, lookAgain) && bad() {
+	if bad() && !e.dead && sleep.For(ctx, lookAgain) && bad() {
 		e.dead, e.lastError = true, describe(e.result)
 		e.log.Error("service is not running", "reason", e.lastError)
 	}
@@ -166,7 +167,7 @@ func (e *entry) tryStart(ctx context.Context, permitted func() error) error {
 			return nil
 		}
 		// A check without an answer doesn't refute a successful start, until the start's time is up.
-		if err != nil || state != service.Unknown || e.o.Clock()+lookAgain >= until || !sleep(ctx, lookAgain) {
+		if err != nil || state != service.Unknown || e.o.Clock()+lookAgain >= until || !sleep.For(ctx, lookAgain) {
 			break
 		}
 	}
@@ -258,14 +259,4 @@ func (t timeUp) Unwrap() error { return context.DeadlineExceeded }
 
 func withLimit(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, limit, timeUp(limit))
-}
-
-// sleep reports false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/rundir"
 	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/service"
 	"github.com/solevip/solevip/proc"
@@ -141,7 +142,7 @@ func (r *Runner) awaitProbes(ctx context.Context) {
 		if r.waits = r.turn.conditions().Blocked; r.waits == "" {
 			return
 		}
-		if r.report(); !sleep(ctx, lookAgain) {
+		if r.report(); !sleep.For(ctx, lookAgain) {
 			return
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/service"
 )
@@ -77,7 +78,7 @@ func (r *Runner) observe(ctx context.Context, e *entry) {
 		return
 	}
 	// A start by hand that the unit's gate refuses is over in a moment, and so are most failed looks.
-	if s := e.look(ctx, service.Stopped); (s == service.Changing || s == service.Unknown) && sleep(ctx, lookAgain) {
+	if s := e.look(ctx, service.Stopped); (s == service.Changing || s == service.Unknown) && sleep.For(ctx, lookAgain) {
 		e.look(ctx, service.Stopped)
 	}
 	e.stopFailed = e.stopFailed && (e.started || e.present())

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/host/systemctl"
 	"github.com/solevip/solevip/internal/service"
 	"github.com/solevip/solevip/internal/text/printable"
@@ -72,7 +73,7 @@ func awaitStart(ctx context.Context, s status, errStart error) error {
 		default:
 			return errors.New("the unit exited at once, or one of its conditions is not met" + s.seeJournal())
 		}
-		if !sleep(ctx, settleTime) {
+		if !sleep.For(ctx, settleTime) {
 			return fmt.Errorf("the unit did not finish starting: %w%s", context.Cause(ctx), s.seeJournal())
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/host/systemctl"
 )
 
@@ -46,7 +47,7 @@ func isService(name string) bool { return strings.HasSuffix(name, ".service") }
 // show asks several times, because systemd drops its connections when it executes itself again.
 func show(ctx context.Context, names ...string) ([]status, error) {
 	all, err := systemctl.Show(ctx, properties, names...)
-	for retries := 5; err != nil && retries > 0 && sleep(ctx, 200*time.Millisecond); retries-- {
+	for retries := 5; err != nil && retries > 0 && sleep.For(ctx, 200*time.Millisecond); retries-- {
 		all, err = systemctl.Show(ctx, properties, names...)
 	}
 	var out []status
@@ -118,14 +119,4 @@ func (s status) failure(ctx context.Context) string {
 		why = "the unit's own time limit ran out"
 	}
 	return why + s.seeJournal()
-}
-
-// sleep reports whether the time passed before ctx ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/host/systemctl"
 	"github.com/solevip/solevip/internal/service"
 )
@@ -51,7 +52,7 @@ func (st *stop) run(ctx context.Context) error {
 		if last == nil || ctx.Err() == nil {
 			last = err
 		}
-		if !sleep(ctx, pause) {
+		if !sleep.For(ctx, pause) {
 			return last
 		}
 	}
