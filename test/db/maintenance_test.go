@@ -53,9 +53,13 @@ func failoverInMaintenance(b *bed, _, _ string) {
 	defer b.pauseBackups()()
 	primary, standby, spare := b.roles()
 	b.beginMaintenance()
-	logged := b.logged(primary)
+	logged, spareLogged := b.logged(primary), b.logged(spare)
 	b.signalServer(primary, syscall.SIGKILL)
-	b.awaitStandby(standby, spare)
+	ahead := func() bool { return spareLogged("solevip db extra") } // its rebuild waits for the end of the maintenance
+	b.await(spare+" follows, or is ahead", func() bool { return ahead() || b.standing("arb").Partner == spare })
+	if !ahead() {
+		b.awaitStandby(standby, spare)
+	}
 	if logged("starting the database server") {
 		b.t.Error("the crashed server was started during the maintenance")
 	}

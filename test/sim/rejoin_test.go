@@ -50,12 +50,16 @@ func (t trio) stopsInMaintenance() {
 }
 
 // crashesInMaintenance is also what solevip sees when an operator stops a server without systemd.
+// A replica that is ahead of the standby would need a rebuild, so it must keep its data.
 func (t trio) crashesInMaintenance() {
 	t.suspend(t.primary.n)
 	t.primary.die("crashes")
-	t.awaitsRoles(t.former, t.third)
-	if t.runTo(t.now + 10*time.Second); t.primary.up {
-		t.fail("maintenance", "the server of %s was started", t.primary.n.name)
+	t.awaits("the standby takes over", t.former.serves)
+	if t.plan.Rewinds || prefix(t.third.log, t.former.log) {
+		t.awaitsRoles(t.former, t.third)
+	}
+	if t.runTo(t.now + 10*time.Second); t.primary.up || t.audit.Rebuilt > 0 {
+		t.fail("maintenance", "a server was started or rebuilt")
 	}
 }
 
