@@ -5,7 +5,7 @@ var serviceArea = area{
 	rows: map[string]row{
 		"internal/service":        {why: "the file, the daemon and the items share its words, so it knows none of them"},
 		"internal/service/agent":  {may: []string{"internal/host/input", "internal/text/mask", "internal/text/printable", "internal/service", "internal/text/spelling", "proc"}, why: adapter},
-		"internal/service/mount":  {may: []string{"internal/text/printable", "internal/service", "internal/host/thread", "proc"}, why: adapter},
+		"internal/service/mount":  {may: []string{"internal/text/printable", "internal/service", "internal/host/sleep", "internal/host/thread", "proc"}, why: adapter},
 		"internal/service/unit":   {may: []string{"durable", "internal/text/printable", "internal/service", "internal/host/systemctl", "internal/host/sleep"}, why: adapter},
 		"internal/host/systemctl": {may: []string{"proc"}, why: "databases and services share it, so it knows neither"},
 	},

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // device is a block device. The zero value is one that doesn't exist.
@@ -102,7 +104,7 @@ func (d device) claimed(ctx context.Context) (bool, error) {
 		case nil:
 			return false, unix.Close(fd)
 		case unix.EBUSY:
-			if attempt == 3 || !pause(ctx, 20*time.Millisecond) {
+			if attempt == 3 || !sleep.For(ctx, 20*time.Millisecond) {
 				return true, nil
 			}
 		case unix.EMEDIUMTYPE, unix.ENOMEDIUM, unix.ENODATA, unix.EROFS, unix.EAGAIN, unix.ENXIO:

@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/service"
 	"github.com/solevip/solevip/internal/text/printable"
 )
@@ -117,7 +118,7 @@ func (it *item) start(ctx context.Context) error {
 				return err
 			}
 		}
-		if time.Now().After(giveUp) || !pause(ctx, 200*time.Millisecond) {
+		if time.Now().After(giveUp) || !sleep.For(ctx, 200*time.Millisecond) {
 			return err
 		}
 	}
@@ -160,6 +161,6 @@ func (it *item) stop(ctx context.Context) error {
 		if err := e.round(ctx, v); err != nil {
 			return err
 		}
-		pause(ctx, wait)
+		sleep.For(ctx, wait)
 	}
 }

@@ -45,15 +45,6 @@ func blkid(ctx context.Context, args ...string) (string, error) {
 	return run(ctx, "blkid", append([]string{"-c", "/dev/null"}, args...), nothingFound)
 }
 
-// pause waits, and reports whether ctx still lasts.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}
-
 // share is a third of the time that ctx has left, and at most limit.
 func share(ctx context.Context, limit time.Duration) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok {
