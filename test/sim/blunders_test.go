@@ -224,7 +224,7 @@ func (s *Server) putInPlace(k disk, reboots bool) {
 	d, w := s.data, s.n.w
 	if reboots && s.n.running {
 		s.n.halt("machine crashes")
-		w.after(w.between(2*time.Second, 8*time.Second), s.n.boot)
+		w.after(w.between(2*time.Second, 8*time.Second), s.n.bootAfterFault)
 	}
 	s.die("is stopped")
 	s.starts++

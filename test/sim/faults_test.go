@@ -68,7 +68,7 @@ func (w *World) fault(n *Node, group string) func() {
 	case crash:
 		return func() {
 			n.halt("machine crashes")
-			w.after(w.between(2*time.Second, 30*time.Second), n.boot)
+			w.after(w.between(2*time.Second, 30*time.Second), n.bootAfterFault)
 		}
 	case 8:
 		mood := 1 + bmcMood(w.rng.IntN(int(bmcMoods-1)))

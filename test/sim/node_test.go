@@ -128,6 +128,14 @@ func (n *Node) boot() {
 	}
 }
 
+// bootAfterFault ends a fault. It may come long after the storm, and must not undo the crash that
+// tests a verdict.
+func (n *Node) bootAfterFault() {
+	if n.w.crashed != n {
+		n.boot()
+	}
+}
+
 // halt ends the machine's life: a crash, or its power went.
 func (n *Node) halt(why string) {
 	if !n.running {
@@ -157,7 +165,7 @@ func (n *Node) cutPower() {
 	if n.w.calm { // by a command that was given before
 		slowest = 10 * time.Second
 	}
-	n.w.after(n.w.between(5*time.Second, slowest), n.boot)
+	n.w.after(n.w.between(5*time.Second, slowest), n.bootAfterFault)
 }
 
 // losePower is what the wall does, to the machine and to its BMC. When the power returns the
@@ -167,7 +175,7 @@ func (n *Node) losePower(long time.Duration) {
 	n.powered, n.dark = false, true
 	n.w.after(long, func() {
 		n.dark = false
-		n.w.after(n.w.between(time.Second, 5*time.Second), n.boot)
+		n.w.after(n.w.between(time.Second, 5*time.Second), n.bootAfterFault)
 	})
 }
 

@@ -81,13 +81,13 @@ func (w *World) tend() {
 			})
 		case n.process != nil && n.process.ended != "":
 			n.halt("operator restarts the machine")
-			w.after(w.between(2*time.Second, 5*time.Second), n.boot)
+			w.after(w.between(2*time.Second, 5*time.Second), n.bootAfterFault)
 		case n.old && n.process != nil && !n.process.stopping && w.ledger.record.KnownTo(n.name, w.plan.older()) != nil:
 			n.kill("operator upgrades it")
 			w.after(time.Second, n.start)
 		case p != nil && w.leftBehind(n) != nil && (n.strict || slices.ContainsFunc(w.leftBehind(n), w.wantsProof)): // an operator's word is no evidence there
 			n.halt("operator restarts the machine")
-			w.after(w.between(2*time.Second, 5*time.Second), n.boot)
+			w.after(w.between(2*time.Second, 5*time.Second), n.bootAfterFault)
 		case p != nil && w.leftBehind(n) != nil:
 			for _, group := range w.leftBehind(n) {
 				delete(n.services, group)

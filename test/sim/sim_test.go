@@ -223,6 +223,7 @@ func TestRareHistories(t *testing.T) {
 		"edited services under lease": {2216, 3218, 3398},
 	}
 	mixed := map[string][]uint64{
+		"changes under fence":            {79010484},
 		"edited services under fence":    {768},
 		"edited services under lease":    {592},
 		"databases and blunders":         {7101995, 78011363, 78011915},

@@ -216,7 +216,8 @@ func (w *World) clearHiddenFaults(group string) {
 func (w *World) survivesCrash(group string) bool {
 	w.clearHiddenFaults(group)
 	holder := w.servedOn(group)
-	w.plan.StaysOff = true
+	w.plan.StaysOff, w.crashed = true, holder
+	defer func() { w.crashed = nil }()
 	holder.halt("the holder crashes, to test the verdict")
 	w.countVotes()
 	for end := w.now + takeOverTime; w.Found == "" && w.now < end; {

@@ -46,7 +46,7 @@ func (d *Dog) start() error {
 		}
 		w.audit.resets(d.n)
 		d.n.halt("reset by its watchdog")
-		w.after(w.between(5*time.Second, 40*time.Second), d.n.boot)
+		w.after(w.between(5*time.Second, 40*time.Second), d.n.bootAfterFault)
 	})
 	return nil
 }

@@ -59,6 +59,8 @@ type World struct {
 	mu    sync.Mutex
 	asked []ask         // what daemons have asked for since the world acted last
 	poke  chan struct{} // something was asked for
+
+	crashed *Node // to test a verdict
 }
 
 // ask is something that a daemon wants of the world.
