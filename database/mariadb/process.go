@@ -82,7 +82,7 @@ func (ps *process) start(ctx context.Context, role database.Role) error {
 func (ps *process) launchAs(ctx context.Context, role database.Role) error {
 	before := ps.diskFault(ctx)
 	err := ps.launch(ctx, role)
-	if err == nil || role != database.Replica || ctx.Err() != nil || !ps.reachedServer() {
+	if err == nil || role != database.Replica || ctx.Err() != nil || errors.Is(err, mysqlbase.ErrSkipped) || !ps.reachedServer() {
 		return err
 	}
 	if fault := cmp.Or(before, ps.diskFault(ctx)); fault != nil {

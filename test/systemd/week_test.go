@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -64,6 +65,7 @@ func playWeek(t *testing.T, l layout, e engine) {
 		{"restart while the standby lags", w.withDatabase(w.restartWhileStandbyLags)},
 		{"reboot of the switch", w.rebootSwitch},
 		{"reboot of each node", w.rebootEach},
+		{"a boot skips the server", w.withDatabase(w.rebootWithSkippedStart)},
 		{"maintenance", w.withDatabase(w.maintain)},
 		{"load a dump", w.withDatabase(w.loadDump)},
 		{"a second data directory", w.withDatabase(w.secondDataDirectory)},
@@ -77,11 +79,14 @@ func playWeek(t *testing.T, l layout, e engine) {
 		{"power test of each member", w.withThreeMembers(withPowerDevice(w.shootEach))},
 		{"leaving", w.withThreeMembers(w.leave)},
 	} {
+		began := time.Now()
 		if step.do != nil && !t.Run(step.name, func(t *testing.T) { w.play(t, func(*site) { w.do(step.do) }) }) {
 			return
 		}
 		if pages := w.takePages(); pages != "" && !w.mayPage { // the week can go on
 			t.Errorf("%s paged an operator:\n%s", step.name, pages)
+			w.t = t
+			w.report(began)
 		}
 	}
 }
@@ -230,6 +235,19 @@ func (w *week) rebootEach() {
 		w.nothingMoves(func() { w.reboot(node) })
 	}
 	w.reboot(before.holder)
+}
+
+// rebootWithSkippedStart has systemd skip the standby's first start, as it does if the daemon has no
+// quorum yet. The condition takes a second, so that the daemon's own start joins the skipped one.
+func (w *week) rebootWithSkippedStart() {
+	standby := w.settled().backup
+	dropIn := "/etc/systemd/system/" + strings.TrimSuffix(w.engine.unit, ".service") + ".service.d/skip.conf"
+	w.run(standby, `printf '%s\n' '[Service]' 'ExecCondition=+/bin/sh -c "test -e /run/skipped || { touch /run/skipped; sleep 1; exit 1; }"' >`+dropIn)
+	w.nothingMoves(func() { w.reboot(standby) })
+	if log := w.run(standby, "journalctl --boot --unit=solevip"); strings.Contains(log, "without truncating") {
+		w.t.Errorf("the skipped start was taken for a failed recovery:\n%s", log)
+	}
+	w.run(standby, "rm /run/skipped "+dropIn+"; systemctl daemon-reload")
 }
 
 // maintain restarts the standby's daemon and reboots the primary while failovers are suspended.

@@ -204,6 +204,9 @@ func (h *Host) awaitListening(ctx context.Context) error {
 // Unit is the server's service.
 func (h *Host) Unit() unit.Unit { return unit.Named(h.o.Unit) }
 
+// ErrSkipped says that the unit's condition has prevented a start, which is no error to systemctl.
+var ErrSkipped = errors.New("systemd skipped the start; see the journal of the server's unit")
+
 // Launch starts the server, and returns when it listens or has ended. A unit has its own options.
 func (h *Host) Launch(ctx context.Context, options ...string) error {
 	if h.o.Control != "" {
@@ -220,7 +223,10 @@ func (h *Host) Launch(ctx context.Context, options ...string) error {
 	if err := tool.Control(ctx, "systemctl", "start", h.o.Unit); err != nil {
 		return err
 	}
-	return h.awaitListening(ctx) // a start that its condition skipped is no error to systemctl
+	if h.Gone() && tool.Control(ctx, "systemctl", "is-active", "--quiet", h.o.Unit) != nil {
+		return ErrSkipped
+	}
+	return h.awaitListening(ctx)
 }
 
 // socketUnit is the unit by which systemd may listen for the server, and start it for any client.
