@@ -272,7 +272,7 @@ func (d *statements) Close(ctx context.Context, patient bool) error {
 		s.writable = false
 		return true, nil
 	})
-	if err == nil || patient {
+	if err == nil || patient || errors.Is(ctx.Err(), context.Canceled) { // the rule of demote.OrKill
 		return err
 	}
 	return d.Kill(ctx)
