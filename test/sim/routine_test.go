@@ -17,6 +17,7 @@ var routineStories = []story{
 	{"a port returns just after the command, and one group is slow to stop", under(fenced, unattended, twoGroupsThenOn), releasesOneUnderFire},
 	{"a daemon restarts just after the power-off command", under(fenced, unattended), restartsUnderFire},
 	{"a daemon restarts just after the command, with then: on", under(fenced, unattended, func(p *Plan) { p.Revive = true }), restartsUnderFire},
+	{"a fence is called off, and another node fences the rebooted target", under(fenced, unattended, oneGroupOnThree), anotherNodeFences},
 	{"the holder crashes, and gets no grace", under(fenced, unattended, graced), crashesWithTheLeader},
 	{"all are shut down and started", under(fenced, unattended, graced), shutDownAndStarted},
 	{"all are shut down and started, with services", under(fenced, withServices, unattended, graced), shutDownAndStarted},
@@ -48,6 +49,9 @@ var routineMistakes = []mistake{
 	}}},
 	{name: "a fence that is called off undoes the next one", in: under(fenced, unattended), play: restartsUnderFire, edits: []edit{{
 		"daemon/internal/fencer/cancelled.go", "return proved ||", "return proved && !planted ||",
+	}}},
+	{name: "a fence that is called off undoes another node's", in: under(fenced, unattended, oneGroupOnThree), play: anotherNodeFences, edits: []edit{{
+		"daemon/internal/fencer/cancelled.go", "proved := last.State", "proved := (!planted || last.By == c.intent.Boot) && last.State",
 	}}},
 	{name: "a fence is undone while the target's next daemon is a suspect", in: under(fenced, unattended), play: restartsUnderFire, edits: []edit{{
 		"daemon/internal/fencer/cancelled.go", "if kernelOf(g.Suspect) ==", "if !planted && kernelOf(g.Suspect) ==",
@@ -159,6 +163,34 @@ func restartsUnderFire(w *World) {
 	ordered := w.plan.Revive || diesAgain && recorded(arbiter.FenceOn)
 	if want := ordered || !recorded(arbiter.FenceOff); holder.powered != want {
 		w.fail("then: on", "%s has power: %v, want %v", holder.name, holder.powered, want)
+	}
+}
+
+func oneGroupOnThree(p *Plan) { p.Members = 3 }
+
+// anotherNodeFences is a node that loses the ledger after a power-off command that had no effect. A
+// third node then fences the rebooted target, and only that one may restore its power.
+func anotherNodeFences(w *World) {
+	holder := w.begun()
+	if w.Found != "" {
+		return
+	}
+	holder.bmc.mood = bmcNods
+	holder.halt("machine crashes")
+	if !w.awaits("the command is sent", func() bool { return len(w.audit.fired) > 0 }) {
+		return
+	}
+	first := w.machine(w.ledger.record.Groups["g1"].Holder)
+	w.cutFromLedger(first, bothWays, time.Hour)
+	holder.boot()
+	w.runTo(w.now + 10*time.Second)
+	holder.bmc.heal()
+	w.awaits("the target is proved off", func() bool { return w.ledger.record.Groups["g1"].Suspect.IsZero() })
+	third := w.machine(w.ledger.record.Groups["g1"].Holder)
+	third.unreached[holder.name]++
+	w.mend(first)
+	if w.runTo(w.now + 10*time.Second); holder.powered {
+		w.fail("then: on", "%s has undone the fence of %s", first.name, third.name)
 	}
 }
 

@@ -228,7 +228,7 @@ func TestRareHistories(t *testing.T) {
 		"edited services under lease":    {592},
 		"databases and blunders":         {7101995, 78011363, 78011915},
 		"databases":                      {77011783},
-		"virtual databases":              {77010255},
+		"virtual databases":              {77010255, 79010588, 79011831},
 		"databases under lease":          {7100155, 78010425},
 		"services under fence":           {61030199},
 		"services under lease":           {8100327},

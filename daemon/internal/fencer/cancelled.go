@@ -63,6 +63,7 @@ func (c cancelledFence) cleared(r arbiter.Record) bool {
 // fenced reports whether a later fence has proved the target off, so that "then" decides about its
 // power. The node's own entry doesn't show that if a new daemon registered before the power went.
 func (c cancelledFence) fenced(r arbiter.Record) bool {
-	_, proved := r.ProvedOff(c.intent.Boot, c.intent.Suspect)
+	last, _ := r.ProvedOff(c.intent.Boot, c.intent.Suspect) // another node's proof counts too
+	proved := last.State == arbiter.FenceOff && last.Evidence == arbiter.PowerOffVerified
 	return proved || r.Nodes[c.intent.Suspect.Node].Fenced
 }
