@@ -16,6 +16,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/rundir"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
+	"github.com/solevip/solevip/daemon/internal/sysclock"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
@@ -192,10 +193,7 @@ func (g *group) closeDatabase(ctx context.Context, keeper *database.Keeper, why 
 		err = keeper.Demote(ctx, limit, false)
 	}
 	if kept = errors.Is(err, database.ErrKept); kept && why == resting { // the next attempt follows at once
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-		}
+		sysclock.Sleep(ctx, time.Second)
 	}
 	return kept, err
 }

@@ -37,6 +37,12 @@ var serviceMistakes = []mistake{
 	{name: "the items of a second suspect are not reported", in: listed(three), play: served(secondSuspect), edits: []edit{{
 		"daemon/group.go", "(holds || suspected &&", "(planted || holds || suspected &&",
 	}}},
+	{name: "a stopping holder reports no stray", in: listedAs("disk server @ export"), play: served(strayOutlastsRelease), edits: []edit{{
+		"daemon/group.go", "!is.Foreign", "(planted || !is.Foreign)",
+	}}},
+	{name: "an item starts below a half stopped one", in: listedAs("@ export timer", withDatabases), play: served(refusedAfterFailedStop), edits: []edit{{
+		runnerDir + "watch.go", "(!e.stopFailed ||", "(planted || !e.stopFailed ||",
+	}}},
 	{name: "recorded items are not stopped without the ledger's word", in: listed(three), play: served(secondSuspect), edits: []edit{{
 		"daemon/services.go", "if sv.former != nil && sv.former.HasItems() {", "if !planted && sv.former != nil && sv.former.HasItems() {",
 	}}},

@@ -25,6 +25,8 @@ var serviceStories = []story{
 	{"a stop fails", listed(), served(neverStops)},
 	{"a stray does not stop", listed(three), served(stubbornStray)},
 	{"a stop fails on a node that waits for a fence", listed(three), served(secondSuspect)},
+	{"a stray fails on a holder that is stopping", listedAs("disk server @ export"), served(strayOutlastsRelease)},
+	{"a stop times out, and the switchover is refused", listedAs("@ export timer", withDatabases), served(refusedAfterFailedStop)},
 	{"an added item fails", listed(), served(addedFails)},
 	{"the list and the hooks are removed", listed(), served(allRemoved)},
 }
@@ -49,6 +51,11 @@ func TestServiceStories(t *testing.T) { playAll(t, serviceStories, *seeds/4) }
 // listed is a world with one fence group that has services.
 func listed(bend ...func(*Plan)) kind {
 	return under(fenced, append(bend, withServices, func(p *Plan) { p.Groups, p.StaysOff, p.Revive = 1, true, false })...)
+}
+
+// listedAs is such a world with a given list, and a prompt network.
+func listedAs(items string, bend ...func(*Plan)) kind {
+	return under(fenced, listed(bend...).bend, func(p *Plan) { p.Listing.items, p.Prompt = items, true })
 }
 
 // scene is a group whose list runs, with one of its items on the holder and on a backup.
@@ -244,6 +251,41 @@ func stubbornStray(s scene) {
 	s.pass(30 * time.Second)
 	s.want(third.stack("g1").started() == nil, "nothing is started beside the stray")
 	s.runsAfter(longestPause, 0)
+}
+
+func (s scene) onHolder(name string) *Item {
+	return s.holder.stack("g1").first(func(it *Item) bool { return label(it.spec) == name })
+}
+
+// strayOutlastsRelease is an item that is started by hand after the holder has stopped it, and then
+// fails. It doesn't make the release dirty, so the ledger must have its report before that.
+func strayOutlastsRelease(s scene) {
+	disk, export := s.onHolder("disk"), s.onHolder("export")
+	s.beginMaintenance() // so that the holder gets a second attempt instead of a fence
+	disk.ail(stopFails, 4*time.Second)
+	s.switchover(s.holder, s.backup, "g1")
+	s.awaits("the stop fails", func() bool { return !s.ledger.record.Groups["g1"].Suspect.IsZero() })
+	export.ail(stopFails, time.Hour)
+	export.startByHand(strayByHand)
+	export.become(service.Failed, "it dies")
+	s.pass(4 * time.Second)
+	s.want(s.ledger.record.Nodes[s.holder.name].Probe("g1") == arbiter.Stray, "the stray is reported")
+	s.pass(20 * time.Second)
+	s.want(s.backup.stack("g1").started() == nil, "nothing is started beside the stray")
+}
+
+// refusedAfterFailedStop has the standby fall behind while an item's stop hangs.
+func refusedAfterFailedStop(s scene) {
+	d := s.data[0]
+	if !s.awaits("there is a standby", func() bool { return d.record.Data.Partner != "" }) {
+		return
+	}
+	standby, export := d.named(d.record.Data.Partner), s.onHolder("export")
+	export.ail(stopHangs, 2*time.Second)
+	s.switchover(s.holder, standby.n, "g1")
+	s.awaits("the stop begins", func() bool { return export.state == service.Changing })
+	standby.stuck = s.now + 10*time.Second
+	s.runsAfter(30*time.Second, 0)
 }
 
 // secondSuspect is a daemon that restarts beside a stray, while its node waits for a fence. Its release

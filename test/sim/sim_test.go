@@ -230,6 +230,7 @@ func TestRareHistories(t *testing.T) {
 		"databases":                      {77011783},
 		"virtual databases":              {77010255, 79010588, 79011831},
 		"databases under lease":          {7100155, 78010425},
+		"services and databases":         {79011411, 79011572, 79011633},
 		"services under fence":           {61030199},
 		"services under lease":           {8100327},
 		"stuck hooks under fence":        {7101463},

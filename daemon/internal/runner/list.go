@@ -189,6 +189,7 @@ func (l list) state(p phase, file service.List, now time.Duration) State {
 		}
 		if e.present() {
 			s.Probe = arbiter.Stray
+			s.Foreign = s.Foreign || p == owing && !e.started && !e.doubted
 		} else if e.known == "" || e.started {
 			s.Probe = cmp.Or(s.Probe, arbiter.Probing)
 		}

@@ -53,6 +53,18 @@ func TestARefusedMoveLeavesTheListRunning(t *testing.T) {
 	}
 }
 
+func TestARefusedMoveStartsNothingBelowAHalfStoppedItem(t *testing.T) {
+	play(t, "", func(n *node) {
+		n.withDatabase("| a b", new("late"))
+		n.hold()
+		n.fail("stop a", errHangs)
+		time.AfterFunc(time.Second, func() { n.set("a", service.Failed); n.mend() })
+		n.want("kept", n.give().Kept, true)
+		n.wait(5 * time.Second)
+		n.did("stop b, stop a, stop a, start a, start b")
+	})
+}
+
 func TestAFailedStartStopsOnlyWhatItHasTouched(t *testing.T) {
 	for want, fault := range map[string]error{"a: exit status 1": errExit, "a: the service stopped unexpectedly": nil, "a: timed out after 20s": errHangs} {
 		play(t, "", func(n *node) {

@@ -189,11 +189,12 @@ func (r *Runner) giveUp(why string) {
 // reports whether the whole list runs.
 func (r *Runner) startMissing(ctx context.Context) bool {
 	for _, e := range r.list {
-		if !needed(e) || e.started {
+		if !needed(e) || e.started && (!e.stopFailed || e.result.State == service.Running) {
 			continue
 		}
 		switch c := r.turn.conditions(); {
 		case !c.Serves:
+		case e.started: // a refused switchover has left it half stopped, so it needs a restart first
 		case c.Passive && r.retryAt > 0: // a start or a restart that is under way is finished
 			r.waits = inMaintenance
 		case c.Blocked != "":
