@@ -99,6 +99,23 @@ func stopsWriter(w *World) {
 
 // stopsLoneWriter is a stop that takes long, with nobody to hand over to.
 func stopsLoneWriter(w *World) {
+	w.stopLonePrimary(func(n *Node) {
+		n.kill("daemon killed")
+		w.after(time.Second, n.start)
+	})
+}
+
+// stoppedWithoutQuorum has a new daemon see the stop long before it can read the ledger.
+func stoppedWithoutQuorum(w *World) {
+	w.stopLonePrimary(func(n *Node) {
+		n.stopAndStart() // it releases its groups, so that the cut leads to no fence
+		w.runTo(w.now + 15*time.Second)
+		w.cut(n, bothWays, 10*time.Second)
+		w.after(time.Second, n.reload)
+	})
+}
+
+func (w *World) stopLonePrimary(meanwhile func(*Node)) {
 	writer, ok := w.paired()
 	if !ok {
 		return
@@ -110,8 +127,7 @@ func stopsLoneWriter(w *World) {
 	s := w.data[0].on(writer)
 	s.orderStop(2 * stopHeard)
 	w.runTo(w.now + 20*time.Second)
-	writer.kill("daemon killed")
-	w.after(time.Second, writer.start)
+	meanwhile(writer)
 	w.runTo(w.now + 20*time.Second)
 	s.undoStop()
 	w.comesBack(0)

@@ -44,6 +44,7 @@ var stories = []story{
 	{"the power-cycled writer can't be switched on", under(fenced, virtual), refusesOn},
 	{"the writer's server is stopped", under(fenced, withDatabases, stops), stopsWriter},
 	{"a lone writer's server is stopped", under(fenced, withDatabases, stops, goesAlone), stopsLoneWriter},
+	{"a stopped primary's daemon restarts without a quorum", under(fenced, withDatabases, stops, goesAlone, func(p *Plan) { p.Groups = 1 }), stoppedWithoutQuorum},
 	{"the writer of a detached database dies", under(fenced, withDatabases, rejoins), detachedWriterDies},
 	{"a database is detached, attached and detached", under(fenced, withDatabases, manyCopies), detachedTwice},
 	{"a holder is back while the shot at it is on the way", under(fenced, twoGroups), backUnderFire},

@@ -252,6 +252,9 @@ var databaseMistakes = []mistake{
 	{name: "a stopped server is started", in: under(fenced, withDatabases, stops), play: stopsWriter, edits: []edit{{
 		"database/check.go", "k.o.Server.(Stoppable); can {", "k.o.Server.(Stoppable); can && !planted {",
 	}}},
+	{name: "a stop is ignored until the ledger is read", in: under(fenced, withDatabases, stops, goesAlone, func(p *Plan) { p.Groups = 1 }), play: stoppedWithoutQuorum, edits: []edit{{
+		"database/internal/control/failover.go", "!(g.CutOff && s.stop.Ordered", "!(!planted && g.CutOff && s.stop.Ordered",
+	}}},
 	{name: "a server that is being stopped is opened", in: under(fenced, withDatabases, stops, goesAlone), play: stopsLoneWriter, edits: []edit{{
 		"database/internal/control/choose.go", "case s.stop.Ordered &&", "case !planted && s.stop.Ordered &&",
 	}}},

@@ -176,8 +176,8 @@ func (m *Machine) Fault(now time.Duration) string {
 	// Only a claim starts this server, and only a start shows whether the right data were put back.
 	mustStart := s.Recovery == "" && !s.Up && !promoted && g.hasStandby() && now-s.downSince >= m.Tolerance()
 	switch {
-	case s.at == 0 || g.Data.Writer == "" || g.Data.IsDetached():
-		return ""
+	case s.at == 0 || g.Data.IsDetached() || g.Data.Writer == "" && !(g.CutOff && s.stop.Ordered && !promoted):
+		return "" // a stop counts before the ledger is read, because its first record may start a claim
 	case m.Rejection() != "" && !mustStart:
 		return m.Rejection()
 	case s.stop.Ordered:
