@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/db/locate"
+	"github.com/solevip/solevip/internal/host/systemctl"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -223,7 +224,7 @@ func (h *Host) Launch(ctx context.Context, options ...string) error {
 	if err := tool.Control(ctx, "systemctl", "start", h.o.Unit); err != nil {
 		return err
 	}
-	if h.Gone() && tool.Control(ctx, "systemctl", "is-active", "--quiet", h.o.Unit) != nil {
+	if state, _ := systemctl.Run(ctx, "show", "--property=ActiveState", "--value", h.o.Unit); strings.TrimSpace(state) == "inactive" && h.Gone() {
 		return ErrSkipped
 	}
 	return h.awaitListening(ctx)
