@@ -81,6 +81,7 @@ func listedStandbyStays(w *World) {
 	}
 	spare := w.nodes[1]
 	w.data[0].on(spare).orderStop(time.Second)
+	w.runTo(w.now + 4*time.Second) // until the primary knows of the stop, it would nominate that server
 	if !w.awaits("the last member is the standby", func() bool { return w.data[0].record.Data.Partner == w.distant().name }) {
 		return
 	}
