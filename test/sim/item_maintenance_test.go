@@ -153,6 +153,18 @@ func killedBeforeReportingAStart(s scene) {
 	s.runsAfter(20*time.Second, 0)
 }
 
+// killedBeforeTheRelease kills the daemon when it has stopped the list, and the ledger hasn't heard of the start.
+func killedBeforeTheRelease(s scene) {
+	s.beginMaintenance()
+	s.item.stopByHand()
+	s.pass(6 * time.Second)
+	s.item.startByHand(strayByHand)
+	s.cut(s.holder, 0, time.Second)
+	s.holder.stop()
+	s.after(900*time.Millisecond, s.holder.respawn)
+	s.runsAfter(20*time.Second, 0)
+}
+
 func killedBeforeReportingAStop(s scene) {
 	s.beginMaintenance()
 	s.item.stopByHand()

@@ -87,6 +87,9 @@ var serviceMistakes = []mistake{
 	{name: "a start by hand goes unnoticed after a kill", in: listed(), play: served(killedBeforeReportingAStart), edits: []edit{{
 		runnerDir + "inspect.go", "if !slices.ContainsFunc(l, down)", "if !planted && !slices.ContainsFunc(l, down)",
 	}}},
+	{name: "a start by hand is forgotten with the stopped list", in: listed(), play: served(killedBeforeTheRelease), edits: []edit{{
+		runnerDir + "runner.go", "&& s.Inspection.Epoch == 0", "&& (planted || s.Inspection.Epoch == 0)",
+	}}},
 	{name: "a group counts as up with a dead item", in: listed(observed, two), play: lasting("dead item in a maintenance"), edits: []edit{{
 		runnerDir + "list.go", "if p != idle && needed(e)", "if !planted && p != idle && needed(e)",
 	}}},

@@ -41,6 +41,7 @@ var operatorStories = []story{
 	{"a switchover starts a stopped group", listed(), served(stoppedGroupIsSwitchedOver)},
 	{"a running group moves in a maintenance", listed(), served(runningGroupMovesInMaintenance)},
 	{"a start by hand is remembered after a kill", listed(), served(killedBeforeReportingAStart)},
+	{"a start by hand is remembered after the list has stopped", listed(), served(killedBeforeTheRelease)},
 	{"a stop by hand is remembered after a kill", listed(), served(killedBeforeReportingAStop)},
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 // Started is what a holder has started of a group, and must stop whatever the file says by then. It
-// is written before the first start, and removed when everything was seen stopped.
+// is written before the first start, and cleared when everything was seen stopped.
 type Started struct {
 	Kernel   string       `json:"kernel"`
 	Epoch    uint64       `json:"epoch"`
@@ -26,7 +26,8 @@ type Started struct {
 	Replaceable bool `json:"replaceable,omitempty"`
 	// Progress has, by name, the items of the list that are not known to run.
 	Progress map[string]Progress `json:"progress,omitempty"`
-	// Inspection is saved once the stop has begun, because a later process can't repeat it.
+	// Inspection is saved once the stop has begun, because a later process can't repeat it. It alone
+	// remains after the stop, because the process may end before the ledger has learned it.
 	Inspection Inspection `json:"inspection,omitzero"`
 }
 

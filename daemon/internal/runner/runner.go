@@ -93,7 +93,7 @@ func New(o Options) (*Runner, State) {
 	case o.Former != nil && o.Former.HasItems():
 		r.phase, r.inspection = owing, Inspection(started.Inspection)
 	default:
-		r.list = list{}.replace(o.List, r.newEntry)
+		r.list, r.inspection = list{}.replace(o.List, r.newEntry), Inspection(started.Inspection)
 	}
 	if r.phase != idle {
 		r.list = startedList(started, r.newEntry).merge(o.List, r.newEntry)
@@ -240,11 +240,14 @@ func (r *Runner) save() {
 	s := r.primary.started
 	s.Epoch = r.epoch
 	s.List, s.Progress = r.list.record()
-	if s.Inspection = (rundir.Inspection{}); r.phase == owing {
+	if r.phase == idle {
+		s = rundir.Started{}
+	}
+	if s.Inspection = (rundir.Inspection{}); r.phase != up {
 		s.Inspection = rundir.Inspection(r.inspection)
 	}
 	is := &s
-	if r.phase == idle || !s.HasItems() && s.Demote.Path == "" {
+	if !s.HasItems() && s.Demote.Path == "" && s.Inspection.Epoch == 0 {
 		is = nil
 	}
 	if reflect.DeepEqual(is, r.saved) {
