@@ -16,9 +16,9 @@ import (
 	"github.com/solevip/solevip/daemon/internal/rundir"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
-	"github.com/solevip/solevip/daemon/internal/sysclock"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -193,7 +193,7 @@ func (g *group) closeDatabase(ctx context.Context, keeper *database.Keeper, why 
 		err = keeper.Demote(ctx, limit, false)
 	}
 	if kept = errors.Is(err, database.ErrKept); kept && why == resting { // the next attempt follows at once
-		sysclock.Sleep(ctx, time.Second)
+		sleep.For(ctx, time.Second)
 	}
 	return kept, err
 }

@@ -4,7 +4,7 @@ package rules
 var daemonArea = area{
 	rows: map[string]row{
 		"daemon": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/...", "database", "fence", "health", "hook", "internal/status/lasterror", "internal/db/proof", "internal/service", "internal/status/substance", "notify", "proc", "vrrp"},
+			may: []string{"api", "arbiter", "claim", "daemon/internal/...", "database", "fence", "health", "hook", "internal/status/lasterror", "internal/db/proof", "internal/service", "internal/status/substance", "notify", "proc", "vrrp", "internal/host/sleep"},
 			why: "it performs actions and decides nothing; adapters are handed to it by cmd, which alone knows the file",
 		},
 		"daemon/internal/alert": {
@@ -20,7 +20,7 @@ var daemonArea = area{
 			why: "it compares keys and values, and never reads the file",
 		},
 		"daemon/internal/conflict": {
-			may: []string{"claim", "daemon/internal/sysclock"},
+			may: []string{"claim", "internal/host/sleep"},
 			why: "it batches probes, and is handed the kernel",
 		},
 		"daemon/internal/feeder": {
@@ -28,7 +28,7 @@ var daemonArea = area{
 			why: "it performs what the watchdog's state machine decides",
 		},
 		"daemon/internal/fencer": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/ledger", "daemon/internal/mailbox", "daemon/internal/snapshot", "daemon/internal/sysclock", "fence"},
+			may: []string{"api", "arbiter", "claim", "daemon/internal/ledger", "daemon/internal/mailbox", "daemon/internal/snapshot", "daemon/internal/sysclock", "fence", "internal/host/sleep"},
 			why: "it works the fence devices, and asks others whether it may",
 		},
 		"daemon/internal/fitness": {
@@ -53,12 +53,12 @@ var daemonArea = area{
 			why: "it orders and batches calls, and is handed the kernel",
 		},
 		"daemon/internal/ledger": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/snapshot", "daemon/internal/sysclock", "internal/text/printable"},
+			may: []string{"api", "arbiter", "claim", "daemon/internal/snapshot", "internal/text/printable", "internal/host/sleep"},
 			why: "it talks to the ledger and remembers its answers, and knows no group",
 		},
 		"daemon/internal/mailbox": {why: leaf},
 		"daemon/internal/operator": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/fencer", "daemon/internal/fitness", "daemon/internal/history", "daemon/internal/ledger", "daemon/internal/mailbox", "daemon/internal/rundir", "daemon/internal/snapshot", "daemon/internal/status", "daemon/internal/sysclock", "database", "fence", "internal/private", "internal/db/proof", "internal/service", "internal/status/verdict"},
+			may: []string{"api", "arbiter", "claim", "daemon/internal/fencer", "daemon/internal/fitness", "daemon/internal/history", "daemon/internal/ledger", "daemon/internal/mailbox", "daemon/internal/rundir", "daemon/internal/snapshot", "daemon/internal/status", "database", "fence", "internal/private", "internal/db/proof", "internal/service", "internal/status/verdict", "internal/host/sleep"},
 			why: "it sees the loop's state only as snapshots",
 		},
 		"daemon/internal/runner": {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/claim"
-	"github.com/solevip/solevip/daemon/internal/sysclock"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // Network has the methods of daemon.Neighbours.
@@ -59,9 +59,7 @@ func (p *Prober) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		select {
-		case <-time.After(batchWindow):
-		case <-ctx.Done():
+		if !sleep.For(ctx, batchWindow) {
 			return
 		}
 		p.mu.Lock()
@@ -82,7 +80,7 @@ func (p *Prober) Listen(ctx context.Context, deliver func(group string, s claim.
 			return
 		}
 		p.log.Warn("can't check whether other hosts have the VIPs; trying again", "error", err)
-		sysclock.Sleep(ctx, retryPause)
+		sleep.For(ctx, retryPause)
 	}
 }
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/ledger"
-	"github.com/solevip/solevip/daemon/internal/sysclock"
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // cancelledFence was called off after its power-off command, which the device may still carry out.
@@ -33,7 +33,7 @@ const releaseWait = time.Minute
 // stays a suspect is left to the next fence.
 func (c cancelledFence) undo(ctx context.Context) {
 	node := c.intent.Suspect.Node
-	for end := time.Now().Add(releaseWait); !c.cleared(c.client.Newest()); sysclock.Sleep(ctx, time.Second) {
+	for end := time.Now().Add(releaseWait); !c.cleared(c.client.Newest()); sleep.For(ctx, time.Second) {
 		if ctx.Err() != nil || time.Now().After(end) || c.fenced(c.client.Newest()) {
 			return
 		}

@@ -11,8 +11,8 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/ledger"
-	"github.com/solevip/solevip/daemon/internal/sysclock"
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -151,13 +151,13 @@ func levelsOff(checks []fence.Health) map[int]bool {
 func (d *Devices) keepsRunning(ctx context.Context, node string) bool {
 	was := d.Client.Newest().Nodes[node]
 	if was.Boot.IsZero() && d.Client.HasLedger() { // this daemon has just begun, and knows nothing yet
-		sysclock.Sleep(ctx, d.TTL)
+		sleep.For(ctx, d.TTL)
 		was = d.Client.Newest().Nodes[node]
 	}
 	if was.Boot.IsZero() || was.Fenced {
 		return false
 	}
-	sysclock.Sleep(ctx, d.TTL)
+	sleep.For(ctx, d.TTL)
 	is := d.Client.Newest().Nodes[node]
 	return is.Boot == was.Boot && (is.Beat > was.Beat+1 || !is.Fenced && d.answers(ctx, node).Certain)
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
-	"github.com/solevip/solevip/daemon/internal/sysclock"
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // probeTime is how long a node has to answer. It fits into the pause between two readings, so it
@@ -46,7 +46,7 @@ func (l lifeProbe) renews(ctx context.Context) bool {
 		case is.Beat > was.Beat+1:
 			return true
 		}
-		sysclock.Sleep(ctx, claim.Beat(l.devices.TTL)/8)
+		sleep.For(ctx, claim.Beat(l.devices.TTL)/8)
 	}
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
-	"github.com/solevip/solevip/daemon/internal/sysclock"
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -48,7 +48,7 @@ func (t orderTrial) verify(ctx context.Context) fence.Result {
 func (t orderTrial) awaitSilence(ctx context.Context, target arbiter.Boot) problem.Problem {
 	self, was := t.devices.Self, t.devices.Client.Newest().Nodes
 	ttl, beat := max(t.devices.TTL, was[target.Node].TTL()), claim.Beat(t.devices.TTL)
-	for end := time.Now().Add(4 * ttl); ctx.Err() == nil && time.Now().Before(end); sysclock.Sleep(ctx, beat/8) {
+	for end := time.Now().Add(4 * ttl); ctx.Err() == nil && time.Now().Before(end); sleep.For(ctx, beat/8) {
 		switch is := t.devices.Client.Newest().Nodes; {
 		case is[target.Node].Boot.Kernel != target.Kernel:
 			return problem.Problem{}

@@ -15,7 +15,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
-	"github.com/solevip/solevip/daemon/internal/sysclock"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/text/printable"
 )
 
@@ -131,7 +131,7 @@ func (c *Client) Conclude(ctx context.Context, command arbiter.Command) {
 			return
 		}
 		c.log.Warn("the fencing result is not recorded in the ledger yet", "command", command.String(), "error", err)
-		sysclock.Sleep(ctx, c.ttl)
+		sleep.For(ctx, c.ttl)
 	}
 }
 

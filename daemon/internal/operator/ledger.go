@@ -16,7 +16,7 @@ import (
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
-	"github.com/solevip/solevip/daemon/internal/sysclock"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // Ledger serves the requests about the ledger itself: backups, moves, voters and cleaning.
@@ -120,7 +120,7 @@ func (q *Ledger) Unseal(ctx context.Context, req api.SealRequest) error {
 // a group.
 func (q *Ledger) stillHere(ctx context.Context) (arbiter.Record, error) {
 	var before arbiter.Record
-	for until := time.Now().Add(2 * q.TTL); ; sysclock.Sleep(ctx, claim.Beat(q.TTL)/2) {
+	for until := time.Now().Add(2 * q.TTL); ; sleep.For(ctx, claim.Beat(q.TTL)/2) {
 		r, err := q.Client.Read(ctx)
 		switch {
 		case err != nil:

@@ -3,18 +3,9 @@
 package sysclock
 
 import (
-	"context"
 	"math"
 	"time"
 )
 
 // Never is the time of a timer that is not set.
 const Never = time.Duration(math.MaxInt64)
-
-// Sleep waits for d, or until ctx ends. It uses Go's timers, so no lease may depend on it.
-func Sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-}

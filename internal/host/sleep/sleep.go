@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// For waits for d. It reports false if ctx ends first.
+// For waits for d. It reports false if ctx ends first. It uses Go's timers, so no lease may depend on it.
 func For(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
