@@ -102,8 +102,11 @@ func (p *detachPlan) run(c *cobra.Command, dry, yes bool) error {
 	for n, text := range p.texts() {
 		fmt.Fprintf(out, "%3d. %s\n", n+1, text)
 	}
-	if dry || !yes && !agreed(c.Context(), c.InOrStdin(), out) {
-		return context.Cause(c.Context())
+	if dry {
+		return nil
+	}
+	if ok, err := agreed(c, yes); !ok {
+		return err
 	}
 	for n, s := range p.steps {
 		ctx, cancel := context.WithTimeoutCause(c.Context(), detachStepTime, fmt.Errorf("not done within %v", detachStepTime))

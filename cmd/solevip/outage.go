@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/netip"
@@ -77,14 +78,24 @@ func (f *client) attended(c *cobra.Command) bool {
 // confirmOutage warns of groups that go down. At a terminal it asks as well; a script goes on.
 func (f *client) confirmOutage(c *cobra.Command, down []outage.Move, yes bool) error {
 	warnOfOutage(c.ErrOrStderr(), down)
-	if len(down) == 0 || yes || !f.attended(c) {
-		return nil
+	if ok, err := agreed(c, yes || len(down) == 0 || !f.attended(c)); ok || err != nil {
+		return err
 	}
-	answer, _ := cli.Ask(c, "Go on? [y/N]") // no answer is a no
-	if slices.Contains([]string{"y", "yes"}, strings.ToLower(answer)) {
-		return nil
+	return hint.With(errors.New("nothing was changed"), "see solevip status; to continue without the question, add --yes")
+}
+
+// agreed asks the operator, unless yes is set. The end of the input is an error, so that a script
+// doesn't take it for success.
+func agreed(c *cobra.Command, yes bool) (bool, error) {
+	if yes {
+		return true, nil
 	}
-	return hint.With(fmt.Errorf("nothing was changed"), "see solevip status; to continue without the question, add --yes")
+	answer, err := cli.Ask(c, "Go on? [y/N]")
+	if errors.Is(err, io.EOF) {
+		fmt.Fprintln(c.ErrOrStderr())
+		err = hint.With(errors.New("nothing was changed, because the question got no answer"), "to continue without the question, add --yes")
+	}
+	return slices.Contains([]string{"y", "yes"}, strings.ToLower(answer)), err
 }
 
 // warnOfOutage writes a line for each reason why groups go down.
