@@ -322,12 +322,11 @@ func (s *stepper) tendDatabase(now time.Duration, g *group) {
 	}
 	cl := s.cluster(now)
 	is := g.snapshot(cl)
-	known := status.DatabaseCase(cl, is)
-	g.db.proof.Note(now, known)
+	g.db.proof.Note(now, status.DatabaseCase(cl, is))
 	if g.keeper == nil {
 		return
 	}
-	if in := cl.Record.Groups[is.LedgerName]; in.Data.Partner != "" || in.Holder.IsZero() || known.AwayOnPurpose() {
+	if in := cl.Record.Groups[is.LedgerName]; in.Data.Partner != "" || in.Holder.IsZero() || g.db.proof.Away() {
 		g.db.aloneSince = never - proof.PairingTime
 	} else {
 		g.db.aloneSince = min(g.db.aloneSince, now)

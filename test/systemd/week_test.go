@@ -66,6 +66,7 @@ func playWeek(t *testing.T, l layout, e engine) {
 		{"reboot of the switch", w.rebootSwitch},
 		{"reboot of each node", w.rebootEach},
 		{"a boot skips the server", w.withDatabase(w.rebootWithSkippedStart)},
+		{"a server starts slowly", w.withDatabase(w.rebootWithSlowStart)},
 		{"maintenance", w.withDatabase(w.maintain)},
 		{"load a dump", w.withDatabase(w.loadDump)},
 		{"a second data directory", w.withDatabase(w.secondDataDirectory)},
@@ -248,6 +249,25 @@ func (w *week) rebootWithSkippedStart() {
 		w.t.Errorf("the skipped start was taken for a failed recovery:\n%s", log)
 	}
 	w.run(standby, "rm /run/skipped "+dropIn+"; systemctl daemon-reload")
+}
+
+// slowStartUnit holds a starting server up for 45 s, as a large buffer pool or a recovery may. It
+// stops PostgreSQL's startup process, or another server once it has its first threads.
+const slowStartUnit = `[Service]
+ExecStart=/bin/sh -ec 'until pid=$(pgrep -f "^postgres: .*startup" || ls /proc/$(systemctl show -P MainPID %s)/task 2>&- | sed -n 3p | grep .); \
+	do sleep 0.01; done; kill -STOP $$pid; sleep 45; kill -CONT $$pid; touch /run/slowed'
+[Install]
+WantedBy=basic.target`
+
+// rebootWithSlowStart reboots the standby, whose server then answers late. That must page nobody.
+func (w *week) rebootWithSlowStart() {
+	standby := w.settled().backup
+	w.run(standby, "cat >/etc/systemd/system/slow.service <<'END'\n"+fmt.Sprintf(slowStartUnit, w.engine.unit)+"\nEND\nsystemctl enable slow")
+	w.nothingMoves(func() {
+		w.reboot(standby)
+		w.await("the slow start has ended", func() error { return w.onAll([]string{standby}, "test -e /run/slowed") })
+	})
+	w.run(standby, "systemctl disable slow; rm /etc/systemd/system/slow.service")
 }
 
 // maintain restarts the standby's daemon and reboots the primary while failovers are suspended.

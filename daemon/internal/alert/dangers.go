@@ -107,7 +107,7 @@ func findDangers(cl *snapshot.Cluster, groups iter.Seq[*snapshot.Group]) dangers
 // boot, in a move, or after an operator's stop.
 const restartTime = 10 * time.Second
 
-// slowStartTime is added while the server's process runs, and two other members form the pair.
+// slowStartTime is added while the server's process runs, and no client or commit waits for it.
 const slowStartTime = 50 * time.Second
 
 // busyTime is how long a running primary may miss checks without a warning.
@@ -150,8 +150,8 @@ func databaseDangers(cl *snapshot.Cluster, g *snapshot.Group, r database.Report,
 			warnings = append(warnings, p.String())
 		}
 	}
-	spare := in.Data.Partner != "" && in.Data.Partner != cl.Self && in.Data.Writer != cl.Self
-	mayBeStarting := spare && r.Process == database.ProcessRuns && cl.Now-slowStartTime < g.Server.DownAt
+	needed := in.Data.Partner == cl.Self || in.Data.Writer == cl.Self
+	mayBeStarting := !needed && r.Process == database.ProcessRuns && cl.Now-slowStartTime < g.Server.DownAt
 	switch {
 	case r.At == 0 || !in.Data.Known(): // db init may restart the server
 	case !r.Up && cl.Now >= g.Server.DownAt && !mayBeStarting:

@@ -175,7 +175,7 @@ func TestAFurtherReplicaRisksNoWrite(t *testing.T) {
 	}
 }
 
-func TestAThirdMemberMayStartSlowly(t *testing.T) {
+func TestAReplicaMayStartSlowly(t *testing.T) {
 	starts := database.State{Process: database.ProcessRuns}
 	for name, row := range map[string]struct {
 		standby string
@@ -183,11 +183,13 @@ func TestAThirdMemberMayStartSlowly(t *testing.T) {
 		after   time.Duration
 		down    bool
 	}{
-		"it starts":             {"db3", starts, time.Minute - 1, false},
-		"it hangs":              {"db3", starts, time.Minute, true},
-		"it has no process":     {"db3", database.State{}, restartTime, true},
-		"it is the standby":     {"db1", starts, restartTime, true},
-		"needed as the standby": {"", starts, restartTime, true},
+		"it starts":            {"db3", starts, time.Minute - 1, false},
+		"it hangs":             {"db3", starts, time.Minute, true},
+		"it has no process":    {"db3", database.State{}, restartTime, true},
+		"it is the standby":    {"db1", starts, restartTime, true},
+		"it starts in a pair":  {"", starts, time.Minute - 1, false},
+		"it hangs in a pair":   {"", starts, time.Minute, true},
+		"it is gone in a pair": {"", database.State{}, restartTime, true},
 	} {
 		snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2"), Data: arbiter.Data{Writer: "db2", Epoch: 1, Partner: row.standby}})
 		g, is, r := snap.Group("db"), dangers{}, database.Report{At: 1, State: row.state}

@@ -39,6 +39,8 @@ const (
 	stallTime = 15 * time.Second
 	// PairingTime covers a replica's start, its first contact with the writer, and the pairing.
 	PairingTime = 20 * time.Second
+	// startTime covers the start of a large server after a planned stop.
+	startTime = time.Minute
 )
 
 func (c Case) group() arbiter.Group { return c.Record.Groups[c.Group] }
@@ -49,11 +51,10 @@ func (c Case) gone(node string) bool {
 	return !known || n.Fenced || !c.Alive(node)
 }
 
-// AwayOnPurpose reports whether every replica is stopped or being rebuilt, so that a primary without
-// a standby is no surprise.
-func (c Case) AwayOnPurpose() bool {
+// everyCandidate reports whether a condition holds for all members that could be the standby.
+func (c Case) everyCandidate(holds func(Side) bool) bool {
 	return len(c.Members) > 1 && !slices.ContainsFunc(c.Members, func(node string) bool {
-		return node != c.group().Data.Writer && !slices.Contains(c.Async, node) && !c.Side(node).Leaves() && !c.Side(node).rebuilding()
+		return node != c.group().Data.Writer && !slices.Contains(c.Async, node) && !holds(c.Side(node))
 	})
 }
 

@@ -13,8 +13,9 @@ type Watch struct {
 	epoch             uint64
 	stalled, unproved lasting
 	opening           lasting
-	proved            bool // a partner was proved in this epoch
-	away              bool // see [Case.AwayOnPurpose]
+	proved            bool          // a partner was proved in this epoch
+	stopped, starting bool          // see [Watch.Away]
+	startBy           time.Duration // when a replica that was stopped should answer again
 	replicas          map[string]replica
 }
 
@@ -51,14 +52,20 @@ func (w *Watch) Note(now time.Duration, c Case) {
 	w.noteReplicas(now, c)
 	partner, _ := c.successor()
 	w.stalled.note(now, !c.down().IsZero())
-	away := c.AwayOnPurpose()
-	if w.away && !away { // the standby gets the usual time to catch up
+	stopped := c.everyCandidate(func(s Side) bool { return s.Leaves() || s.rebuilding() })
+	if stopped {
+		w.startBy = now + startTime
+	} else if w.Away() { // the standby gets the usual time to catch up
 		w.unproved = lasting{}
 	}
-	w.away = away
+	w.stopped, w.starting = stopped, !stopped && w.Away() && now < w.startBy && c.everyCandidate(func(s Side) bool { return !s.Up })
 	w.unproved.note(now, partner == "")
 	w.proved = w.proved || partner != ""
 }
+
+// Away reports whether every replica is stopped, being rebuilt, or starting after that, so that a
+// primary without a standby is no surprise.
+func (w Watch) Away() bool { return w.stopped || w.starting }
 
 // LongUnproved reports whether the holder has had no proved partner for [PairingTime].
 func (w Watch) LongUnproved(now time.Duration) bool {
@@ -88,7 +95,7 @@ func (w Watch) Successor(now time.Duration, c Case) (node string, why problem.Pr
 	if next := c.Side(c.group().Data.Writer).Nominee; next != "" && node == "" && !w.LongUnproved(now) {
 		return "", c.ofGroup(problem.Problem{Code: problem.DatabaseSettling, Node: next, What: next + " is becoming the synchronous standby"})
 	}
-	if w.proved && cause.Code == problem.ServerDown && c.Side(cause.Node).Reports { // no move or start explains it
+	if w.proved && !w.starting && cause.Code == problem.ServerDown && c.Side(cause.Node).Reports { // no move or start explains it
 		cause.patience = 0
 	}
 	return node, c.ofGroup(w.unproved.shown(now, cause))

@@ -111,3 +111,39 @@ func TestAStallOutlastsOnlyAShortSilence(t *testing.T) {
 		}
 	}
 }
+
+func TestAStoppedStandbyMayStartSlowly(t *testing.T) {
+	for name, row := range map[string]struct {
+		stopped, answers bool
+		after            time.Duration
+		away             bool
+	}{
+		"it is starting":       {stopped: true, after: startTime - 1, away: true},
+		"it never starts":      {stopped: true, after: startTime},
+		"it answers":           {stopped: true, answers: true, after: time.Second},
+		"it was never stopped": {after: time.Second},
+	} {
+		s, w := serving(), Watch{}
+		running := s.Partner
+		w.Note(0, s.seen())
+		s.alone()
+		s.crash(&s.Partner)
+		s.Partner.Stopped = row.stopped
+		w.Note(time.Second, s.seen())
+		w.Note(time.Hour, s.seen())
+		if s.Partner.Stopped = false; row.answers {
+			s.Partner = running
+		}
+		now := time.Hour + row.after
+		w.Note(now, s.seen())
+		if w.Away() != row.away {
+			t.Errorf("%s: away is %t", name, w.Away())
+		}
+		if _, why := w.Successor(now, s.seen()); row.away && why.Code != problem.DatabaseSettling || !row.stopped && why.Code != problem.ServerDown {
+			t.Errorf("%s: the cause is %+v", name, why)
+		}
+		if w.LongUnproved(now+PairingTime-1) == row.stopped {
+			t.Errorf("%s: the time for the pairing begins anew only after a planned stop", name)
+		}
+	}
+}
