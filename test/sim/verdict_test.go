@@ -47,7 +47,7 @@ func TestVerdicts(t *testing.T) {
 // TestRareVerdicts replays histories that few seeds bring about.
 func TestRareVerdicts(t *testing.T) {
 	rare := map[string][]uint64{
-		"services":              {127, 226, 647, 1038, 1526, 1538},
+		"services":              {127, 226, 647, 1038, 1526, 1538, 80010082},
 		"databases under lease": {8100142, 8100207, 8100395},
 	}
 	for _, k := range observedKinds {
@@ -102,7 +102,12 @@ func (w *World) judgeVerdicts() {
 		}
 	case len(verdicts) > 0 && w.servedOn(group) != nil && w.rulesOutTakeOver(group, verdicts[0]):
 		w.audit.NoFailover++
-		if w.survivesCrash(group) && !onlyFailedToStart(w.openOn(group), verdicts[0], group, said) {
+		holder := w.servedOn(group)
+		doubted := func(node string) bool {
+			return node != holder.name && onlyFailedToStart(node, verdicts[0], group, said)
+		}
+		// A member whose start fails again has fenced the holder by then, which lets any other follow.
+		if w.survivesCrash(group) && !doubted(w.openOn(group).name) && !doubted(w.ledger.record.Groups[group].Previous) {
 			w.fail("verdict", "a status said %q, and %v took over", verdicts[0].Text(group, "is"), w.upOn(group))
 		}
 	}
@@ -120,11 +125,11 @@ func (w *World) rulesOutTakeOver(group string, v api.Verdict) bool {
 
 // onlyFailedToStart reports whether a verdict's cause is about another member, and a failed start was
 // held against this one.
-func onlyFailedToStart(n *Node, v api.Verdict, group string, said []api.Status) bool {
+func onlyFailedToStart(node string, v api.Verdict, group string, said []api.Status) bool {
 	failed := func(p api.Problem) bool {
-		return p.Code == problem.PromoteFailed && p.Node == n.name && plain(p.Group) == group
+		return p.Code == problem.PromoteFailed && p.Node == node && plain(p.Group) == group
 	}
-	return v.Cause.Node != "" && v.Cause.Node != n.name && slices.ContainsFunc(said[0].Problems, failed)
+	return v.Cause.Node != "" && v.Cause.Node != node && slices.ContainsFunc(said[0].Problems, failed)
 }
 
 // judgeNow compares the verdicts on a group with the world, and with each other.
