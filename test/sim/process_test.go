@@ -381,6 +381,9 @@ func (d *diary) Handle(_ context.Context, r slog.Record) error {
 	if r.Message == "replacing the synchronous standby" {
 		d.p.tell("log", func() { d.p.n.w.data[0].on(d.p.n).beginsReplacement(d.p) })
 	}
+	if r.Message == "could not replace the synchronous standby" {
+		d.p.tell("log", func() { d.p.n.w.data[0].on(d.p.n).replacing.failed = true })
+	}
 	d.p.n.w.log("%s:   %s%s", d.p.n.name, text, d.with)
 	return nil
 }

@@ -26,9 +26,10 @@ type rivalry struct {
 
 // replacing is a replacement that a primary has begun.
 type replacing struct {
-	by    *Process // nil once it has ended
-	from  string
-	since time.Duration // commits have waited no longer than from this instant
+	by     *Process // nil once it has ended
+	from   string
+	since  time.Duration // commits have waited no longer than from this instant
+	failed bool          // the step that drops the standby from the ledger has failed
 }
 
 // rivals returns the members that may acknowledge beside the nominee or standby.
@@ -122,7 +123,7 @@ func (s *Server) observeStall() {
 }
 
 func (s *Server) beginsReplacement(by *Process) {
-	s.replacing = replacing{by, s.data.record.Data.Partner, s.n.w.now}
+	s.replacing = replacing{by: by, from: s.data.record.Data.Partner, since: s.n.w.now}
 	if s.n.w.now <= s.stallSeen+stallMemory {
 		s.replacing.since = s.stallBegan
 	}
@@ -140,12 +141,15 @@ func (d *Data) noteReplacement(c arbiter.Command) {
 }
 
 // judgeUnpair is the invariant that a replacement leaves no commit with one copy before alone_after.
-// There is nobody to wait for once an operator has stopped the nominee or detached the database.
+// There is nobody to wait for once an operator has stopped the nominee or detached the database, or
+// has stopped a standby that kept its role because the replacement failed to begin.
 func (s *Server) judgeUnpair(by *Process) {
 	const inexact = 200 * time.Millisecond // clocks drift, and the daemon polls
 	w, r := s.n.w, s.replacing
 	s.replacing.by = nil
-	stopped := func(o *Server) bool { return o != s && o.n.name != r.from && o.stoppedAt > r.since-stopHeard }
+	stopped := func(o *Server) bool {
+		return o != s && (o.n.name != r.from || r.failed) && o.stoppedAt > r.since-stopHeard
+	}
 	if r.by != by || !s.waits || s.data.record.Data.IsDetached() || slices.ContainsFunc(s.data.servers, stopped) {
 		return
 	}

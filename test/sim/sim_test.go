@@ -229,7 +229,7 @@ func TestRareHistories(t *testing.T) {
 		"databases and blunders":         {7101995, 78011363, 78011915},
 		"databases":                      {77011783},
 		"virtual databases":              {77010255, 79010588, 79011831},
-		"databases under lease":          {7100155, 78010425},
+		"databases under lease":          {7100155, 78010425, 80011184},
 		"services and databases":         {79011411, 79011572, 79011633},
 		"services under fence":           {61030199},
 		"services under lease":           {8100327},
