@@ -156,9 +156,21 @@ func (a *Audit) shot(p *Process, s fence.Shot, victim *Node) {
 		a.w.fail("G3", "%v shoots %v; the suspect of %s is %v", by, s.Boot, s.Group, g.Suspect)
 	}
 	settled := s.Group != "" || a.w.now > it.ended+a.w.plan.longest()
-	if now := victim.bootID(); settled && victim.running && now.String() != s.Boot && !victim.runs(it.target) && a.leaseLeft(now) > 0 {
+	if now := victim.bootID(); settled && victim.running && now.String() != s.Boot && !victim.runs(it.target) &&
+		a.leaseLeft(now) > 0 && !a.waitsOnlyFor(now, by) {
 		a.w.fail("G3", "%v means to shoot %v, and shoots %v, which holds a group", by, s.Boot, now)
 	}
+}
+
+// waitsOnlyFor is G3's exception for virtual machines that have rebooted together: the holder can't
+// start any of its groups before it has fenced a former boot of the other node.
+func (a *Audit) waitsOnlyFor(holder, other arbiter.Boot) bool {
+	for _, g := range a.w.ledger.reads().Groups {
+		if g.Holder == holder && (g.Suspect.Node != other.Node || g.Suspect.Kernel == other.Kernel) {
+			return false
+		}
+	}
+	return true
 }
 
 // revived is that power is given back to the boot that was proved off, by who did that, and has its

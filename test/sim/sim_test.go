@@ -237,7 +237,7 @@ func TestRareHistories(t *testing.T) {
 		"failsafe under fence":           {7101270, 8100144},
 		"databases and standby-detached": {7101813, 78010590},
 		"a rollout of lease":             {78011938, 79010423},
-		"a rollout of standby-detached":  {7100647, 7101703},
+		"a rollout of standby-detached":  {7100647, 7101703, 80010422},
 	}
 	for _, k := range kinds {
 		for _, seed := range mixed[k.name] {
