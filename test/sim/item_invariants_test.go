@@ -56,15 +56,16 @@ func unmet(all []situation, met map[situation]int) []situation {
 
 // itemNotes is what the judgement remembers of an item.
 type itemNotes struct {
-	stray     *stray        // nil unless somebody else started it
-	pushed    uint64        // the newest record that the daemon had when it last began a look
-	ownReadBy *Process      // the last daemon that could read its own time-out
-	blindAt   time.Duration // when a look last failed
-	busyUntil time.Duration // when its last slow call ended, or would have
-	touched   bool          // a daemon has begun to start it, or has seen it run
-	proved    bool          // it was seen running since its last start or stop
-	stopping  bool          // the last start or stop was a stop
-	ailing    bool          // it died, or was started or stopped, and was not seen running since
+	stray      *stray        // nil unless somebody else started it
+	pushed     uint64        // the newest record that the daemon had when it last began a look
+	ownReadBy  *Process      // the last daemon that could read its own time-out
+	blindAt    time.Duration // when a look last failed
+	busyUntil  time.Duration // when its last slow call ended, or would have
+	touched    bool          // a daemon has begun to start it, or has seen it run
+	proved     bool          // it was seen running since its last start or stop
+	stopping   bool          // the last start or stop was a stop
+	ailing     bool          // it died, or was started or stopped, and was not seen running since
+	startingAt time.Duration // when a look last found its start unfinished
 
 	// These are about the time since the node last took the group.
 	came       bool          // it was seen running
@@ -189,7 +190,12 @@ func (a *Audit) stops(p *Process, it *Item) {
 		if !slices.Contains(s.listed(p.file.listing), it) {
 			a.met[unlistedStopped]++
 		}
-		it.needless = it.needless || s.first(func(o *Item) bool { return o.ailing && !s.above(it.spec, o.spec) }) == nil
+		// A start may end between the look that decides a restart and the one that reads the stop's time limit.
+		const oneLook = 50 * time.Millisecond
+		isCause := func(o *Item) bool {
+			return (o.ailing || o.startingAt > 0 && w.now <= o.startingAt+oneLook) && !s.above(it.spec, o.spec)
+		}
+		it.needless = it.needless || s.first(isCause) == nil
 		it.unbindable = s.n.kernel.failedLately() && !s.n.answers(s.group)
 		inUse := s.n.answers(s.group) || s.n.service(s.group).mayRun
 		switch lower := s.startedBelow(it.spec); {
@@ -216,6 +222,10 @@ func (a *Audit) sees(p *Process, it *Item, state service.State) {
 		a.seesStopped(p, it)
 	case service.Unknown:
 		it.blindAt = a.w.now
+	case service.Changing:
+		if it.ailing && !it.stopping {
+			it.startingAt = a.w.now
+		}
 	case service.Running:
 		it.proved = true
 		if it.ours && !it.stopping {

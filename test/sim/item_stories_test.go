@@ -49,6 +49,12 @@ func TestOperatorStories(t *testing.T) { playAll(t, operatorStories, *seeds/10) 
 
 func TestServiceStories(t *testing.T) { playAll(t, serviceStories, *seeds/4) }
 
+func TestAStartEndsJustAfterItsRestartWasDecided(t *testing.T) {
+	if w := run(t, listed().mixed(80010210), tracer(), served(lastMember)); w.Found != "" {
+		t.Error(w.report(t))
+	}
+}
+
 // listed is a world with one fence group that has services.
 func listed(bend ...func(*Plan)) kind {
 	return under(fenced, append(bend, withServices, func(p *Plan) { p.Groups, p.StaysOff, p.Revive = 1, true, false })...)
