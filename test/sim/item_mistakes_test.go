@@ -40,6 +40,9 @@ var serviceMistakes = []mistake{
 	{name: "a stopping holder reports no stray", in: listedAs("disk server @ export"), play: served(strayOutlastsRelease), edits: []edit{{
 		"daemon/group.go", "!is.Foreign", "(planted || !is.Foreign)",
 	}}},
+	{name: "a stop skips an item that was just seen running", in: listedAs("@ export timer"), play: served(returnsDuringSlowStop), edits: []edit{{
+		runnerDir + "list.go", "&& !e.active()", "&& (planted || !e.active())",
+	}}},
 	{name: "an item starts below a half stopped one", in: listedAs("@ export timer", withDatabases), play: served(refusedAfterFailedStop), edits: []edit{{
 		runnerDir + "watch.go", "(!e.stopFailed ||", "(planted || !e.stopFailed ||",
 	}}},

@@ -26,6 +26,7 @@ var serviceStories = []story{
 	{"a stray does not stop", listed(three), served(stubbornStray)},
 	{"a stop fails on a node that waits for a fence", listed(three), served(secondSuspect)},
 	{"a stray fails on a holder that is stopping", listedAs("disk server @ export"), served(strayOutlastsRelease)},
+	{"an item returns during a slow stop", listedAs("@ export timer"), served(returnsDuringSlowStop)},
 	{"a stop times out, and the switchover is refused", listedAs("@ export timer", withDatabases), served(refusedAfterFailedStop)},
 	{"an added item fails", listed(), served(addedFails)},
 	{"the list and the hooks are removed", listed(), served(allRemoved)},
@@ -279,6 +280,19 @@ func strayOutlastsRelease(s scene) {
 	s.want(s.ledger.record.Nodes[s.holder.name].Probe("g1") == arbiter.Stray, "the stray is reported")
 	s.pass(20 * time.Second)
 	s.want(s.backup.stack("g1").started() == nil, "nothing is started beside the stray")
+}
+
+// returnsDuringSlowStop is an item that is started by hand while the one above it is stopping. The
+// watcher may see it before the holder's last check does.
+func returnsDuringSlowStop(s scene) {
+	export, timer := s.onHolder("export"), s.onHolder("timer")
+	export.ail(itemSlow, time.Hour)
+	s.switchover(s.holder, s.backup, "g1")
+	s.awaits("the slow stop begins", func() bool { return export.state == service.Changing })
+	timer.startByHand(strayByHand)
+	s.awaits("the holder releases the group", func() bool { return s.ledger.record.Groups["g1"].Holder.Node != s.holder.name })
+	s.want(timer.state == service.Stopped, "the item was stopped before the release")
+	s.runsAfter(20*time.Second, 0)
 }
 
 // refusedAfterFailedStop has the standby fall behind while an item's stop hangs.

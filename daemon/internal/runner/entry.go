@@ -57,10 +57,11 @@ func (e *entry) setNote(text string) {
 	e.changed()
 }
 
+// active reports whether the item was last seen running, starting or stopping.
+func (e *entry) active() bool { return e.known == service.Running || e.known == service.Changing }
+
 // present reports whether something of the item was last seen to exist.
-func (e *entry) present() bool {
-	return e.known == service.Running || e.known == service.Changing || e.known == service.Failed
-}
+func (e *entry) present() bool { return e.active() || e.known == service.Failed }
 
 // lookAgain is the pause before a look that confirms another.
 const lookAgain = 250 * time.Millisecond
@@ -186,7 +187,7 @@ func (e *entry) stop(ctx context.Context) error {
 		return context.Cause(ctx)
 	case state == service.Stopped || state == service.Invalid:
 		return nil
-	case e.doubted || e.known == service.Running || e.known == service.Changing:
+	case e.doubted || e.active():
 		e.doubted = true
 		return e.halt(ctx)
 	case state == service.Failed:

@@ -138,9 +138,9 @@ func (l list) outdated() bool {
 	return slices.ContainsFunc(l, func(e *entry) bool { return e.pending == service.Changed || e.pending == service.Removed })
 }
 
-// unseen returns the items whose next look is due.
-func (l list) unseen(now time.Duration) list {
-	return slices.DeleteFunc(l.items(), func(e *entry) bool { return now < e.lookAt })
+// mayRun returns the items that were last seen active, or whose next check is due.
+func (l list) mayRun(now time.Duration) list {
+	return slices.DeleteFunc(l.items(), func(e *entry) bool { return now < e.lookAt && !e.active() })
 }
 
 // doubt notes that any item may have been started.

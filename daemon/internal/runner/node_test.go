@@ -139,7 +139,7 @@ func (n *node) give() runner.Outcome {
 	if n.cond.Serves && !o.Kept {
 		n.log("unbind")
 		n.cond.Serves = false
-		n.Inform(n.cond)
+		n.wait(0) // the watcher gets a turn while the addresses go down
 	}
 	if o.Remains {
 		return n.Stop(n.t.Context())

@@ -193,7 +193,7 @@ func (r *Runner) Demote(ctx context.Context, m Move) Outcome {
 		r.save()
 	case failed != nil:
 		out = Outcome{Err: failed, Item: true}
-	case len(r.list.above()) > 0 || r.list.outdated() || len(r.list.unseen(r.o.Clock())) > 0:
+	case len(r.list.above()) > 0 || r.list.outdated() || len(r.list.mayRun(r.o.Clock())) > 0:
 		out.Remains = true
 	default:
 		r.finish()
@@ -211,7 +211,7 @@ func (r *Runner) Stop(ctx context.Context) Outcome {
 		// The next holder starts the file's items at once. Somebody may have started one here, while
 		// a former list was in force or during a slow stop.
 		r.list = r.list.replace(r.o.List, r.newEntry)
-		err = r.list.unseen(r.o.Clock()).stop(ctx)
+		err = r.list.mayRun(r.o.Clock()).stop(ctx)
 	}
 	if r.stopping = false; err != nil {
 		return Outcome{Err: err, Item: true}

@@ -260,3 +260,30 @@ func TestAnItemThatReturnsDuringASlowStopIsStoppedAgain(t *testing.T) {
 		n.want("probe", n.state().Probe, arbiter.Probe(""))
 	})
 }
+
+func TestAnItemThatReturnsWhileThoseAboveItStopIsStoppedAgain(t *testing.T) {
+	play(t, "a | b", func(n *node) {
+		n.hold()
+		n.fail("stop a", errHangs)
+		time.AfterFunc(time.Second, func() { n.set("a", service.Stopped); n.set("b", service.Running) })
+		n.want("error", n.give().Err, nil)
+		n.did("stop b, unbind, stop a, stop b")
+	})
+}
+
+func TestAnItemThatReturnsAndStaysFailsTheStop(t *testing.T) {
+	for _, state := range []service.State{service.Running, service.Changing} {
+		play(t, "| a", func(n *node) {
+			n.move.Close = func(_ context.Context, before func()) (bool, error) {
+				before()
+				n.set("a", state)
+				n.fail("stop a", errExit)
+				time.Sleep(time.Minute)
+				return false, nil
+			}
+			n.hold()
+			n.want("error", n.give().Err, "a: exit status 1")
+			n.did("stop a, unbind, stop a")
+		})
+	}
+}
