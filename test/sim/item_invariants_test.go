@@ -196,7 +196,9 @@ func (a *Audit) stops(p *Process, it *Item) {
 			return (o.ailing || o.startingAt > 0 && w.now <= o.startingAt+oneLook) && !s.above(it.spec, o.spec)
 		}
 		it.needless = it.needless || s.first(isCause) == nil
-		it.unbindable = s.n.kernel.failedLately() && !s.n.answers(s.group)
+		// A demotion that has begun for that cause is finished, even if the kernel recovers meanwhile.
+		began := func(o *Item) bool { return o.unbindable && o.stopping && s.above(it.spec, o.spec) }
+		it.unbindable = s.n.kernel.failedLately() && !s.n.answers(s.group) || s.first(began) != nil
 		inUse := s.n.answers(s.group) || s.n.service(s.group).mayRun
 		switch lower := s.startedBelow(it.spec); {
 		case lower != nil:

@@ -225,7 +225,7 @@ func TestRareHistories(t *testing.T) {
 	mixed := map[string][]uint64{
 		"changes under fence":            {79010484},
 		"edited services under fence":    {768},
-		"edited services under lease":    {592},
+		"edited services under lease":    {592, 81010276},
 		"databases and blunders":         {7101995, 78011363, 78011915},
 		"databases":                      {77011783},
 		"virtual databases":              {77010255, 79010588, 79011831},
