@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -19,7 +20,8 @@ func imports(f source) []string {
 		p, _ := strconv.Unquote(i.Path.Value)
 		own, isOwn := strings.CutPrefix(p, module+"/")
 		switch {
-		case isOwn && known && !f.test && !row.knows(own) && !checksPrerequisites(f.dir, own):
+		case isOwn && known && !f.test && !row.knows(own) && !checksPrerequisites(f.dir, own) &&
+			!marksPoints(f.dir, own):
 			out = append(out, f.says(i.Pos(), "%s may not import %s: %s", f.dir, own, row.why))
 		case (p == "text/template" || p == "html/template") && !f.test && !strings.HasPrefix(f.dir, "test/"):
 			out = append(out, f.says(i.Pos(), "%s may not import %s: the linker would keep every unused method, which takes megabytes", f.dir, p))
@@ -38,6 +40,14 @@ const everyPart = "internal/problem"
 // checksPrerequisites allows any package below test to check what its tests need.
 func checksPrerequisites(dir, own string) bool {
 	return strings.HasPrefix(dir, "test/") && (own == "test/need" || own == "test/rights" || own == "test/tier")
+}
+
+// failpoints may be imported wherever a database procedure has effects.
+const failpoints = "internal/db/failpoint"
+
+func marksPoints(dir, own string) bool {
+	return own == failpoints && !slices.Contains(pure, dir) &&
+		(strings.HasPrefix(dir+"/", "database/") || strings.HasPrefix(dir, "cmd/solevip"))
 }
 
 func (r row) knows(own string) bool {

@@ -52,6 +52,7 @@ var databaseArea = area{
 		"internal/db/dbstate":                     {may: []string{"internal/db/lag", "internal/private"}, why: "it has only values"},
 		"internal/db/syncset":                     {may: []string{"internal/db/dbstate"}, why: "it is pure: whether the right standby acknowledged"},
 		"internal/db/locate":                      {may: []string{"database", "database/local", "internal/host/systemctl", "proc"}, why: "it finds a server without a login, for the drivers and the wiring"},
+		"internal/db/failpoint":                   {why: leaf},
 		"internal/db/dbkind":                      {why: "config reads it, and must link no driver"},
 	},
 	modules: []foreign{
