@@ -9,6 +9,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // swapTime is how long clients wait for the previous primary to become the standby.
@@ -35,6 +36,7 @@ func (k *Keeper) Promote(ctx context.Context, epoch uint64) error {
 	if err := k.makeWritable(ctx, epoch); err != nil {
 		return k.keepQuote(err)
 	}
+	failpoint.Reach("keeper.promote.writable")
 	k.send(control.Promoted{Epoch: epoch})
 	return nil
 }
@@ -52,6 +54,7 @@ func (k *Keeper) makeWritable(ctx context.Context, epoch uint64) error {
 	if err != nil {
 		return fmt.Errorf("the database is not ready for promotion: %w", err)
 	}
+	failpoint.Reach("keeper.promote.log-applied")
 	before := k.view()
 	needed, err := before.PromotionNeedsDiskTest()
 	if needed {
@@ -68,6 +71,7 @@ func (k *Keeper) makeWritable(ctx context.Context, epoch uint64) error {
 	if err := k.o.Agree(ctx, open); err != nil {
 		return fmt.Errorf("the ledger did not confirm the promotion: %w", err)
 	}
+	failpoint.Reach("keeper.promote.recorded")
 	k.record(control.PromotionRecorded{})
 	switch g := before.Standing(); {
 	case before.MayRestoreStandby(g) && k.view().MayRestoreStandby(g):
@@ -125,6 +129,7 @@ func (k *Keeper) reject(s State, why string) error {
 // acknowledged write, and the ledger names it again.
 func (k *Keeper) promoteOrRestoreStandby(ctx context.Context, g control.Standing, epoch uint64) error {
 	err := k.o.Server.Open(ctx, true)
+	failpoint.Reach("keeper.promote.writable-again")
 	switch {
 	case err == nil && k.o.Never:
 		return nil
@@ -158,6 +163,7 @@ func (k *Keeper) promoteWithStandby(ctx context.Context, epoch uint64, previous 
 	if err := k.o.Server.Open(ctx, true); err != nil {
 		return err
 	}
+	failpoint.Reach("keeper.promote.awaiting-standby")
 	end := time.Now().Add(swapTime)
 	limit, cancel := context.WithDeadlineCause(ctx, end, errors.New(previous+" is not replicating yet"))
 	defer cancel()

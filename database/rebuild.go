@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/internal/runner"
+	"github.com/solevip/solevip/internal/db/failpoint"
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
@@ -129,6 +130,7 @@ func (k *Keeper) withdraw(ctx context.Context) error {
 	k.record(control.Began{Phase: control.Withdrawal})
 	k.checkNow.send()
 	poll.Briefly(context.WithoutCancel(ctx), control.LeastTolerance, func() (bool, error) { return !k.view().AwaitsDrop(), nil })
+	failpoint.Reach("keeper.rebuild.withdrawn")
 	if k.view().MustTakeOver() {
 		return errMustTakeOver
 	}
@@ -162,6 +164,7 @@ var ErrCopyNotTrusted = errors.New("the rebuild finished, but the ledger refused
 
 // trustNewCopy forgets what was known of the old data. The copy began when the group stood as g.
 func (k *Keeper) trustNewCopy(ctx context.Context, g control.Standing) error {
+	failpoint.Reach("keeper.rebuild.started")
 	k.record(control.Rebuilt{Distrusts: g.Data.Distrusts})
 	k.check(ctx)
 	switch err := k.registerCopy(ctx); {

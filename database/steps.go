@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/failpoint"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -122,6 +123,7 @@ func (k *Keeper) start(ctx context.Context) error {
 			return err
 		}
 	}
+	failpoint.Reach("keeper.start.log-trimmed")
 	return k.o.Server.Start(ctx, Replica)
 }
 
@@ -138,6 +140,7 @@ func (k *Keeper) dropStandby(ctx context.Context, g control.Standing, gap bool) 
 	if err := k.o.Agree(ctx, arbiter.Alone{Group: k.o.Group, Boot: k.o.Boot, Epoch: g.Epoch, Gap: gap, Seen: seen}); err != nil {
 		return err
 	}
+	failpoint.Reach("keeper.drop-standby.recorded")
 	if now := k.o.Clock(); k.o.Never || k.view().WaitsForNominee(now) > 0 {
 		return nil
 	}
@@ -164,6 +167,7 @@ func (k *Keeper) addStandby(ctx context.Context, m *control.Machine, standby con
 	defer cancel()
 	err := k.o.Server.Pair(limit, Peer(standby.Peer))
 	if err == nil {
+		failpoint.Reach("keeper.add-standby.proved")
 		k.send(proved)
 		err = k.o.Agree(ctx, arbiter.Pair{Group: k.o.Group, Boot: k.o.Boot, Epoch: g.Epoch, Partner: standby.Node, Life: standby.Life, Seen: g.Data.Serial})
 	}

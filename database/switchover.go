@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/internal/db/failpoint"
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
@@ -132,6 +133,7 @@ func (s *switchover) demoteOrUndo(ctx context.Context, epoch uint64) error {
 	k := s.k
 	err := s.drainAndDemote(ctx)
 	if err == nil {
+		failpoint.Reach("keeper.switchover.demoted")
 		if server, can := k.o.Server.(Swapper); can && s.watch != nil && !s.forced() {
 			server.StepDown(ctx)
 		}
@@ -163,6 +165,7 @@ func (s *switchover) drainAndDemote(ctx context.Context) error {
 	if err := s.mover.Drain(limited); err != nil {
 		return err
 	}
+	failpoint.Reach("keeper.switchover.drained")
 	if s.watch != nil && !s.forced() {
 		if err := s.watch.AwaitApplied(limited); err != nil {
 			return s.whyBehind("the last writes")

@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/databases"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 const dbDetachUsage = `detach stops managing this node's database server. The primary stays writable and the replicas
@@ -115,6 +116,7 @@ func (p *detachPlan) run(c *cobra.Command, dry, yes bool) error {
 		if err != nil {
 			return hint.With(fmt.Errorf("step %d: %w", n+1, err), "fix the error and run the command again; completed steps are not repeated")
 		}
+		failpoint.Reach("command.detach.step-done")
 		fmt.Fprintf(out, "%3d. done\n", n+1)
 	}
 	_, err := fmt.Fprintln(out, p.after)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // Exchange replaces what is in a data directory, entry by entry: the directory itself may be a
@@ -149,6 +150,7 @@ func (e Exchange) Do() error {
 			return err
 		}
 	}
+	failpoint.Reach("local.exchange.vital-entry-aside")
 	if err := e.each(Exchange.Do); err != nil {
 		return err
 	}
@@ -158,9 +160,11 @@ func (e Exchange) Do() error {
 	if err := e.rename(e.leaving(), e.old()); err != nil {
 		return err
 	}
+	failpoint.Reach("local.exchange.old-data-aside")
 	if err := e.move(e.Fresh(), e.Data, true); err != nil {
 		return err
 	}
+	failpoint.Reach("local.exchange.new-data-in-place")
 	return errors.Join(e.removeAll(e.Fresh()), e.sync(e.Data))
 }
 
@@ -266,6 +270,9 @@ func (e Exchange) move(from, to string, last bool) error {
 		}
 		if err := e.rename(filepath.Join(from, entry.Name()), filepath.Join(to, entry.Name())); err != nil {
 			return err
+		}
+		if last {
+			failpoint.Reach("local.exchange.entry-moved-in")
 		}
 	}
 	return errors.Join(e.sync(from), e.sync(to))

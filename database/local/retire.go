@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // retire carries out the order of KeepOld. From then on the old data can't come back.
@@ -27,6 +29,7 @@ func (e Exchange) retire() error {
 			return err
 		}
 	}
+	failpoint.Reach("local.exchange.old-data-kept")
 	_ = e.moveOut(Exchange.moveTo) // they are as safe inside, and Kept finds them there
 	return errors.Join(e.removeAll(e.order()), e.sync(e.Data))
 }

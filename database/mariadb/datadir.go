@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // dataDir is the data directory, with the notes that solevip keeps there.
@@ -143,10 +144,12 @@ func (d *dataDir) finishSeeding(ctx context.Context, c *session) error {
 		return err
 	}
 	// Logs outside the data directory are still those of the old data, and contradict any position.
+	failpoint.Reach("mariadb.rebuild.first-start")
 	if err := c.Do(ctx, "RESET MASTER", "SET GLOBAL gtid_slave_pos = ''", "SET GLOBAL gtid_binlog_state = "+mysqlbase.Quote(o.State),
 		"SET GLOBAL gtid_slave_pos = "+mysqlbase.Quote(o.At)); err != nil {
 		return err
 	}
+	failpoint.Reach("mariadb.rebuild.position-set")
 	if err := os.Remove(path); err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/setup"
+	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // detach removes the drop-in last: while it exists, the package can't be removed.
@@ -43,6 +44,7 @@ func (in *installer) endSemiSync(ctx context.Context, c *session, f facts) error
 	if err := in.db.setSemiSync(ctx, false); err != nil {
 		return err
 	}
+	failpoint.Reach("mariadb.detach.commits-released")
 	if err := errors.Join(in.replication.unlockAccounts(ctx, true), in.host.LetIn(ctx, c.Session, true)); err != nil {
 		return err
 	}

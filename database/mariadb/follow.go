@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // fatalIOErrors are the receiver's errors that no retry resolves.
@@ -86,9 +87,11 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 	if err != nil {
 		return err
 	}
+	failpoint.Reach("mariadb.follow.compared")
 	if err := c.beginAt(ctx, from); err != nil {
 		return err
 	}
+	failpoint.Reach("mariadb.follow.position-set")
 	follow := func() error { return c.startReplica(ctx, primary, there.Login, standby, source["tls"] == "YES") }
 	if !standby {
 		if err := c.refetch(ctx, source["state"], follow); err != nil {
@@ -98,6 +101,7 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 	if err := follow(); err != nil {
 		return err
 	}
+	failpoint.Reach("mariadb.follow.replicating")
 	if err := re.data.forgetCrash(); err != nil || from == nil {
 		return err
 	}
@@ -127,6 +131,7 @@ func (re *replication) resume(ctx context.Context, c *session, f facts, standby 
 	if err := c.setAcknowledging(ctx, f, standby); err != nil {
 		return err
 	}
+	failpoint.Reach("mariadb.follow.acknowledging-set")
 	if err := c.Exec(ctx, "START SLAVE IO_THREAD"); err != nil {
 		return err
 	}
@@ -209,6 +214,7 @@ func (c *session) startReplica(ctx context.Context, primary database.Peer, l mys
 	if err := c.db.host.ChangeSource(ctx, c.Session, change, "MASTER", l, ""); err != nil {
 		return err
 	}
+	failpoint.Reach("mariadb.follow.source-set")
 	if err := c.Do(ctx, "SET GLOBAL slave_net_timeout = 10", "SET GLOBAL rpl_semi_sync_slave_enabled = "+mysqlbase.OnOff(standby), "START SLAVE"); err != nil {
 		return err
 	}

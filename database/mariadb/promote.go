@@ -8,6 +8,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/failpoint"
 	"github.com/solevip/solevip/internal/private"
 )
 
@@ -72,6 +73,7 @@ func (ro *role) applyAll(ctx context.Context, c *session, f facts) error {
 	if err := c.stopReceiver(ctx, f); err != nil {
 		return err
 	}
+	failpoint.Reach("mariadb.promote.receiver-stopped")
 	return c.applied(ctx)
 }
 
@@ -140,6 +142,7 @@ func (ro *role) promote(ctx context.Context, wait bool) error {
 				return err
 			}
 		}
+		failpoint.Reach("mariadb.promote.source-removed")
 		if err := ro.data.forgetCrash(); err != nil {
 			ro.o.Log.Warn("could not remove the crash marker; this server may need a rebuild when it becomes a replica", "err", err)
 		}
@@ -166,6 +169,7 @@ func (ro *role) promote(ctx context.Context, wait bool) error {
 				return err
 			}
 		}
+		failpoint.Reach("mariadb.promote.semi-sync-set")
 		if f.set["read_only"] != "OFF" {
 			if err := c.Exec(ctx, "SET GLOBAL read_only = OFF"); err != nil {
 				return err

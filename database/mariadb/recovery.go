@@ -17,6 +17,7 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // trim only saves what crash recovery may remove, and records the crash. A server that starts as a
@@ -209,9 +210,11 @@ func (c *session) refetch(ctx context.Context, primaryState string, follow func(
 	if err := c.Do(ctx, fmt.Sprint("SET GLOBAL server_id = ", rand.Uint32()|1<<31), "SET SESSION server_id = "+before["id"]); err != nil {
 		return err
 	}
+	failpoint.Reach("mariadb.refetch.id-borrowed")
 	if err := follow(); err != nil {
 		return err
 	}
+	failpoint.Reach("mariadb.refetch.receiving")
 	return mysqlbase.Until(ctx, func() (bool, error) {
 		f, err := c.facts(ctx)
 		applied, _ := parsePosition(f.set["gtid_slave_pos"])
@@ -234,6 +237,7 @@ func (db *connections) endRefetch(ctx context.Context, id, lastSession string) e
 		if err := c.Do(ctx, "STOP SLAVE", "RESET SLAVE ALL", "SET GLOBAL server_id = "+id, "SET SESSION server_id = "+id); err != nil {
 			return err
 		}
+		failpoint.Reach("mariadb.refetch.id-restored")
 		newer, err := c.Rows(ctx, "SELECT id FROM information_schema.processlist WHERE id <> CONNECTION_ID() AND user <> 'system user' AND id > "+lastSession)
 		for _, t := range newer {
 			if err := c.Kill(ctx, t["id"]); err != nil {

@@ -24,6 +24,7 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/failpoint"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -62,6 +63,7 @@ func (se *seeder) send(ctx context.Context, to io.Writer) error {
 	if err := json.NewEncoder(out).Encode(h); err != nil {
 		return err
 	}
+	failpoint.Reach("mariadb.send.header-sent")
 	owner, err := se.data.exchange().Runner() // it follows links among the data
 	if err != nil {
 		return err
@@ -127,6 +129,7 @@ func (se *seeder) replace(ctx context.Context, server database.Server, from io.R
 		if err != nil {
 			return err
 		}
+		failpoint.Reach("mariadb.rebuild.unpacked")
 		if err := prepare(ctx, swap); err != nil {
 			return err
 		}

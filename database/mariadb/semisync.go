@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // enableSync commits a marker, and waits until the standby reports it as received. The standby then
@@ -49,12 +50,14 @@ func (re *replication) enableSync(ctx context.Context, c *session, standby datab
 	if err := c.awaitNear(ctx, there, standby); err != nil {
 		return err
 	}
+	failpoint.Reach("mariadb.enable-sync.others-shut-out")
 	if err := c.awaitOwn(ctx, there, standby); err != nil {
 		return err
 	}
 	if err := re.db.setSemiSync(ctx, true); err != nil {
 		return err
 	}
+	failpoint.Reach("mariadb.enable-sync.commits-wait")
 	marker, err := re.commitMarker(ctx, func() error {
 		_, err := c.releaseFirst(ctx, there, standby)
 		return err

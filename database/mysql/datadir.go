@@ -17,6 +17,7 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // dataDir reads and writes the files in and beside the data directory. The server may be down.
@@ -85,6 +86,7 @@ func (d dataDir) removeOldData() error {
 	}
 	mark, aside := filepath.Join(d.o.Data, freshMark), d.index()+asideSuffix
 	if exists(mark) && d.index() != "" {
+		failpoint.Reach("mysql.rebuild.first-start")
 		old, _ := d.logs(aside)
 		current, err := d.logs(d.index())
 		for _, path := range old {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // detach removes the drop-in last: while that is there, the package can't be removed.
@@ -45,6 +46,7 @@ func (i *installer) endSemiSync(ctx context.Context) error {
 	if err := i.db.setSemiSync(ctx, false); err != nil {
 		return err
 	}
+	failpoint.Reach("mysql.detach.commits-released")
 	return i.db.with(ctx, func(c session, f facts) error {
 		if err := i.host.LetIn(ctx, c.Session, true); err != nil {
 			return err

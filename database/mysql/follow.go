@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 const needsRebuild = "the primary's binary logs don't have the transactions that this replica needs; rebuild the replica: solevip db rebuild"
@@ -45,6 +46,7 @@ func (r *replication) follow(ctx context.Context, primary database.Peer, standby
 		if err := r.db.setSemiSync(ctx, false); err != nil { // no commit waits on a read-only server
 			return err
 		}
+		failpoint.Reach("mysql.follow.compared")
 		r.files.noteIndex(f)
 		if !f.follows(primary) || r.host.MustLogInAnew(ctx, c.Session, f.replica["last_io_errno"]) {
 			if err := r.changeSource(ctx, c, there, f, primary); err != nil {
@@ -111,6 +113,7 @@ func (r *replication) changeSource(ctx context.Context, c, there session, f fact
 	if err := c.Exec(ctx, "RESET REPLICA ALL FOR CHANNEL ''"); err != nil {
 		return err
 	}
+	failpoint.Reach("mysql.follow.source-removed")
 	return r.host.ChangeSource(ctx, c.Session, fmt.Sprintf(`CHANGE REPLICATION SOURCE TO SOURCE_HOST = %s, SOURCE_PORT = %d, SOURCE_SSL = %d,
 		GET_SOURCE_PUBLIC_KEY = 1, SOURCE_AUTO_POSITION = 1, SOURCE_CONNECT_RETRY = 1, SOURCE_RETRY_COUNT = 31536000, SOURCE_HEARTBEAT_PERIOD = 0.25`,
 		mysqlbase.Quote(primary.Address.Addr().String()), primary.Address.Port(), tls), "SOURCE", there.Login, " FOR CHANNEL ''")
@@ -122,9 +125,11 @@ func (r *replication) startReplica(ctx context.Context, c session, f facts, stan
 	if err := c.setAcknowledging(ctx, f, standby); err != nil {
 		return err
 	}
+	failpoint.Reach("mysql.follow.source-set")
 	if err := c.Exec(ctx, "START REPLICA FOR CHANNEL ''"); err != nil {
 		return err
 	}
+	failpoint.Reach("mysql.follow.replicating")
 	began := time.Now()
 	return mysqlbase.Until(ctx, func() (bool, error) {
 		status, _, err := c.replica(ctx)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/failpoint"
 	"github.com/solevip/solevip/internal/private"
 )
 
@@ -52,10 +53,12 @@ func (r *role) promote(ctx context.Context, wait bool) error {
 				return err
 			}
 		}
+		failpoint.Reach("mysql.promote.source-removed")
 		r.files.noteIndex(f)
 		if err := r.files.notePromoted(f); err != nil {
 			return err
 		}
+		failpoint.Reach("mysql.promote.noted")
 		if f.on("read_only") {
 			if err := r.resumeEvents(ctx, c); err != nil {
 				return err
@@ -64,6 +67,7 @@ func (r *role) promote(ctx context.Context, wait bool) error {
 		if err := r.db.setSemiSync(ctx, wait); err != nil {
 			return err
 		}
+		failpoint.Reach("mysql.promote.semi-sync-set")
 		return c.Exec(ctx, "SET GLOBAL read_only = OFF")
 	})
 }
@@ -138,6 +142,7 @@ func (r *role) applyAll(ctx context.Context, c session) error {
 	if err := c.Do(ctx, "STOP REPLICA IO_THREAD FOR CHANNEL ''", "START REPLICA SQL_THREAD FOR CHANNEL ''"); err != nil {
 		return err
 	}
+	failpoint.Reach("mysql.promote.receiver-stopped")
 	return mysqlbase.Until(ctx, func() (bool, error) {
 		status, _, err := c.replica(ctx)
 		if err != nil {

@@ -23,6 +23,7 @@ import (
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/failpoint"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -59,6 +60,7 @@ func (s *seeder) send(ctx context.Context, to io.Writer) error {
 			return err
 		}
 		defer os.RemoveAll(filepath.Dir(dir))
+		failpoint.Reach("mysql.send.cloned")
 		if err := s.refuseLoad(ctx, c); err != nil { // one may have begun during the clone
 			return err
 		}

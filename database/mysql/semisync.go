@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // enableSync proves the standby complete with a write of its own. Enabling semi-sync is not enough,
@@ -49,9 +50,11 @@ func (r *replication) synchronize(ctx context.Context, c, there session, f facts
 	if err != nil {
 		return err
 	}
+	failpoint.Reach("mysql.enable-sync.others-shut-out")
 	if err := r.db.setSemiSync(ctx, true); err != nil {
 		return err
 	}
+	failpoint.Reach("mysql.enable-sync.commits-wait")
 	if err := cmp.Or(r.commitMarker(ctx), c.awaitDumpsEnd(ctx, interrupted)); err != nil {
 		return fmt.Errorf("test write for synchronous replication: %w", err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // trim relies on crash recovery to roll back a prepared transaction that isn't in the binary log.
@@ -40,6 +41,7 @@ func (s *seeder) trim(_ context.Context, fork string) error {
 	if err != nil {
 		return fmt.Errorf("save the unacknowledged transactions: %w", err)
 	}
+	failpoint.Reach("mysql.trim.tail-saved")
 	if !s.host.Gone() { // its unit started it meanwhile
 		return nil
 	}

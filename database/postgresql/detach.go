@@ -18,6 +18,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
+	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // detach leaves a standby its standby.signal. It removes the drop-in last, because that keeps the
@@ -98,6 +99,7 @@ func (c *session) resetSettings(ctx context.Context) error {
 	if err := c.pg.data().WriteNote(c.pg.data().Note().Unpaired()); err != nil {
 		return err
 	}
+	failpoint.Reach("postgresql.detach.noted")
 	if err := c.resumeArchive(ctx); err != nil {
 		return err
 	}

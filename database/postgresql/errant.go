@@ -17,6 +17,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/database/postgresql/internal/waldump"
+	"github.com/solevip/solevip/internal/db/failpoint"
 	"github.com/solevip/solevip/internal/private"
 )
 
@@ -73,6 +74,7 @@ func (rw *rewinder) reconcile(ctx context.Context, primary database.Peer) error 
 	case err != nil:
 		return err
 	}
+	failpoint.Reach("postgresql.follow.replayed")
 	l, err := rw.findLogs(ctx, c, there, f)
 	if err != nil {
 		return err
@@ -95,6 +97,7 @@ func (rw *rewinder) reconcile(ctx context.Context, primary database.Peer) error 
 	if err := l.saveErrant(ctx, t); err != nil {
 		return err
 	}
+	failpoint.Reach("postgresql.rewind.commits-saved")
 	return rw.rewind(ctx, l, primary)
 }
 

@@ -17,6 +17,7 @@ import (
 	pgrole "github.com/solevip/solevip/database/postgresql/internal/role"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
+	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // conninfo returns a standby's primary_conninfo. The server logs it, so the password is in a file.
@@ -64,6 +65,7 @@ func (r *replication) stream(ctx context.Context, primary database.Peer, synchro
 	if err := r.chooseName(ctx, c, there); err != nil {
 		return err
 	}
+	failpoint.Reach("postgresql.follow.name-chosen")
 	n := r.pg.data().Note()
 	who := standbys.ReplicaPrefix + n.Life
 	if synchronous {
@@ -82,12 +84,14 @@ func (r *replication) stream(ctx context.Context, primary database.Peer, synchro
 	if err != nil {
 		return err
 	}
+	failpoint.Reach("postgresql.follow.slot-claimed")
 	if f.Settings["primary_slot_name"] != slot || f.Settings["primary_conninfo"] != source || f.Settings["synchronous_standby_names"] != "" {
 		err = c.alter(ctx, autoconf.Set("primary_slot_name", slot), autoconf.Set("primary_conninfo", source), autoconf.Set("synchronous_standby_names", ""))
 	}
 	if err != nil {
 		return err
 	}
+	failpoint.Reach("postgresql.follow.source-set")
 	r.dropIdleSlots(ctx, c) // from its time as the primary
 	began := time.Now()
 	return poll.Until(ctx, func() (bool, error) {

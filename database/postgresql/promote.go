@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
+	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // promote kills a server that isn't promoted in time. A promotion can't be cancelled, so the server
@@ -43,11 +44,13 @@ func (r *role) promote(ctx context.Context, wait bool) error {
 	if _, err := slots.Reserve(ctx, c, slots.Away); err != nil {
 		r.pg.o.Log.Warn("no replication slot for the previous primary; it may need a rebuild", "err", err)
 	}
+	failpoint.Reach("postgresql.promote.configured")
 	if err := c.promote(ctx); err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		defer cancel()
 		return errors.Join(fmt.Errorf("the promotion did not finish, so the server was killed: %w", err), r.process.kill(ctx))
 	}
+	failpoint.Reach("postgresql.promote.promoted")
 	if err := errors.Join(fill(), c.resumeArchive(ctx)); err != nil {
 		r.pg.o.Log.Warn("the server was promoted, but its restore_command is still off", "err", err)
 	}
@@ -72,6 +75,7 @@ func (r *role) configurePrimary(ctx context.Context, c *session, wait bool) (f r
 	if err := r.pg.data().WriteNote(n); err != nil {
 		return f, nil, err
 	}
+	failpoint.Reach("postgresql.promote.noted")
 	var names []string
 	switch {
 	case wait && !f.Standby() && f.Awaited() != nil: // the standby keeps acknowledging

@@ -21,6 +21,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/database/postgresql/internal/tablespace"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/db/failpoint"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/proc"
 )
@@ -71,6 +72,7 @@ func (rw *rewinder) rewind(ctx context.Context, l logs, primary database.Peer) e
 	if err := rw.stopAtWALEnd(ctx, c); err != nil {
 		return err
 	}
+	failpoint.Reach("postgresql.rewind.stopped")
 	rw.lifecycle.rewinds.Store(true)
 	defer rw.lifecycle.rewinds.Store(false)
 	command := rw.pg.programs.Command("pg_rewind", nil, append(options, "--target-pgdata="+rw.pg.o.Data, "--source-server="+via.Source())...)
@@ -80,11 +82,13 @@ func (rw *rewinder) rewind(ctx context.Context, l logs, primary database.Peer) e
 	if err := rw.saveOwnFiles(ctx); err != nil {
 		return errors.Join(err, rw.restoreOwnFiles(), rw.process.start(ctx, database.Writer))
 	}
+	failpoint.Reach("postgresql.rewind.own-files-saved")
 	long, cancel := gauge.Guarded(context.WithoutCancel(ctx)) // an interrupted rewind corrupts the data
 	defer cancel()
 	if err := install.RunRewind(long, command, password, "--progress"); err != nil {
 		return fmt.Errorf("%w: %w", errRuined, err)
 	}
+	failpoint.Reach("postgresql.rewind.rewound")
 	if c, err := rw.pg.programs.Control(long); err == nil && !c.Restoring { // it saw no difference, and changed nothing
 		return errors.Join(errNotRewound, rw.restoreOwnFiles(), rw.process.start(ctx, database.Writer))
 	}
@@ -95,6 +99,7 @@ func (rw *rewinder) rewind(ctx context.Context, l logs, primary database.Peer) e
 	if err := rw.restoreOwnFiles(); err != nil {
 		return err
 	}
+	failpoint.Reach("postgresql.rewind.own-files-restored")
 	// The primary kept writing while pages were copied. The server accepts no connections until it
 	// has replayed that WAL.
 	source := conninfo(primary, standbys.ReplicaPrefix+rw.pg.data().Note().Life) + rw.conns.tlsParameters()
@@ -105,6 +110,7 @@ func (rw *rewinder) rewind(ctx context.Context, l logs, primary database.Peer) e
 	if err := there.Do(ctx, "SET LOCAL synchronous_commit = local; SELECT pg_logical_emit_message(true, 'solevip', 'rewound')"); err != nil {
 		rw.pg.o.Log.Debug("no commit on the primary after the rewind", "err", err)
 	}
+	failpoint.Reach("postgresql.rewind.source-set")
 	return rw.process.recover(ctx)
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
+	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // role promotes and demotes the server, and commits a primary's heartbeats.
@@ -64,6 +65,7 @@ func (r *role) catchUp(ctx context.Context) (database.State, error) {
 			return database.State{}, err
 		}
 	}
+	failpoint.Reach("postgresql.promote.receiver-stopped")
 	f, err = c.awaitReplay(ctx, replstate.Facts.Disconnected)
 	if !errors.Is(err, errRestoreHangs) {
 		return f.State(), err

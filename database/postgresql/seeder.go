@@ -20,6 +20,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/basebackup"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/internal/db/failpoint"
 	"github.com/solevip/solevip/internal/text/mask"
 	"github.com/solevip/solevip/proc"
 )
@@ -52,6 +53,7 @@ func (s *seeder) send(ctx context.Context, to io.Writer) error {
 	if err := h.Write(to); err != nil {
 		return err
 	}
+	failpoint.Reach("postgresql.send.header-sent")
 	if len(h.Spaces) > 0 {
 		return s.sendSpaces(ctx, h.Version, to)
 	}
@@ -115,6 +117,7 @@ func (s *seeder) received() uint64 { return s.pg.exchange().Received() }
 
 func (s *seeder) replace(ctx context.Context, from io.Reader) error {
 	return s.replaceWith(ctx, func() error { return basebackup.Unpack(ctx, s.pg.exchange(), from) }, func(ctx context.Context) error {
+		failpoint.Reach("postgresql.rebuild.noted")
 		err := s.pg.autoconf().Configure(autoconf.Set("primary_conninfo", ""))
 		if err == nil {
 			err = s.process.recover(ctx)
@@ -138,14 +141,17 @@ func (s *seeder) replaceWith(ctx context.Context, fill func() error, start func(
 	if err := fill(); err != nil {
 		return errors.Join(err, swap.Discard())
 	}
+	failpoint.Reach("postgresql.rebuild.received")
 	ctx, finished := local.Finishing(ctx)
 	defer finished()
 	if err := s.prepareExchange(ctx, swap); err != nil {
 		return errors.Join(err, swap.Discard())
 	}
+	failpoint.Reach("postgresql.rebuild.stopped")
 	if err := swap.Do(); err != nil {
 		return errors.Join(err, swap.Undo())
 	}
+	failpoint.Reach("postgresql.rebuild.exchanged")
 	ruined := s.pg.data().RewindUnfinished()
 	err := errors.Join(os.RemoveAll(s.pg.data().RewindDir()), s.pg.data().NewIncarnation(), s.pg.clearTarget(ctx))
 	if err == nil {

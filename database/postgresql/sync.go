@@ -19,6 +19,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // syncConfig changes synchronous_standby_names, and releases the commits that outlast it.
@@ -128,6 +129,7 @@ func (r *replication) enableSync(ctx context.Context, standby database.Peer) err
 	if err := r.pg.exclusively(ctx, func() error { return r.nameStandby(ctx, c, who, before) }); err != nil {
 		return err
 	}
+	failpoint.Reach("postgresql.enable-sync.commits-wait")
 	// The checkpointer has no part in a change from one proved standby to another.
 	if replaces := former != "" && former != standbys.IncarnationOf(who) && strings.Contains(before, former); !replaces {
 		if err := c.inForce(ctx); err != nil {
@@ -154,6 +156,7 @@ func (r *replication) enableSync(ctx context.Context, standby database.Peer) err
 	if len(r.replicas.expected().Members) <= 1 { // otherwise one may belong to a member that is away
 		r.dropIdleSlots(ctx, c)
 	}
+	failpoint.Reach("postgresql.enable-sync.confirmed")
 	return r.pg.exclusively(ctx, func() error {
 		n := r.pg.data().Note()
 		if n.Doubt <= since { // the test write doesn't cover a later eviction
@@ -256,6 +259,7 @@ func (r *replication) disableSync(ctx context.Context) error {
 		if err := r.pg.data().WriteNote(r.pg.data().Note().Unpaired()); err != nil {
 			return err
 		}
+		failpoint.Reach("postgresql.disable-sync.noted")
 		return r.sync.setNames(ctx, c)
 	})
 }

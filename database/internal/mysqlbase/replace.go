@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/failpoint"
 	"github.com/solevip/solevip/internal/db/locate"
 )
 
@@ -41,6 +42,7 @@ func (h *Host) replace(ctx context.Context, server database.Server, swap local.E
 	if err := receive(); err != nil {
 		return errors.Join(err, swap.Discard())
 	}
+	failpoint.Reach("mysqlbase.rebuild.received")
 	gauge.Wait(ctx, "syncing the base backup to disk")
 	if err := swap.Adopt(); err != nil {
 		return errors.Join(err, swap.Discard())
@@ -57,6 +59,7 @@ func (h *Host) replace(ctx context.Context, server database.Server, swap local.E
 			return errors.Join(err, swap.Discard())
 		}
 	}
+	failpoint.Reach("mysqlbase.rebuild.stopped")
 	if err := h.Unit().ForgetStop(); err != nil { // the order for a copy starts a stopped server
 		return errors.Join(err, swap.Discard())
 	}
@@ -67,9 +70,11 @@ func (h *Host) replace(ctx context.Context, server database.Server, swap local.E
 			return errors.Join(fmt.Errorf("keep the old data: %w", err), swap.Discard())
 		}
 	}
+	failpoint.Reach("mysqlbase.rebuild.logs-kept")
 	if err := swap.Do(); err != nil {
 		return errors.Join(err, swap.Undo(), logs.restore(swap))
 	}
+	failpoint.Reach("mysqlbase.rebuild.exchanged")
 	gauge.Work(ctx, "starting the server from the base backup")
 	defer gauge.Watch(ctx, func() uint64 { return gauge.DiskWork(h.Find().ID) })()
 	if trial == nil {

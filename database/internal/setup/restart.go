@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/internal/unit"
+	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // restartWithin is long, because a large server writes its memory out before it ends.
@@ -48,6 +49,7 @@ func (r Restart) After(p database.Plan, settings []database.Step) []database.Ste
 			} else if err := r.Stop(ctx); err != nil {
 				return fmt.Errorf("stop the server: %w", err)
 			}
+			failpoint.Reach("setup.restart.stopped")
 			if err := r.Start(ctx); err != nil {
 				return fmt.Errorf("start the server with the new settings: %w", err)
 			}

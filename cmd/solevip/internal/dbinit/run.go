@@ -16,6 +16,7 @@ import (
 
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 const (
@@ -42,6 +43,7 @@ func (r Runner) Run(ctx context.Context, steps []database.Step) error {
 		if err := r.watch(ctx, fmt.Sprintf("%3d. ", n+1), s); err != nil {
 			return r.takeBack(ctx, steps[:n+1], settled, fmt.Errorf("step %d: %w", n+1, err))
 		}
+		failpoint.Reach("command.init.step-done")
 		fmt.Fprintf(r.Out, "%3d. done\n", n+1)
 		if s.Settles {
 			settled = n + 1
