@@ -22,6 +22,12 @@ func (in *installer) detach(ctx context.Context, server database.Server, primary
 		return nil, err
 	}
 	var steps []database.Step
+	if source := f.replica.source(); source.IsValid() && in.replication.data.runningRefetch(f) != nil {
+		finish := func(ctx context.Context) error {
+			return in.replication.follow(ctx, database.Peer{Node: "the primary", Address: source}, false)
+		}
+		steps = append(steps, database.Step{Text: "finish fetching the transactions that crash recovery removed", Do: finish})
+	}
 	if f.set["rpl_semi_sync_master_enabled"] == "ON" || f.set["rpl_semi_sync_slave_enabled"] == "ON" || f.set["rpl_semi_sync_master_timeout"] == mysqlbase.WaitForever {
 		off := func(ctx context.Context) error {
 			return in.db.withFacts(ctx, func(c *session, f facts) error { return in.endSemiSync(ctx, c, f) })

@@ -24,6 +24,12 @@ var fatalIOErrors = map[string]string{
 // errReplicaFiles is the answer of a server that can't read its relay log, or where it stood in it.
 const errReplicaFiles = 1201
 
+// flushEngine makes InnoDB's commits durable, so that crash recovery doesn't truncate them.
+const flushEngine = "FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS"
+
+// errOwnPending says that replication must be set up again, beginning with a refetch.
+var errOwnPending = errors.New("the primary has transactions of this server that it lacks")
+
 // follow resets a replica whose files were torn by a power cut. None of its threads starts then, so
 // the reset loses nothing.
 func (re *replication) follow(ctx context.Context, primary database.Peer, standby bool) error {
@@ -52,8 +58,21 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 			return err
 		}
 	}
+	if r := re.data.runningRefetch(f); r != nil {
+		if f.follows(primary) && f.replica.applies() {
+			err = re.finishRefetch(ctx, c, *r)
+		} else {
+			err = re.data.endRefetch(ctx, c, *r)
+		}
+		if err != nil {
+			return err
+		}
+		return re.followAsIs(ctx, c, primary, standby)
+	}
 	if f.follows(primary) && !re.host.MustLogInAnew(ctx, c.Session, f.replica["last_io_errno"]) {
-		return re.resume(ctx, c, f, standby)
+		if err := re.resume(ctx, c, f, primary, standby); !errors.Is(err, errOwnPending) {
+			return err
+		}
 	}
 	if err := f.refuseFilters(); err != nil {
 		return err
@@ -71,7 +90,7 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 		return err
 	}
 	defer there.Close()
-	source, err := there.Row(ctx, "SELECT @@global.server_id AS id, @@global.gtid_binlog_state AS state, @@have_ssl AS tls")
+	source, err := there.Row(ctx, "SELECT @@global.server_id AS id, @@have_ssl AS tls")
 	if err != nil {
 		return err
 	}
@@ -83,26 +102,28 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 			return err
 		}
 	}
-	from, err := re.compare(ctx, c, there)
+	from, passes, err := re.compare(ctx, c, there)
 	if err != nil {
 		return err
 	}
 	failpoint.Reach("mariadb.follow.compared")
-	if err := c.beginAt(ctx, from); err != nil {
+	if err := c.beginAt(ctx, from, passes); err != nil {
 		return err
 	}
 	failpoint.Reach("mariadb.follow.position-set")
-	follow := func() error { return c.startReplica(ctx, primary, there.Login, standby, source["tls"] == "YES") }
-	if !standby {
-		if err := c.refetch(ctx, source["state"], follow); err != nil {
-			return err
-		}
+	tls := source["tls"] == "YES"
+	if err := re.refetch(ctx, c, there, func() error { return c.startReplica(ctx, primary, there.Login, false, tls) }); err != nil {
+		return err
 	}
-	if err := follow(); err != nil {
+	// Once a source is stored, no crash may truncate a transaction of this server.
+	if err := c.Exec(ctx, flushEngine); err != nil {
+		return err
+	}
+	if err := c.startReplica(ctx, primary, there.Login, standby, tls); err != nil {
 		return err
 	}
 	failpoint.Reach("mariadb.follow.replicating")
-	if err := re.data.forgetCrash(); err != nil || from == nil {
+	if err := re.data.forgetCrash(); err != nil || !passes {
 		return err
 	}
 	if f, err = c.nextApplied(ctx, from.String()); err != nil || !re.sqlThread.mayStepOver(f) {
@@ -118,7 +139,7 @@ func (f facts) follows(primary database.Peer) bool {
 
 // resume starts the stopped threads, and reconnects the receiver if it must start or stop
 // acknowledging. The applier keeps running meanwhile, which preserves the relay log.
-func (re *replication) resume(ctx context.Context, c *session, f facts, standby bool) error {
+func (re *replication) resume(ctx context.Context, c *session, f facts, primary database.Peer, standby bool) error {
 	if f.replica["slave_sql_running"] != "Yes" {
 		if err := re.sqlThread.start(ctx, c, f); err != nil {
 			return err
@@ -132,6 +153,9 @@ func (re *replication) resume(ctx context.Context, c *session, f facts, standby 
 		return err
 	}
 	failpoint.Reach("mariadb.follow.acknowledging-set")
+	if c.wouldDropOwn(ctx, f, primary) {
+		return errOwnPending
+	}
 	if err := c.Exec(ctx, "START SLAVE IO_THREAD"); err != nil {
 		return err
 	}
@@ -146,41 +170,43 @@ func (c *session) setAcknowledging(ctx context.Context, f facts, on bool) error 
 	return c.Do(ctx, "SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1", "STOP SLAVE IO_THREAD", "SET GLOBAL rpl_semi_sync_slave_enabled = "+mysqlbase.OnOff(on))
 }
 
-// compare fails with an [*database.Extra] if this server has errant transactions. If all of them
-// are harmless, it returns where the log ends without them.
-func (re *replication) compare(ctx context.Context, c, there *session) (from position, err error) {
+// compare fails with an [*database.Extra] if this server has errant transactions. It returns where
+// the log ends. If all errant transactions are harmless, that leaves them out, and passes is true.
+func (re *replication) compare(ctx context.Context, c, there *session) (from position, passes bool, err error) {
 	own, err := c.Row(ctx, "SELECT @@global.gtid_binlog_state AS state, @@global.gtid_binlog_pos AS last, @@global.gtid_slave_pos AS applied")
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	theirs, err1 := there.gtids(ctx, "@@global.gtid_binlog_state") // read last, because a running replica advances
 	logged, err2 := parsePosition(own["state"])
 	last, err3 := parsePosition(own["last"])
 	applied, err4 := parsePosition(own["applied"])
 	if err := errors.Join(err1, err2, err3, err4); err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	if err := re.refuseReused(ctx, c, theirs, logged, applied); err != nil {
-		return nil, err
+	theirs, kept, err := re.withoutReused(ctx, c, theirs, logged, applied)
+	if err != nil {
+		return nil, false, err
 	}
 	passed := re.sqlThread.passed(last)
 	logged = slices.DeleteFunc(logged, func(g gtid) bool { return slices.Contains(passed, g) })
 	// What was applied is in the log as well, except on a newly seeded server, whose log is empty.
-	all := append(logged, applied...)
+	all := slices.Concat(logged, applied, kept)
 	errant := all.beyond(theirs).unique()
 	if len(errant) == 0 {
-		return nil, nil
+		return last, false, nil
 	}
 	isErrant := func(g gtid) bool { return !theirs.has(g) && !passed.has(g) }
 	end, err := c.harmlessTail(ctx, errant, isErrant)
 	if from = slices.DeleteFunc(append(all, end...), func(g gtid) bool { return !theirs.has(g) }).last(); err != nil || len(from) == 0 {
-		return nil, re.describeErrant(ctx, c, errant, theirs)
+		return nil, false, re.describeErrant(ctx, c, errant, theirs)
 	}
-	return from, re.sqlThread.notePassed(errant)
+	return from, true, re.sqlThread.notePassed(errant)
 }
 
-// beginAt stops the replica, and sets its start position. The default is the end of its data.
-func (c *session) beginAt(ctx context.Context, from position) error {
+// beginAt stops the replica, and sets its start position. It doesn't read the log's end again,
+// because a local transaction may have reused a GTID since the comparison.
+func (c *session) beginAt(ctx context.Context, from position, passes bool) error {
 	// No commit waits any more: the server is read-only, and its sessions have ended.
 	if err := c.Do(ctx, "SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1", "STOP SLAVE", "SET GLOBAL rpl_semi_sync_master_enabled = OFF"); err != nil {
 		return err
@@ -188,14 +214,14 @@ func (c *session) beginAt(ctx context.Context, from position) error {
 	set := func(at position) error {
 		return c.Exec(ctx, "SET GLOBAL gtid_slave_pos = "+mysqlbase.Quote(at.String()))
 	}
-	if from != nil {
+	if passes {
 		return c.withoutStrictMode(ctx, func() error { return set(from) })
 	}
-	f, err := c.variables(ctx)
-	if err != nil || f.position().String() == f.set["gtid_slave_pos"] {
+	applied, err := c.gtids(ctx, "@@global.gtid_slave_pos")
+	if from = slices.Concat(from, applied).last(); err != nil || slices.Equal(from, applied.last()) {
 		return err
 	}
-	return set(f.position())
+	return set(from)
 }
 
 // startReplica configures and starts a stopped replica. Its receiver announces whether it

@@ -77,6 +77,14 @@ func (p position) has(g gtid) bool {
 	return slices.ContainsFunc(p, func(o gtid) bool { return o.domain == g.domain && o.server == g.server && o.number >= g.number })
 }
 
+// numberOf returns the number that a log's state has for a transaction's domain and server, or 0.
+func (p position) numberOf(g gtid) uint64 {
+	if i := slices.IndexFunc(p, func(o gtid) bool { return o.domain == g.domain && o.server == g.server }); i >= 0 {
+		return p[i].number
+	}
+	return 0
+}
+
 // beyond lists what a log with this state has last of each domain and server, where the other lacks
 // it.
 func (p position) beyond(other position) position {

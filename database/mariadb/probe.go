@@ -23,7 +23,7 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// probe observes the server. It changes neither the server nor its files.
+// probe observes the server. It changes nothing, and writes only its own note of skipped transactions.
 type probe struct {
 	o          *Options
 	host       *mysqlbase.Host
@@ -36,6 +36,7 @@ type probe struct {
 
 	reads  runner.Lane // those that are too slow for a check
 	schema runner.Cache[[]database.Problem]
+	skips  skipCheck
 
 	mu      sync.Mutex
 	last    facts // of the last check that could read all of them
@@ -104,7 +105,7 @@ func (pr *probe) check(ctx context.Context) database.State {
 		state.Replay.Pending = f.replica != nil && f.replica.left(f.set["gtid_slave_pos"])
 	}
 	state.Problems = slices.Concat(state.Problems, log.problems(f), pr.problems(f), pr.host.AccountProblems(ctx, state), pr.unitProblems(), pr.data.exchange().Kept())
-	state.Problems = append(state.Problems, pr.host.LoginProblems(f.set, f.counts, f.threads)...)
+	state.Problems = slices.Concat(pr.skippedOwn(ctx, f), state.Problems, pr.host.LoginProblems(f.set, f.counts, f.threads))
 	return state
 }
 
@@ -175,7 +176,7 @@ func (pr *probe) state(f facts) database.State {
 		out.Waiting = len(f.committing())
 	}
 	pr.replicas.describe(&out, f)
-	if f.replica != nil {
+	if f.replica != nil && pr.data.runningRefetch(f) == nil { // only another Follow finishes a refetch
 		out.Source = f.replica.source()
 		out.Connected = f.replica["slave_io_running"] == "Yes"
 		out.Applying = f.replica["slave_sql_running"] == "Yes"

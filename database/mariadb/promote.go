@@ -137,6 +137,9 @@ func (ro *role) promote(ctx context.Context, wait bool) error {
 		if err := f.mayPromote(); err != nil {
 			return err
 		}
+		if err := errors.Join(ro.data.abandonRefetch(ctx, c, f), ro.probe.forgetSkipped()); err != nil {
+			return err
+		}
 		if f.replica != nil {
 			if err := c.Do(ctx, "STOP SLAVE", "RESET SLAVE ALL"); err != nil {
 				return err

@@ -6,18 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/logfile"
-	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/durable"
-	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // trim only saves what crash recovery may remove, and records the crash. A server that starts as a
@@ -117,8 +112,10 @@ func (d *dataDir) noteCrash(newest logfile.Log) error {
 	return durable.WriteFile(path, []byte(cmp.Or(newest.Checkpoint, filepath.Base(newest.Path))))
 }
 
-func (d *dataDir) forgetCrash() error {
-	err := os.Remove(filepath.Join(d.o.Data, crashNote))
+func (d *dataDir) forgetCrash() error { return d.removeNote(crashNote) }
+
+func (d *dataDir) removeNote(name string) error {
+	err := os.Remove(filepath.Join(d.o.Data, name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -144,125 +141,33 @@ func (d *dataDir) afterCrash() (string, error) {
 	return "", err
 }
 
-// refuseReused fails with an [*database.Extra] if this server has reused a GTID of the primary.
-func (re *replication) refuseReused(ctx context.Context, c *session, theirs, logged, applied position) error {
+// withoutReused lowers the state of the primary's log to what this server kept in its crash, where
+// it has reused a GTID since. Its later transactions then count as errant. The second result is the
+// position that it kept, or nil if it has reused none.
+func (re *replication) withoutReused(ctx context.Context, c *session, theirs, logged, applied position) (lowered, kept position, err error) {
 	file, err := re.data.afterCrash()
 	if err != nil || file == "" {
-		return err
+		return theirs, nil, err
 	}
 	row, err := c.Row(ctx, "SELECT BINLOG_GTID_POS(?, 4) AS at, @@global.server_id AS id", file)
 	if err != nil {
-		return err
-	}
-	kept, err := parsePosition(row["at"])
-	if err != nil {
-		return err
-	}
-	kept = append(kept, applied...).last()
-	isLater := func(g gtid) bool { return fmt.Sprint(g.server) == row["id"] && !kept.reaches(position{g}) }
-	reused := slices.DeleteFunc(slices.Clone(logged), func(g gtid) bool {
-		return !isLater(g) || !slices.ContainsFunc(theirs, func(t gtid) bool { return t.domain == g.domain && isLater(t) })
-	})
-	if len(reused) == 0 {
-		return nil
-	}
-	return re.describeErrant(ctx, c, reused, append(slices.DeleteFunc(slices.Clone(theirs), isLater), kept...))
-}
-
-// InnoDB doesn't flush a commit at once, because the binary log has it. So an old primary that
-// starts as a replica after a crash also truncates acknowledged transactions, and must fetch them
-// from its successor. They have its own server_id, and a replica silently drops those unless it is
-// semi-synchronous (MDEV-27760).
-
-// resetTime is how long the replica may take to stop after a fetch.
-const resetTime = 10 * time.Second
-
-// ownTruncated returns this server's last transaction, in each domain, that the primary's log has
-// and its own lacks. A domain without an own write in this log counts only if the replica has yet
-// to get there, because the log of a seeded server may have begun later.
-func (c *session) ownTruncated(ctx context.Context, primaryState string) (cut, applied position, err error) {
-	own, err := c.Row(ctx, "SELECT @@global.server_id AS id, @@global.gtid_slave_pos AS applied, @@global.gtid_binlog_state AS state")
-	if err != nil {
 		return nil, nil, err
 	}
-	theirs, err1 := parsePosition(primaryState)
-	applied, err2 := parsePosition(own["applied"])
-	logged, err3 := parsePosition(own["state"])
-	cut = slices.DeleteFunc(theirs.beyond(logged), func(g gtid) bool {
-		wrote := logged.has(gtid{domain: g.domain, server: g.server})
-		return fmt.Sprint(g.server) != own["id"] || !wrote && applied.reaches(position{g})
-	})
-	return cut, applied, errors.Join(err1, err2, err3)
-}
-
-// refetch fetches the truncated transactions under another server_id, for a replica that must not
-// acknowledge. The replica is stopped before and after.
-func (c *session) refetch(ctx context.Context, primaryState string, follow func() error) (err error) {
-	cut, applied, err := c.ownTruncated(ctx, primaryState)
-	if err != nil || applied.reaches(cut) {
-		return err
+	if kept, err = parsePosition(row["at"]); err != nil {
+		return nil, nil, err
 	}
-	before, err := c.Row(ctx, "SELECT @@global.server_id AS id, MAX(id) AS session FROM information_schema.processlist")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, c.db.endRefetch(ctx, before["id"], before["session"])) }()
-	if err := c.Do(ctx, fmt.Sprint("SET GLOBAL server_id = ", rand.Uint32()|1<<31), "SET SESSION server_id = "+before["id"]); err != nil {
-		return err
-	}
-	failpoint.Reach("mariadb.refetch.id-borrowed")
-	if err := follow(); err != nil {
-		return err
-	}
-	failpoint.Reach("mariadb.refetch.receiving")
-	return mysqlbase.Until(ctx, func() (bool, error) {
-		f, err := c.facts(ctx)
-		applied, _ := parsePosition(f.set["gtid_slave_pos"])
-		switch {
-		case err != nil || applied.reaches(cut):
-			return true, err
-		case !f.replica.applies():
-			return true, fmt.Errorf("fetch the transactions that crash recovery removed, up to %s: %w", cut, f.replica.whyStopped())
+	kept, lowered = append(kept, applied...).last(), slices.Clone(theirs)
+	for i, g := range lowered {
+		next := gtid{g.domain, g.server, 1}
+		if at := slices.IndexFunc(kept, func(k gtid) bool { return k.domain == g.domain }); at >= 0 {
+			next.number += kept[at].number
 		}
-		return false, fmt.Errorf("the transactions that crash recovery removed (up to %s) have not arrived from the primary yet", cut)
-	})
-}
-
-// endRefetch gives the server its id back. It leaves no replica that could go on with that id, and
-// no session that began with the other one.
-func (db *connections) endRefetch(ctx context.Context, id, lastSession string) error {
-	ctx, cancel := mysqlbase.Soon(context.WithoutCancel(ctx), resetTime)
-	defer cancel()
-	return db.withSession(ctx, func(c *session) error {
-		if err := c.Do(ctx, "STOP SLAVE", "RESET SLAVE ALL", "SET GLOBAL server_id = "+id, "SET SESSION server_id = "+id); err != nil {
-			return err
+		if fmt.Sprint(g.server) == row["id"] && theirs.has(next) && logged.has(next) {
+			lowered[i].number = next.number - 1
 		}
-		failpoint.Reach("mariadb.refetch.id-restored")
-		newer, err := c.Rows(ctx, "SELECT id FROM information_schema.processlist WHERE id <> CONNECTION_ID() AND user <> 'system user' AND id > "+lastSession)
-		for _, t := range newer {
-			if err := c.Kill(ctx, t["id"]); err != nil {
-				return err
-			}
-		}
-		return err
-	})
-}
-
-// awaitOwn waits until a standby has applied its own truncated transactions, and refuses one that
-// skipped them.
-func (c *session) awaitOwn(ctx context.Context, there *session, standby database.Peer) error {
-	row, err := c.Row(ctx, "SELECT @@global.gtid_binlog_state AS state")
-	if err != nil {
-		return err
 	}
-	return mysqlbase.Until(ctx, func() (bool, error) {
-		switch cut, applied, err := there.ownTruncated(ctx, row["state"]); {
-		case err != nil || len(cut) == 0:
-			return true, err
-		case applied.reaches(cut):
-			return true, fmt.Errorf("standby %s lost its own transactions up to %s in a crash; run solevip db rebuild there", standby.Node, cut)
-		default:
-			return false, fmt.Errorf("standby %s hasn't applied %s yet", standby.Node, cut)
-		}
-	})
+	if slices.Equal(lowered, theirs) {
+		return theirs, nil, nil
+	}
+	return lowered, kept, nil
 }

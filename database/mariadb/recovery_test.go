@@ -76,7 +76,7 @@ func TestAServerThatWentPastWhatItCutIsNoPartner(t *testing.T) {
 func TestAGTIDThatIsUsedAgainHidesNoLoss(t *testing.T) {
 	tier.Lab(t)
 	a, b := cutWriter(t)
-	a.do("ANALYZE TABLE shop.orders")
+	a.do("INSERT INTO shop.orders VALUES (9, 'local')")
 	if own, theirs := a.get("SELECT @@gtid_binlog_state"), b.get("SELECT @@gtid_binlog_state"); own != theirs {
 		t.Fatalf("the GTIDs %s and %s tell the logs apart", own, theirs)
 	}

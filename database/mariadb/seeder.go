@@ -285,8 +285,7 @@ func (se *seeder) restore(ctx context.Context, server database.Server, b databas
 		return cmp.Or(backup.Remove(dir, "*master*.info", "relay-log*.info", "*.pid"), dropLinks(dir), noteOrigin(dir, o.Has, ""))
 	}
 	stop := func(ctx context.Context) error {
-		_, err := mysqlbase.Once(ctx, se.host.Session, "STOP SLAVE")
-		return err
+		return se.db.withSession(ctx, func(c *session) error { return c.Do(ctx, "STOP SLAVE", flushEngine) })
 	}
 	return se.host.Restore(ctx, server, swap, b, mysqlbase.Restoring{Ready: ready, Compare: se.compareBackup, Stop: stop})
 }

@@ -141,7 +141,8 @@ func (h *Host) Restore(ctx context.Context, server database.Server, swap local.E
 }
 
 // catchUp gives the server another server_id meanwhile. A replica drops each transaction that has
-// its own, and this node may have been the writer since the backup. A restart brings the id back, too.
+// its own, and this node may have been the writer since the backup. A restart brings the id back
+// too early, so the backup is then refused.
 func (h *Host) catchUp(ctx context.Context, b database.Backup, r Restoring) error {
 	own, err := Once(ctx, h.Session, "SELECT @@global.server_id AS id")
 	if err != nil {
@@ -156,6 +157,9 @@ func (h *Host) catchUp(ctx context.Context, b database.Backup, r Restoring) erro
 		}
 		if err := b.CatchUp(ctx); err != nil {
 			return err
+		}
+		if now, err := Once(ctx, h.Session, "SELECT @@global.server_id AS id"); err != nil || now["id"] != id {
+			return cmp.Or(err, errors.New("the server restarted while the backup was catching up, and may have skipped transactions"))
 		}
 	}
 	return nil
