@@ -29,7 +29,7 @@ export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/bin/tools/usr/bin
 # Runs suites of tests, and counts the results. "make test PACKAGES=./fence/..." runs a part of one.
 RUN = @$(GO) run ./test/run -packages '$(PACKAGES)' $(if $(STRICT),-strict)
 
-.PHONY: demo-db demo-build setup-lab test-lab test-all soak
+.PHONY: demo-db demo-build setup-lab test-lab test-all soak sweep
 .PHONY: help build setup demo test test-db test-machines race sim model fuzz bench lint install packages release pictures clean
 
 help: ## list the targets
@@ -94,6 +94,11 @@ DURATION ?= 30m
 soak: setup $(if $(filter mysql,$(or $(DB),mysql)),setup-mysql) ## mix faults and routine work under load for DURATION, and check rows, status and leaks (root)
 	@SOLEVIP_TIER=all $(GO) test ./test/db -v -count 1 -timeout 0 -parallel 3 -run '^TestSoak$$' -args -db.soak=$(DURATION) -db.kind="$(DB)" \
 		-db.seed=$(or $(SEED),0) -db.protection="$(PROTECTION)" -db.members=$(or $(MEMBERS),2) -db.step=$(or $(STEP),1) $(DBFLAGS)
+
+# "make sweep DB=mariadb PROCEDURE=rejoin POINT=primary:mariadb.follow.source-set FAULT=server" plays one round.
+sweep: setup $(if $(filter mysql,$(or $(DB),mysql)),setup-mysql) ## kill the server and the daemon at each step of the database procedures (root)
+	@SOLEVIP_TIER=all $(GO) test ./test/db -v -count 1 -timeout 0 -parallel 3 -run '^TestSweep$$' -args -db.sweep -db.kind="$(DB)" \
+		-db.procedure="$(PROCEDURE)" -db.point="$(POINT)" -db.fault="$(FAULT)" $(DBFLAGS)
 
 KERNELS ?= bookworm trixie
 test-machines: ## run the tests in virtual machines, with the KERNELS of Debian 12 and 13 (root)

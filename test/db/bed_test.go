@@ -162,7 +162,30 @@ func tempRoom(t testing.TB, o options) string {
 	return dir
 }
 
+// newBed returns a protected cluster to which clients write.
 func newBed(t testing.TB, by manager, o options) *bed {
+	t.Helper()
+	b := newMachines(t, by, o)
+	switch {
+	case o.size > 0 && o.measured:
+		b.fillForWorkload(members[0])
+	case o.size > 0:
+		b.fill(members[0])
+	}
+	b.must(by.pair(b))
+	b.shop()
+	b.flows("at the beginning")
+	b.must(by.paired(b))
+	if b.production != nil {
+		b.startProduction()
+	}
+	b.more(500)
+	b.from = now()
+	return b
+}
+
+// newMachines returns a bed whose machines have power, and whose servers are only installed.
+func newMachines(t testing.TB, by manager, o options) *bed {
 	t.Helper()
 	skipUnlessChosen(t, o)
 	o.production = o.production || *inProduction
@@ -215,21 +238,6 @@ func newBed(t testing.TB, by manager, o options) *bed {
 	}
 	b.must(by.prepare(b))
 	b.powerUp()
-	switch {
-	case o.size > 0 && o.measured:
-		b.fillForWorkload(members[0])
-	case o.size > 0:
-		b.fill(members[0])
-	}
-	b.must(by.pair(b))
-	b.shop()
-	b.flows("at the beginning")
-	b.must(by.paired(b))
-	if o.production {
-		b.startProduction()
-	}
-	b.more(500)
-	b.from = now()
 	return b
 }
 

@@ -40,16 +40,16 @@ func (r rows) check(node string, acks []ack, read map[int64]time.Time) error {
 }
 
 // checkOnePrimary judges this step together with the one before, and then forgets the earlier one.
-func (s *soak) checkOnePrimary() {
-	s.mu.Lock()
-	sights := slices.Clone(s.sights)
-	s.sights = slices.DeleteFunc(s.sights, func(seen sight) bool { return seen.from.Before(s.from) })
-	s.mu.Unlock()
-	if both := s.protection.twoPrimaries(sights); both > 0 {
-		s.t.Fatalf("two servers took writes for %v", both)
+func (b *bed) checkOnePrimary() {
+	b.mu.Lock()
+	sights := slices.Clone(b.sights)
+	b.sights = slices.DeleteFunc(b.sights, func(seen sight) bool { return seen.from.Before(b.from) })
+	b.mu.Unlock()
+	if both := b.protection.twoPrimaries(sights); both > 0 {
+		b.t.Fatalf("two servers took writes for %v", both)
 	}
-	if both := s.judge.Report(s.from, now()).TwoHolders; both > 0 {
-		s.t.Fatalf("two nodes answered for the VIP for %v", both)
+	if both := b.judge.Report(b.from, now()).TwoHolders; both > 0 {
+		b.t.Fatalf("two nodes answered for the VIP for %v", both)
 	}
 }
 

@@ -29,16 +29,16 @@ func (h healthyState) node(role soakTarget) string {
 }
 
 // eventually repeats a check until it passes, and fails the test with its last error.
-func (s *soak) eventually(what string, check func() error) {
-	s.t.Helper()
+func (b *bed) eventually(what string, check func() error) {
+	b.t.Helper()
 	var last error
-	err := s.awaited(what, func() bool {
+	err := b.awaited(what, func() bool {
 		if last = check(); last != nil {
 			time.Sleep(250 * time.Millisecond)
 		}
 		return last == nil
 	})
-	s.must(errors.Join(err, last))
+	b.must(errors.Join(err, last))
 }
 
 // awaitHealthy waits until all nodes have reported the same healthy state for a ttl, which is how
@@ -64,9 +64,9 @@ func (s *soak) awaitHealthy() (state healthyState) {
 	return state
 }
 
-func (s *soak) reportedByAll() (agreed healthyState, err error) {
-	for i, node := range s.clusterNodes() {
-		state, err := s.reportedBy(node)
+func (b *bed) reportedByAll() (agreed healthyState, err error) {
+	for i, node := range b.clusterNodes() {
+		state, err := b.reportedBy(node)
 		if err != nil {
 			return agreed, fmt.Errorf("status on %s: %w", node, err)
 		}
@@ -79,8 +79,8 @@ func (s *soak) reportedByAll() (agreed healthyState, err error) {
 }
 
 // reportedBy returns an error if a node reports any problem, other than files that solevip has kept.
-func (s *soak) reportedBy(node string) (none healthyState, err error) {
-	status, err := s.daemons[node].Status(s.t.Context())
+func (b *bed) reportedBy(node string) (none healthyState, err error) {
+	status, err := b.Status(b.t.Context(), node)
 	if err != nil {
 		return none, err
 	}
@@ -99,7 +99,7 @@ func (s *soak) reportedBy(node string) (none healthyState, err error) {
 		}
 	}
 	third := "arb"
-	if s.Third {
+	if b.Third {
 		third = g.Database.Spare
 	}
 	if third == "" {
@@ -124,18 +124,18 @@ func (s *soak) checkStatusIsTrue(state healthyState) {
 	s.takenBy(state.primary)
 }
 
-func (s *soak) isSynchronous(state healthyState) bool {
+func (b *bed) isSynchronous(state healthyState) bool {
 	isOn := func(node, schema, side string) bool {
-		return s.mustDo(node, "SELECT variable_value FROM "+schema+".global_status WHERE variable_name = 'Rpl_semi_sync_"+side+"_status'") == "ON"
+		return b.mustDo(node, "SELECT variable_value FROM "+schema+".global_status WHERE variable_name = 'Rpl_semi_sync_"+side+"_status'") == "ON"
 	}
-	switch s.engine.(type) {
+	switch b.engine.(type) {
 	case mariaDB:
 		return isOn(state.primary, "information_schema", "master") && isOn(state.standby, "information_schema", "slave")
 	case mySQL:
 		return isOn(state.primary, "performance_schema", "source") && isOn(state.standby, "performance_schema", "replica")
 	}
 	standby, _ := lab.NodeNamed(state.standby)
-	return standby.Addr.String() == s.mustDo(state.primary,
+	return standby.Addr.String() == b.mustDo(state.primary,
 		"SELECT coalesce(string_agg(DISTINCT host(client_addr), ' '), '') FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum')")
 }
 
@@ -170,11 +170,11 @@ func (s *soak) rebuildAfterLostDDL() {
 }
 
 // deleteKeptFiles does an operator's chore. Each rebuild keeps a whole copy of the data.
-func (s *soak) deleteKeptFiles() {
-	for _, node := range s.servers {
-		kept, _ := filepath.Glob(s.file(node, "data-extra-*")) // the pattern is valid
+func (b *bed) deleteKeptFiles() {
+	for _, node := range b.servers {
+		kept, _ := filepath.Glob(b.file(node, "data-extra-*")) // the pattern is valid
 		for _, path := range kept {
-			s.must(os.RemoveAll(path))
+			b.must(os.RemoveAll(path))
 		}
 	}
 }

@@ -105,15 +105,20 @@ func (s *soak) setUp(b *bed) {
 	for _, node := range s.clusterNodes() {
 		s.daemons[node] = api.NewClient(s.RunDir(node))
 	}
-	if s.protection != underLease {
-		for i, node := range s.servers {
-			s.mustAsk(node, "fence", "test", s.servers[(i+1)%len(s.servers)])
-		}
-	}
+	s.testFences()
 	s.mustDo(s.writer(), "CREATE TABLE shop.bulk (id int PRIMARY KEY, step int NOT NULL, filler text)", "GRANT SELECT, INSERT, DELETE ON shop.bulk TO app")
 	s.must(s.bulkLoad(s.t.Context()))
 	s.before, s.began = s.awaitHealthy(), now()
 	s.recordUsage(s.before)
+}
+
+// testFences ends the warning about untested fence devices.
+func (b *bed) testFences() {
+	if b.protection != underLease {
+		for i, node := range b.servers {
+			b.mustAsk(node, "fence", "test", b.servers[(i+1)%len(b.servers)])
+		}
+	}
 }
 
 // run ends at the first step that fails, so that the bed prints the events of that step.

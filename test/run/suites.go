@@ -83,6 +83,8 @@ func parts() []suite {
 			step{packages: db, flags: "-parallel=3 -db.all -db.kind=" + kind}))
 		all = append(all, part("lease-"+kind, "db-"+kind+" under protection lease, without a fence device", mysql,
 			step{packages: db, flags: "-parallel=3 -db.all -db.protection=lease -db.kind=" + kind}))
+		all = append(all, part("sweep-"+kind, "a killed server and daemon at each step of the procedures with "+kind, mysql,
+			step{packages: db, only: "^TestSweep$", flags: "-parallel=3 -db.sweep -db.kind=" + kind}))
 	}
 	oldest := []string{"SOLEVIP_MYSQL=" + filepath.Join(cache, "solevip/mysql-8.0")}
 	const everyMySQLScenario = "-parallel=3 -db.all -db.kind=mysql"

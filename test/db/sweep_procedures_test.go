@@ -1,0 +1,180 @@
+//go:build linux
+
+package db_test
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/solevip/solevip/test/lab"
+)
+
+// procedure is something that solevip does in several steps, with a way to cause it.
+type procedure struct {
+	name  string
+	kinds kinds
+	// roles are the members to interrupt, each with a pattern for its points; "" is all.
+	roles map[soakTarget]string
+	// prepare may be nil. Nothing is interrupted before run.
+	prepare, run func(*cluster)
+	varies       bool // its points depend on timing, so two runs look for them
+	fresh        bool // each round needs a cluster on which db init has not run
+}
+
+// procedures lists the longest first, because several run side by side.
+func procedures() []procedure {
+	type roles = map[soakTarget]string
+	return []procedure{
+		{name: "init-primary", kinds: onAll, roles: roles{thePrimary: `.*\.(init|restart|promote)\..*`}, run: (*cluster).initPrimary, fresh: true},
+		{name: "init-standby", kinds: onAll, roles: roles{theStandby: ""}, prepare: (*cluster).reinstallStandby, run: (*cluster).initStandby},
+		{name: "rebuild", kinds: onAll, roles: roles{theStandby: "", thePrimary: `.*\.send\..*`}, run: (*cluster).rebuildStandby},
+		{name: "replica-ahead", kinds: onAll, roles: roles{theReplica: ""}, run: (*cluster).failOverBehindReplica},
+		{name: "failover", kinds: onAll, roles: roles{theStandby: "", theReplica: ""}, run: (*cluster).failOver, varies: true},
+		{name: "switchover", kinds: onAll, roles: roles{thePrimary: "", theStandby: ""}, run: (*cluster).switchOver},
+		{name: "detach", kinds: onAll, roles: roles{thePrimary: "", theStandby: ""}, run: (*cluster).detachAndAttach},
+		{name: "rewind", kinds: onAll, roles: roles{thePrimary: ""}, run: (*cluster).rejoinWithTail, varies: true},
+		// A PostgreSQL primary that rejoins without a rewind passes no further point.
+		{name: "rejoin", kinds: onMariaDB | onMySQL, roles: roles{thePrimary: ""}, run: (*cluster).rejoin, varies: true},
+		{name: "replacement", kinds: onAll, roles: roles{thePrimary: "", theStandby: "", theReplica: ""}, run: (*cluster).replaceStandby},
+		{name: "restart", kinds: onAll, roles: roles{thePrimary: `.*\.(promote|disable-sync)\..*`}, prepare: (*cluster).preventFailover, run: (*cluster).restartPrimary},
+	}
+}
+
+func (c *cluster) crashPrimary() { c.must(c.killProcess(c.serverPID(c.state.primary))) }
+
+func (c *cluster) failOver() { c.crashPrimary() }
+
+// rejoin holds the former primary back until the third member is the standby. MariaDB must then fetch
+// the commits that its crash recovery has truncated as an asynchronous replica.
+func (c *cluster) rejoin() {
+	defer c.trap.Load().hold(c.state.primary)()
+	c.crashPrimary()
+	if c.awaitFailover() {
+		c.await(c.state.third+" is the standby", func() bool { return c.standing(c.state.standby).Partner == c.state.third })
+	}
+}
+
+// rejoinWithTail leaves the former primary with commits that no other member has.
+func (c *cluster) rejoinWithTail() {
+	defer c.dropReplication(c.state.standby, c.state.third)()
+	c.rejoin()
+}
+
+// failOverBehindReplica leaves the third member with commits that the new primary lacks. PostgreSQL
+// rewinds it, and the others rebuild it automatically.
+func (c *cluster) failOverBehindReplica() {
+	defer c.dropReplication(c.state.standby)()
+	c.crashPrimary()
+	c.awaitFailover()
+}
+
+// awaitFailover returns false if the standby was dropped before the crash, as on a busy machine.
+func (c *cluster) awaitFailover() bool {
+	c.await("the standby takes over, or is dropped", func() bool {
+		d := c.standing(c.state.standby)
+		c.strayed = d.Writer != c.state.standby
+		return !c.strayed || d.Writer != "" && d.Partner != c.state.standby
+	})
+	return !c.strayed
+}
+
+// dropReplication loses what the primary's server sends to some members. It returns when each client
+// has begun another write, and well before the standby would be replaced.
+func (c *cluster) dropReplication(to ...string) (heal func()) {
+	var addresses []string
+	for _, node := range to {
+		n, _ := lab.NodeNamed(node)
+		addresses = append(addresses, n.Addr.String())
+	}
+	nft := func(rules string) {
+		_, err := c.RunOn(c.t.Context(), c.state.primary, "nft", "add table ip sweep; "+rules)
+		c.must(err)
+	}
+	nft(fmt.Sprintf("add chain ip sweep out { type filter hook postrouting priority 0; }; add rule ip sweep out ip daddr { %s } tcp sport %s drop",
+		strings.Join(addresses, ", "), c.engine.port()))
+	time.Sleep(100 * time.Millisecond)
+	return func() { nft("delete table ip sweep") }
+}
+
+func (c *cluster) switchOver() {
+	c.eventually("the standby is ready for a switchover", func() error {
+		_, err := c.ask(c.state.third, "switchover", group, "--to", c.state.standby, "--dry-run")
+		return err
+	})
+	c.operate(c.state.third, "switchover", group, "--to", c.state.standby)
+}
+
+func (c *cluster) replaceStandby() {
+	c.operate(c.state.third, "node", "standby", c.state.standby, "--reason", "sweep", "--yes")
+	c.await("a member that is in service has replaced the standby", func() bool {
+		d := c.standing(c.state.standby)
+		return mayTakeOver(d, c.state.third) || d.Writer == c.state.third
+	})
+	c.succeeds(c.state.third, "node", "online", c.state.standby)
+}
+
+func (c *cluster) preventFailover() {
+	for _, node := range []string{c.state.third, c.state.standby} {
+		c.mustAsk(node, "node", "standby", node, "--reason", "sweep", "--yes")
+	}
+	c.await("the primary knows that no member may take over", func() bool {
+		s, err := c.Status(c.t.Context(), c.state.primary)
+		return err == nil && lab.GroupOf(s).Verdict.Successor == ""
+	})
+}
+
+// restartPrimary has the primary promoted again after a crash.
+func (c *cluster) restartPrimary() {
+	c.crashPrimary()
+	c.takenBy(c.state.primary)
+	for _, node := range []string{c.state.standby, c.state.third} {
+		c.succeeds(node, "node", "online", node)
+	}
+}
+
+func (c *cluster) rebuildStandby() { c.operate(c.state.standby, "db", "rebuild", group, "--yes") }
+
+func (c *cluster) initPrimary() {
+	for _, node := range c.servers {
+		c.operate(node, "db", "init", group, "--yes")
+	}
+}
+
+// reinstallStandby gives a member a new, empty server.
+func (c *cluster) reinstallStandby() {
+	node := c.state.standby
+	c.must(c.SignalDaemon(node, syscall.SIGKILL))
+	c.must(c.Kill(node))
+	c.must(os.RemoveAll(c.file(node, "data")))
+	c.install(node)
+	c.must(c.Respawn(node))
+	c.must(c.up(node))
+	c.await(c.state.third+" is the standby", func() bool { return mayTakeOver(c.standing(node), c.state.third) })
+}
+
+func (c *cluster) initStandby() { c.operate(c.state.standby, "db", "init", group, "--yes") }
+
+// detachAndAttach checks that the detached servers replicate. Only db detach is interrupted.
+func (c *cluster) detachAndAttach() {
+	inOrder := []string{c.state.primary, c.state.standby, c.state.third}
+	for _, node := range inOrder {
+		c.operate(node, "db", "detach", group, "--yes")
+	}
+	// A server that was killed after the last step is the same as one that crashes later.
+	_, _, err := c.trap.Load().disarm()
+	c.must(err)
+	c.must(c.up(inOrder...))
+	c.eventually("the detached servers replicate", func() error {
+		if err := c.onlyWritable(c.state.primary); err != nil {
+			return err
+		}
+		return c.newWriteArrives()
+	})
+	c.checkEveryMember()
+	for _, node := range inOrder {
+		c.mustAsk(node, "db", "init", group, "--yes")
+	}
+}
