@@ -93,7 +93,7 @@ func hasName(f *os.File, path string) bool {
 
 // SyncDir makes the names in a directory durable: of files created, renamed or removed.
 func SyncDir(dir string) error {
-	d, err := os.Open(dir)
+	d, err := os.Open(dir + "/.") // a pipe in its place would block
 	if err != nil {
 		return err
 	}

@@ -8,9 +8,10 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // Born is a text that changes when a file is made anew, or "" where the file system doesn't know.
@@ -80,9 +81,10 @@ func Owner(path string) (user, group int, err error) {
 	return int(st.Uid), int(st.Gid), nil
 }
 
-// ChownLike gives all in a directory, or a file, to the owner of another one.
+// ChownLike gives all in a directory, or a file, to the owner of a data directory. That user
+// must not be able to reach the directory yet.
 func ChownLike(dir, as string) error {
-	user, group, err := Owner(as)
+	user, group, err := confine.To(as).IDs()
 	if err != nil {
 		return err
 	}
@@ -95,7 +97,7 @@ func ChownLike(dir, as string) error {
 }
 
 // writeBlock writes and syncs a file without a name. It returns only errors that show a fault of
-// the disk: some file systems have no such files, and some deny root.
+// the disk: some file systems have no such files.
 func writeBlock(dir string) error {
 	f, err := os.OpenFile(dir, unix.O_TMPFILE|os.O_WRONLY, 0o600)
 	if err == nil {
@@ -112,18 +114,9 @@ func writeBlock(dir string) error {
 	return nil
 }
 
-func ownerIn(info fs.FileInfo) (user, group int) {
-	st := info.Sys().(*syscall.Stat_t)
-	return int(st.Uid), int(st.Gid)
-}
-
 // diskOf identifies the file system of a directory.
 func diskOf(dir string) (uint64, error) {
 	var st unix.Stat_t
 	err := unix.Stat(dir, &st)
 	return uint64(st.Dev), err
-}
-
-func renameAt(from *os.File, name string, to *os.File, as string) error {
-	return unix.Renameat(int(from.Fd()), name, int(to.Fd()), as)
 }

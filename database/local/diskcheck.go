@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -62,14 +63,15 @@ type probe struct {
 	err  error
 }
 
-// TestDisks does the work of [database.DiskTester] for a server's directories.
+// TestDisks does the work of [database.DiskTester] for a server's directories. It writes with the
+// rights of the owner of the first one, which is the data directory.
 func TestDisks(ctx context.Context, dirs []string) error {
 	for _, dir := range dirs {
 		known, runs := probes.LoadOrStore(dir, &probe{done: make(chan struct{})})
 		p := known.(*probe)
 		if !runs {
 			go func() {
-				p.err = tryDisk(dir)
+				p.err = tryDisk(confine.To(dirs[0]), dir)
 				probes.Delete(dir)
 				close(p.done)
 			}()
@@ -89,10 +91,12 @@ func TestDisks(ctx context.Context, dirs []string) error {
 // noRoom is so little room that tables can't grow, in bytes.
 const noRoom = 1 << 20
 
-// tryDisk measures the room first, because root may write where the server's user may not.
-func tryDisk(dir string) error {
+// tryDisk measures the room first, because one block may still fit on a disk that is full.
+func tryDisk(as confine.User, dir string) error {
 	if r, err := roomOf(dir); err == nil && r.full() && (r.noInodes || r.free < noRoom) {
 		return syscall.ENOSPC
 	}
-	return writeBlock(dir)
+	var fault error // a directory that is refused says nothing about its disk
+	_ = as.Do(func() error { fault = writeBlock(dir); return nil })
+	return fault
 }

@@ -1,11 +1,11 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
@@ -84,6 +85,9 @@ func Finishing(parent context.Context) (context.Context, context.CancelFunc) {
 // Mend ends what a crash interrupted: the old data come back, unless the new ones had all taken
 // their place.
 func (e Exchange) Mend() error {
+	if err := e.user().Check(); err != nil {
+		return err
+	}
 	if !exists(e.Fresh()) && !exists(e.leaving()) {
 		return nil
 	}
@@ -120,24 +124,28 @@ func (e Exchange) Discard() error {
 	return errors.Join(e.removeAll(e.Fresh()), e.removeAll(e.order()), e.dropList())
 }
 
-// Claim gives the new data to the owner of the old ones, and has the disks keep them.
-func (e Exchange) Claim() error {
-	return errors.Join(e.secure(e.Fresh()), e.each(func(there Exchange) error {
+// Claim gives the new data to the owner of the old ones, and has the disks keep them. It is for data
+// that a program of another user has written.
+func (e Exchange) Claim() error { return cmp.Or(e.eachFresh(confine.Tree.GiveAll), e.Sync()) }
+
+// Sync has the disks keep the new data.
+func (e Exchange) Sync() error { return e.eachFresh(confine.Tree.SyncAll) }
+
+func (e Exchange) eachFresh(do func(confine.Tree, string) error) error {
+	return errors.Join(do(e.tree(), e.Fresh()), e.each(func(there Exchange) error {
 		if !exists(there.Fresh()) {
 			return nil
 		}
-		return there.secure(there.Fresh())
+		return do(there.tree(), there.Fresh())
 	}))
 }
 
-// Adopt claims the new data, and copies the files that aren't part of the data, such as certificates.
+// Adopt syncs the new data, and copies the files that aren't part of the data, such as certificates.
 func (e Exchange) Adopt() error {
-	if err := errors.Join(e.keepLink(), e.Claim()); err != nil {
+	if err := errors.Join(e.keepLink(), e.Sync()); err != nil {
 		return err
 	}
-	return e.within(e.Data, func(data *os.Root) error {
-		return e.InFresh(func(fresh *os.Root) error { return e.copyOwn(data, fresh, e.leadsToData) })
-	})
+	return e.copyOwn(e.Data, e, e.Fresh(), e.leadsToData)
 }
 
 // Do puts the old data aside and the new ones into their place.
@@ -212,7 +220,7 @@ func (e Exchange) undo() error {
 	if err := e.move(e.leaving(), e.Data, true); err != nil {
 		return err
 	}
-	return errors.Join(e.at(e.leaving(), (*os.Root).Remove), e.sync(e.Data))
+	return errors.Join(e.tree().Remove(e.leaving()), e.sync(e.Data))
 }
 
 // Forget ends an exchange. It deletes the old data, unless [Exchange.KeepOld] was called.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -144,7 +145,7 @@ func (e Exchange) KeepOld() error {
 	for slices.ContainsFunc(e.keptPaths(), func(path string) bool { return strings.HasSuffix(path, name) }) {
 		name += "b"
 	}
-	return durable.WriteFile(e.order(), []byte(name))
+	return e.tree().WriteFile(e.order(), []byte(name))
 }
 
 // KeepLogs keeps the binary logs outside the data directory, which the server deletes when it has
@@ -156,18 +157,18 @@ func (e Exchange) KeepLogs(logs []string) (folder string, err error) {
 		_, err := os.Stat(path)
 		return err != nil || !e.outside(path)
 	})
-	name, err := ReadNote(e.order())
+	name, err := e.tree().ReadFile(e.order())
 	if err != nil || len(logs) == 0 {
 		return "", err
 	}
 	folder = KeptPath(e.Index, filepath.Base(string(name))+logsSuffix)
 	// The server's user writes the index, and so decides which files these are.
-	return folder, OwnerOf(e.Data).Do(func() error {
+	return folder, e.user().Do(func() error {
 		if err := os.Mkdir(folder, 0o700); err != nil {
 			return err
 		}
 		for _, path := range logs {
-			if err := linkOrCopy(path, filepath.Join(folder, filepath.Base(path))); err != nil {
+			if err := e.linkOrCopy(path, filepath.Join(folder, filepath.Base(path))); err != nil {
 				return errors.Join(err, os.RemoveAll(folder))
 			}
 		}
@@ -176,12 +177,26 @@ func (e Exchange) KeepLogs(logs []string) (folder string, err error) {
 }
 
 // linkOrCopy copies a file only if it is on another disk.
-func linkOrCopy(path, to string) error {
-	if os.Link(path, to) == nil {
-		return nil
-	}
-	return parentOf(path).at(path, func(from *os.Root, name string) error {
-		return parentOf(to).at(to, func(into *os.Root, as string) error { return copyFile(from, name, into, as) })
+func (e Exchange) linkOrCopy(path, to string) error {
+	return e.user().Do(func() error {
+		if os.Link(path, to) == nil {
+			return nil
+		}
+		in, err := e.user().Open(path)
+		if err != nil {
+			return err
+		}
+		defer in.Close()
+		info, err := in.Stat()
+		if err != nil {
+			return err
+		}
+		out, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, info.Mode().Perm())
+		if err != nil {
+			return err
+		}
+		_, err = io.Copy(out, in)
+		return errors.Join(err, out.Sync(), out.Close())
 	})
 }
 
@@ -191,7 +206,7 @@ func (e Exchange) RestoreLogs(folder string, old, others []string) error {
 	if folder == "" {
 		return nil
 	}
-	return OwnerOf(e.Data).Do(func() (err error) {
+	return e.user().Do(func() (err error) {
 		for _, path := range others {
 			if e.outside(path) && !slices.Contains(old, path) {
 				err = errors.Join(err, os.RemoveAll(path))
@@ -200,7 +215,7 @@ func (e Exchange) RestoreLogs(folder string, old, others []string) error {
 		var index strings.Builder
 		for _, path := range old {
 			if kept := filepath.Join(folder, filepath.Base(path)); exists(kept) {
-				err = errors.Join(err, os.RemoveAll(path), linkOrCopy(kept, path))
+				err = errors.Join(err, os.RemoveAll(path), e.linkOrCopy(kept, path))
 			}
 			index.WriteString(path + "\n")
 		}
@@ -213,5 +228,5 @@ func (e Exchange) RestoreLogs(folder string, old, others []string) error {
 
 // KeepNothing takes [Exchange.KeepOld] and [Exchange.KeepLogs] back, once the new data are proved.
 func (e Exchange) KeepNothing(logs string) error {
-	return errors.Join(e.removeAll(e.order()), OwnerOf(e.Data).Do(func() error { return os.RemoveAll(logs) }))
+	return errors.Join(e.removeAll(e.order()), e.user().Do(func() error { return os.RemoveAll(logs) }))
 }

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -45,13 +46,15 @@ func (e Exchange) outside(path string) bool {
 }
 
 // other is the exchange in a directory on another disk.
-func (e Exchange) other(dir string) Exchange { return Exchange{Data: dir, main: e.Data} }
+func (e Exchange) other(dir string) Exchange {
+	return Exchange{Data: dir, main: cmp.Or(e.main, e.Data)}
+}
 
 // isOwn reports whether such a directory has the data's owner, and doesn't hold the data themselves.
 // Root deletes there, and the server's user decides where a link leads.
 func (e Exchange) isOwn() bool {
-	root, err := e.open()
-	return err == nil && root.Close() == nil && (e.only != "" || e.outside(e.main))
+	info, err := os.Stat(e.Data)
+	return err == nil && e.user().Owns(info) && e.tree().Check() == nil && (e.only != "" || e.outside(e.main))
 }
 
 // keepLink moves the new data's folder Linked to the other disk, and puts the link, if any, in its place.
@@ -70,10 +73,7 @@ func (e Exchange) keepLink() error {
 	if err := there.removeAll(there.Fresh()); err != nil {
 		return err
 	}
-	err := e.at(folder, func(from *os.Root, name string) error {
-		return there.at(there.Fresh(), func(to *os.Root, as string) error { return copyEntry(from, name, to, as) })
-	})
-	if err != nil {
+	if err := e.tree().Copy(folder, there.tree(), there.Fresh()); err != nil {
 		return fmt.Errorf("move %s to %s: %w", e.Linked, there.Data, err)
 	}
 	if e.mounted() {

@@ -6,10 +6,8 @@ import (
 	"context"
 	"errors"
 	"io"
-	"io/fs"
 	"net"
 	"net/netip"
-	"os"
 	"syscall"
 
 	"github.com/solevip/solevip/internal/db/dbstate"
@@ -45,13 +43,7 @@ func roomOf(string) (room, error) { return room{}, errors.ErrUnsupported }
 
 func writeBlock(string) error { return nil }
 
-const noFollow = 0
-
-func actAs(int, int, func() error) error { return errSystem }
-
-func ownerIn(fs.FileInfo) (user, group int)             { return 0, 0 }
-func diskOf(string) (uint64, error)                     { return 0, errSystem }
-func renameAt(*os.File, string, *os.File, string) error { return errSystem }
+func diskOf(string) (uint64, error) { return 0, errSystem }
 
 func (Exchange) Unpack(context.Context, io.Reader, string, ...string) error { return errSystem }
 

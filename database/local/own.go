@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -29,52 +28,47 @@ func (e Exchange) leadsToData(link string) string {
 	return name
 }
 
-// copyOwn copies the files that aren't part of the data, with their owners. A link stays a link, so
-// a certificate is still renewed. Source may name another file to take the content from.
-func (e Exchange) copyOwn(from, to *os.Root, source func(string) string) error {
-	entries, err := fs.ReadDir(from.FS(), ".")
+// copyOwn copies the files that aren't part of the data, with their owners, from a folder to one of
+// another directory. A link stays a link, so a certificate is still renewed. Source may name another
+// file to take the content from.
+func (e Exchange) copyOwn(from string, into Exchange, to string, source func(string) string) error {
+	entries, err := e.list(from)
 	if err != nil {
 		return err
 	}
-	const next = ".solevip-own"
+	next := filepath.Join(to, ".solevip-own")
 	for _, entry := range entries {
-		name := entry.Name()
-		if !matchesAny(e.Own, name) {
+		if !matchesAny(e.Own, entry.Name()) {
 			continue
 		}
-		if err := errors.Join(to.RemoveAll(next), copyEntry(from, source(name), to, next)); err != nil {
+		original, path := filepath.Join(from, source(entry.Name())), filepath.Join(to, entry.Name())
+		if err := errors.Join(into.removeAll(next), e.tree().Copy(original, into.tree(), next)); err != nil {
 			return err
 		}
 		if entry.IsDir() { // a rename replaces no folder
-			err = to.RemoveAll(name)
+			err = into.removeAll(path)
 		}
-		if err := cmp.Or(err, to.Rename(next, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := cmp.Or(err, into.rename(next, path)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	return syncIn(to, ".")
+	return into.sync(to)
 }
 
 // SaveOwn copies the files that aren't part of the data into a new folder, where a rewind doesn't reach.
 func (e Exchange) SaveOwn(folder string) error {
-	beside := parentOf(folder)
-	if err := beside.at(folder, func(root *os.Root, name string) error { return root.Mkdir(name, 0o700) }); err != nil {
+	beside := e.parentOf(folder)
+	if err := beside.tree().Mkdir(folder); err != nil {
 		return err
 	}
-	return e.within(e.Data, func(data *os.Root) error {
-		return beside.within(folder, func(to *os.Root) error {
-			return errors.Join(e.copyOwn(data, to, e.leadsToData), beside.sync(beside.Data))
-		})
-	})
+	return errors.Join(e.copyOwn(e.Data, beside, folder, e.leadsToData), beside.sync(beside.Data))
 }
 
 // RestoreOwn copies them back, in the place of the files that have their names now.
 func (e Exchange) RestoreOwn(folder string) error {
-	return e.within(e.Data, func(data *os.Root) error {
-		return parentOf(folder).within(folder, func(from *os.Root) error {
-			return errors.Join(e.copyOwn(from, data, func(name string) string { return name }), e.returnLogs(folder, data))
-		})
-	})
+	beside := e.parentOf(folder)
+	beside.Own = e.Own
+	return errors.Join(beside.copyOwn(folder, e, e.Data, func(name string) string { return name }), e.returnLogs(folder))
 }
 
 // OwnLinks are the paths of those files that are links.
@@ -96,24 +90,28 @@ func (e Exchange) Relative(path string) string { return filepath.Clean(e.rel(pat
 
 // SaveLogs moves [Exchange.Logs] into the folder of [Exchange.SaveOwn], until [Exchange.RestoreOwn].
 func (e Exchange) SaveLogs(folder string) error {
-	return parentOf(folder).within(folder, func(to *os.Root) error {
-		entries, err := e.list(e.Data)
-		for _, entry := range entries {
-			if name := entry.Name(); matchesAny(e.Logs, name) {
-				err = errors.Join(err, e.moveAcrossDisks(filepath.Join(e.Data, name), to, savedLog+name))
-			}
+	entries, err := e.list(e.Data)
+	for _, entry := range entries {
+		if name := entry.Name(); matchesAny(e.Logs, name) {
+			to := filepath.Join(folder, savedLog+name)
+			err = errors.Join(err, e.moveAcrossDisks(filepath.Join(e.Data, name), e.parentOf(folder), to))
 		}
-		return err
-	})
+	}
+	return err
 }
 
 // returnLogs replaces the logs that came from the primary. One that can't go back, as to a mount
 // point, is kept beside the data.
-func (e Exchange) returnLogs(folder string, data *os.Root) (err error) {
-	beside := parentOf(folder)
-	for _, path := range withPrefix(folder, savedLog) {
-		name := strings.TrimPrefix(filepath.Base(path), savedLog)
-		if data.RemoveAll(name) != nil || beside.moveTo(path, data, name) != nil && beside.copyWhole(path, data, name) != nil {
+func (e Exchange) returnLogs(folder string) error {
+	beside := e.parentOf(folder)
+	entries, err := beside.list(folder)
+	for _, entry := range entries {
+		name, saved := strings.CutPrefix(entry.Name(), savedLog)
+		if !saved {
+			continue
+		}
+		path, to := filepath.Join(folder, entry.Name()), filepath.Join(e.Data, name)
+		if e.removeAll(to) != nil || beside.moveTo(path, e, to) != nil && beside.copyWhole(path, e, to) != nil {
 			err = errors.Join(err, beside.rename(path, KeptPath(e.Data, time.Now().UTC().Format("20060102-150405-")+name)))
 		}
 	}

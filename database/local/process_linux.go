@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/host/sockdiag"
 )
@@ -91,12 +92,23 @@ func programOf(id int) string {
 	return strings.TrimSpace(string(name[:max(n, 0)]))
 }
 
-// WorksIn reports whether a folder is the process's own.
+// WorksIn reports whether the process works in a data directory, and may be its server. The server's
+// user can name any process in a pid file, and can make the directory a link. So the process must be
+// that user's, or a MariaDB or MySQL that root has started in that user's directory.
 func (p Process) WorksIn(folder string) bool {
 	here, err1 := os.Stat(folder)
 	there, err2 := os.Stat(fmt.Sprintf("/proc/%d/cwd", p.ID))
-	return err1 == nil && err2 == nil && os.SameFile(here, there)
+	if err1 != nil || err2 != nil || !os.SameFile(here, there) {
+		return false
+	}
+	if confine.To(folder).Runs(p.ID) {
+		return true
+	}
+	uid, err := confine.UserOfProcess(p.ID)
+	return err == nil && uid == 0 && confine.To(folder).Owns(here) && slices.Contains(mayRunAsRoot, programOf(p.ID))
 }
+
+var mayRunAsRoot = []string{"mariadbd", "mysqld"}
 
 // Runs reports whether it hasn't ended.
 func (p Process) Runs() bool { return p.ID != 0 && ProcessOf(p.ID) == p }

@@ -14,7 +14,7 @@ import (
 
 // retire carries out the order of KeepOld. From then on the old data can't come back.
 func (e Exchange) retire() error {
-	name, err := ReadNote(e.order())
+	name, err := e.tree().ReadFile(e.order())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
@@ -46,7 +46,7 @@ func (e Exchange) MoveKeptOut() error {
 }
 
 // mover takes an entry out of an exchange's directory.
-type mover func(from Exchange, path string, to *os.Root, as string) error
+type mover func(from Exchange, path string, into Exchange, to string) error
 
 // moveOut puts each folder of old data beside the data directory, and then gathers its parts from
 // the other disks.
@@ -74,7 +74,7 @@ func (e Exchange) moveOut(move mover) (err error) {
 
 func (e Exchange) moveBeside(kept, place string, move mover) error {
 	to := KeptPath(place, e.nameOf(kept))
-	return parentOf(to).at(to, func(beside *os.Root, as string) error { return move(e, kept, beside, as) })
+	return move(e, kept, e.parentOf(to), to)
 }
 
 // linksOf has the targets of the links by which a folder of old data reaches other disks.
@@ -84,7 +84,7 @@ func (e Exchange) linksOf(kept string) map[string]string {
 		out[e.Linked] = target
 	}
 	if e.Spaces != "" {
-		for id, target := range linksIn(filepath.Join(kept, e.Spaces)) {
+		for id, target := range e.linksIn(filepath.Join(kept, e.Spaces)) {
 			out[filepath.Join(e.Spaces, id)] = target
 		}
 	}
@@ -116,14 +116,12 @@ func (e Exchange) relink(kept string) (err error) {
 // gather takes a part of old data out of the server's directory on another disk. A space's goes
 // beside that directory if it can: the data's disk may be too small for it.
 func (e Exchange) gather(kept, link, part string, move mover) error {
-	there, beside := e.other(filepath.Dir(part)), parentOf(kept)
+	there, beside := e.other(filepath.Dir(part)), e.parentOf(kept)
 	if !strings.HasPrefix(filepath.Base(part), there.insidePrefix()) {
 		return nil
 	}
 	name := "solevip-" + filepath.Base(link)
-	into := func(move mover) error {
-		return beside.within(kept, func(to *os.Root) error { return move(there, part, to, name) })
-	}
+	into := func(move mover) error { return move(there, part, beside, filepath.Join(kept, name)) }
 	target, err := filepath.Rel(filepath.Dir(link), name)
 	switch own := KeptPath(there.Data, there.nameOf(part)); {
 	case !exists(part) && exists(own):
@@ -141,12 +139,12 @@ func (e Exchange) gather(kept, link, part string, move mover) error {
 }
 
 // moveAcrossDisks copies a folder, and then deletes it. Each of the two is whole while it has its name.
-func (e Exchange) moveAcrossDisks(path string, to *os.Root, as string) error {
-	if e.moveTo(path, to, as) == nil {
+func (e Exchange) moveAcrossDisks(path string, into Exchange, to string) error {
+	if e.moveTo(path, into, to) == nil {
 		return nil
 	}
-	if _, err := to.Lstat(as); err != nil { // otherwise a crash came after the copy
-		if err := e.copyWhole(path, to, as); err != nil {
+	if _, err := os.Lstat(to); err != nil { // otherwise a crash came after the copy
+		if err := e.copyWhole(path, into, to); err != nil {
 			return err
 		}
 	}
@@ -157,20 +155,21 @@ func (e Exchange) moveAcrossDisks(path string, to *os.Root, as string) error {
 }
 
 // copyWhole fills at most half of the free room: the other disk may be the system's.
-func (e Exchange) copyWhole(path string, to *os.Root, as string) error {
-	partial := ".solevip-partial-" + as
-	if err := to.RemoveAll(partial); err != nil {
+func (e Exchange) copyWhole(path string, into Exchange, to string) error {
+	dir := filepath.Dir(to)
+	partial := filepath.Join(dir, ".solevip-partial-"+filepath.Base(to))
+	if err := into.removeAll(partial); err != nil {
 		return err
 	}
-	room, _, err := Free(to.Name())
+	room, _, err := Free(dir)
 	if err != nil {
 		return err
 	}
 	if need := sizeOf(path); need > room/2 {
-		return fmt.Errorf("%s has %d MB, too much for the disk of %s", path, need>>20, to.Name())
+		return fmt.Errorf("%s has %d MB, too much for the disk of %s", path, need>>20, dir)
 	}
-	if err := e.at(path, func(from *os.Root, name string) error { return copyEntry(from, name, to, partial) }); err != nil {
-		return errors.Join(err, to.RemoveAll(partial))
+	if err := e.tree().Copy(path, into.tree(), partial); err != nil {
+		return errors.Join(err, into.removeAll(partial))
 	}
-	return errors.Join(to.Rename(partial, as), syncIn(to, "."))
+	return errors.Join(into.rename(partial, to), into.sync(dir))
 }

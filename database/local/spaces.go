@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"os/user"
@@ -44,11 +43,11 @@ func (e Exchange) listedSpaces() (all []Exchange) {
 	if e.Spaces == "" {
 		return nil
 	}
-	prefix, _ := ReadNote(filepath.Join(e.SpaceList(), prefixFile))
+	prefix, _ := e.tree().ReadFile(filepath.Join(e.SpaceList(), prefixFile))
 	if len(prefix) == 0 {
 		return nil
 	}
-	for _, fresh := range linksIn(e.SpaceList()) {
+	for _, fresh := range e.linksIn(e.SpaceList()) {
 		there := e.other(filepath.Dir(fresh))
 		there.only = string(prefix)
 		all = append(all, there)
@@ -65,9 +64,9 @@ func (e Exchange) dropList() error {
 }
 
 // linksIn has the targets of a folder's links by their names.
-func linksIn(folder string) map[string]string {
+func (e Exchange) linksIn(folder string) map[string]string {
 	out := map[string]string{}
-	entries, _ := os.ReadDir(folder)
+	entries, _ := e.user().ReadDir(folder)
 	for _, entry := range entries {
 		if target, err := os.Readlink(filepath.Join(folder, entry.Name())); err == nil && filepath.IsAbs(target) {
 			out[entry.Name()] = filepath.Clean(target)
@@ -81,7 +80,7 @@ func (e Exchange) SpaceDirs() []string {
 	if e.Spaces == "" {
 		return nil
 	}
-	dirs := slices.Sorted(maps.Values(linksIn(filepath.Join(e.Data, e.Spaces))))
+	dirs := slices.Sorted(maps.Values(e.linksIn(filepath.Join(e.Data, e.Spaces))))
 	return slices.DeleteFunc(dirs, func(dir string) bool { return e.inside(dir) != "" })
 }
 
@@ -110,7 +109,7 @@ func (e Exchange) Lacks(s Space) error {
 	if e.inside(s.Dir) != "" {
 		return nil
 	}
-	owner, group, err := Owner(e.Data)
+	owner, group, err := e.user().IDs()
 	if err != nil {
 		return err
 	}
@@ -157,7 +156,7 @@ func (e Exchange) Prepare(l Layout) error {
 			return err
 		}
 	}
-	err := cmp.Or(e.removeAll(e.SpaceList()), e.mkdir(e.SpaceList()), OwnerOf(e.Data).WriteFile(filepath.Join(e.SpaceList(), prefixFile), []byte(l.Prefix)))
+	err := cmp.Or(e.removeAll(e.SpaceList()), e.mkdir(e.SpaceList()), e.user().WriteFile(filepath.Join(e.SpaceList(), prefixFile), []byte(l.Prefix)))
 	for dir, name := range dirs {
 		err = errors.Join(err, e.link(filepath.Join(e.SpaceList(), name), e.other(dir).Fresh()))
 	}
@@ -222,11 +221,6 @@ func (e Exchange) ShareLostAndFound() {
 	}
 	for _, disk := range all {
 		// If it stays root's, that program names it.
-		_ = disk.at(filepath.Join(disk.Data, lostAndFound), func(root *os.Root, name string) error {
-			if found, err := fs.ReadDir(root.FS(), name); err != nil || len(found) > 0 {
-				return err
-			}
-			return giveAway(root, name, root)
-		})
+		_ = disk.tree().GiveEmpty(filepath.Join(disk.Data, lostAndFound))
 	}
 }

@@ -9,19 +9,20 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/proc"
 )
 
 // Unpack runs a program that reads a stream to its end, as the owner of the data.
 func (e Exchange) Unpack(ctx context.Context, from io.Reader, program string, args ...string) error {
 	cmd := exec.CommandContext(ctx, program, args...)
-	user, group, err := Owner(e.Data)
+	user, group, err := e.user().IDs()
 	if err != nil {
 		return err
 	}
 	if user != os.Geteuid() {
 		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(user), Gid: uint32(group)}}
-		for _, id := range groupsOf(user) {
+		for _, id := range confine.GroupsOf(user) {
 			cmd.SysProcAttr.Credential.Groups = append(cmd.SysProcAttr.Credential.Groups, uint32(id))
 		}
 	}

@@ -7,14 +7,15 @@ import (
 	"io"
 	"log/slog"
 	"net/netip"
+	"os"
 	"os/user"
 	"strconv"
 
 	"github.com/solevip/solevip/database"
 	accounts "github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/runner"
-	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/install"
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/locate"
 	"github.com/solevip/solevip/proc"
@@ -62,7 +63,10 @@ func New(o Options) (*Server, error) {
 	}
 	o.Unit, o.Data, o.Socket, o.Port = at.Unit, at.Data, at.Socket, at.Port
 	pg := &instance{o: o, editing: make(chan struct{}, 1)}
-	if pg.uid, _, err = local.Owner(o.Data); err != nil {
+	if _, err := os.Stat(o.Data); err != nil {
+		return nil, fmt.Errorf("data directory of PostgreSQL: %w", err)
+	}
+	if pg.uid, _, err = confine.To(o.Data).IDs(); err != nil {
 		return nil, fmt.Errorf("data directory of PostgreSQL: %w", err)
 	} else if pg.uid == 0 { // files in it name the programs that run as its owner
 		return nil, fmt.Errorf("the data directory %s belongs to root: give it to PostgreSQL's user", o.Data)

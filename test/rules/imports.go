@@ -21,7 +21,7 @@ func imports(f source) []string {
 		own, isOwn := strings.CutPrefix(p, module+"/")
 		switch {
 		case isOwn && known && !f.test && !row.knows(own) && !checksPrerequisites(f.dir, own) &&
-			!marksPoints(f.dir, own):
+			!marksPoints(f.dir, own) && !confinesFiles(f.dir, own):
 			out = append(out, f.says(i.Pos(), "%s may not import %s: %s", f.dir, own, row.why))
 		case (p == "text/template" || p == "html/template") && !f.test && !strings.HasPrefix(f.dir, "test/"):
 			out = append(out, f.says(i.Pos(), "%s may not import %s: the linker would keep every unused method, which takes megabytes", f.dir, p))
@@ -48,6 +48,18 @@ const failpoints = "internal/db/failpoint"
 func marksPoints(dir, own string) bool {
 	return own == failpoints && !slices.Contains(pure, dir) &&
 		(strings.HasPrefix(dir+"/", "database/") || strings.HasPrefix(dir, "cmd/solevip"))
+}
+
+// confinement may be imported wherever the files of a database are used.
+const confinement = "internal/db/confine"
+
+func confinesFiles(dir, own string) bool {
+	return own == confinement && !slices.Contains(pure, dir) && usesServerFiles(dir)
+}
+
+func usesServerFiles(dir string) bool {
+	return strings.HasPrefix(dir, "database/") || dir == "internal/db/locate" ||
+		strings.HasPrefix(dir, "cmd/solevip/internal/db")
 }
 
 func (r row) knows(own string) bool {

@@ -53,10 +53,11 @@ var databaseArea = area{
 		"internal/db/syncset":                     {may: []string{"internal/db/dbstate"}, why: "it is pure: whether the right standby acknowledged"},
 		"internal/db/locate":                      {may: []string{"database", "database/local", "internal/host/systemctl", "proc"}, why: "it finds a server without a login, for the drivers and the wiring"},
 		"internal/db/failpoint":                   {why: leaf},
+		"internal/db/confine":                     {may: []string{"durable", "proc"}, why: "it decides whose rights a file operation has, and knows no kind of server"},
 		"internal/db/dbkind":                      {why: "config reads it, and must link no driver"},
 	},
 	modules: []foreign{
-		{"golang.org/x/sys/unix", []string{"database/local", "database/postgresql/internal/pgsql"}, "system calls are the adapters', and the clock is daemon's"},
+		{"golang.org/x/sys/unix", []string{"database/local", "database/postgresql/internal/pgsql", "internal/db/confine"}, "system calls are the adapters', and the clock is daemon's"},
 		{"github.com/go-sql-driver/mysql", []string{"database/internal/mysqlbase"}, "a database's protocol stops at its probe and its adapter"},
 		{"github.com/jackc/pgx", []string{"database/postgresql", "database/postgresql/internal/basebackup", "database/postgresql/internal/kept", "database/postgresql/internal/pgsql", "database/postgresql/internal/relay", "database/postgresql/internal/salvage", "database/postgresql/internal/settings"}, "a database's protocol stops at its probe and its adapter"},
 	},
