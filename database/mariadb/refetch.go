@@ -152,13 +152,13 @@ func (re *replication) finishRefetch(ctx context.Context, c *session, r refetch)
 			return true, err
 		case re.sqlThread.mayStepOver(f):
 			err := re.sqlThread.stepOver(ctx, c, f)
-			return err != nil, cmp.Or(err, errors.New("they are not applied yet"))
+			return err != nil, cmp.Or(err, errors.New("replay is still behind"))
 		case !f.replica.applies():
 			return true, f.replica.whyStopped()
 		case f.replica["slave_io_running"] != "Yes":
 			return true, fmt.Errorf("the replica isn't connected to the primary: %s", f.replica["last_io_error"])
 		}
-		return false, fmt.Errorf("they are not applied yet: %s", f.replica["slave_sql_running_state"])
+		return false, fmt.Errorf("replay is still behind: %s", f.replica["slave_sql_running_state"])
 	})
 	if err != nil {
 		err = fmt.Errorf("fetch the transactions that crash recovery removed, up to %s: %w", until, err)

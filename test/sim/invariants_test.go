@@ -44,6 +44,8 @@ type Audit struct {
 	itemCalls int                     // starts and stops
 
 	Count
+
+	incomplete *incompleteCopy
 }
 
 // Count is how much happened, so that a test can see that something did.
@@ -137,6 +139,7 @@ func (a *Audit) agreed(from *Process, c arbiter.Command, sent time.Duration, bef
 	a.suffices(c, before, after)
 	a.intends(c, before, after)
 	a.detached(c, after)
+	a.passesOverIncomplete(after)
 	a.itemsAgreed(from, c, sent, before, after)
 	for _, d := range a.w.data {
 		d.agreed(c, after)
