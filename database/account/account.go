@@ -14,15 +14,13 @@ import (
 	"fmt"
 	"io/fs"
 	"net/netip"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // Options say who the members are, and how they reach each other.
@@ -59,8 +57,9 @@ type record struct {
 
 // Store is the file of one server. The daemon and db init both use it, so nothing of it is cached.
 type Store struct {
-	o    Options
-	path string
+	o      Options
+	path   string
+	beside confine.Tree
 
 	writing sync.Mutex
 
@@ -71,8 +70,8 @@ type Store struct {
 
 // Open returns the store of a data directory. The options may be nil.
 func Open(o *Options, data string) *Store {
-	data = filepath.Clean(data)
-	s := &Store{path: filepath.Join(filepath.Dir(data), ".solevip-"+filepath.Base(data)+".account"), asked: map[string]time.Time{}}
+	owner := confine.To(data)
+	s := &Store{path: owner.AccountFile(), beside: owner.Beside(), asked: map[string]time.Time{}}
 	if o != nil {
 		s.o = *o
 	}
@@ -90,7 +89,7 @@ func (s *Store) TLS() TLS { return s.o.TLS }
 
 // read takes a damaged file for an empty one: the other members have the password.
 func (s *Store) read() (r record, err error) {
-	text, err := local.ReadNote(s.path)
+	text, err := s.beside.ReadFile(s.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return r, fmt.Errorf("read the replication password: %w", err)
 	}
@@ -113,7 +112,7 @@ func (s *Store) update(change func(*record)) error {
 	if err != nil || slices.Equal(before, after) {
 		return err
 	}
-	if err := durable.WriteFile(s.path, after); err != nil {
+	if err := s.beside.WriteFile(s.path, after); err != nil {
 		return fmt.Errorf("save the replication password: %w", err)
 	}
 	return nil

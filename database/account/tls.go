@@ -2,13 +2,14 @@ package account
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/netip"
-	"os"
 
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/host/input"
 )
 
@@ -39,7 +40,7 @@ func (t TLS) Config(at netip.Addr) (*tls.Config, error) {
 		return nil, err
 	}
 	if t.Cert != "" {
-		pair, err := tls.LoadX509KeyPair(t.Cert, t.Key)
+		pair, err := t.keyPair()
 		if err != nil {
 			return nil, fmt.Errorf("certificate for replication: %w", err)
 		}
@@ -48,7 +49,7 @@ func (t TLS) Config(at netip.Addr) (*tls.Config, error) {
 	if t.CA == "" {
 		return c, nil
 	}
-	text, err := os.ReadFile(t.CA)
+	text, err := confine.ReadConfig(t.CA)
 	if err != nil {
 		return nil, fmt.Errorf("CA for replication: %w", err)
 	}
@@ -61,11 +62,20 @@ func (t TLS) Config(at netip.Addr) (*tls.Config, error) {
 	return c, nil
 }
 
+func (t TLS) keyPair() (tls.Certificate, error) {
+	cert, err1 := confine.ReadConfig(t.Cert)
+	key, err2 := confine.ReadConfig(t.Key)
+	if err := cmp.Or(err1, err2); err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
+}
+
 // unmarked refuses a file with a byte-order mark. The database server reads these files, too, and
 // not every TLS library skips one.
 func unmarked(paths ...string) error {
 	for _, path := range paths {
-		if text, err := os.ReadFile(path); err == nil && !bytes.Equal(input.DecodedPEM(text), text) {
+		if text, err := confine.ReadConfig(path); err == nil && !bytes.Equal(input.DecodedPEM(text), text) {
 			return fmt.Errorf("TLS for replication: %s has a byte-order mark; save it as plain ASCII", path)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
@@ -53,7 +53,7 @@ func (d *dataDir) recordIndex(variables map[string]string) {
 	if !known || d.index() == path {
 		return
 	}
-	if err := durable.WriteFile(filepath.Join(d.o.Data, indexNote), []byte(path)); err != nil {
+	if err := confine.WriteNote(filepath.Join(d.o.Data, indexNote), []byte(path)); err != nil {
 		d.o.Log.Warn("could not record the binary log's location; transactions that crash recovery truncates may not be saved", "err", err)
 	}
 }
@@ -69,7 +69,7 @@ func (d *dataDir) indexes() (paths []string) {
 	if _, err := os.Stat(d.index()); err == nil {
 		return []string{d.index()}
 	}
-	entries, _ := os.ReadDir(d.o.Data)
+	entries, _ := confine.To(d.o.Data).ReadDir(d.o.Data)
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name(), ".index") {
 			paths = append(paths, filepath.Join(d.o.Data, e.Name()))
@@ -113,14 +113,14 @@ var lastChange = regexp.MustCompile(`(?m)^binlog_pos = .*GTID of the last change
 // backupPosition is where a backup ends. Its files are named after the program, which was renamed.
 func backupPosition(dir *os.Root) (position, error) {
 	if files, _ := fs.Glob(dir.FS(), "*_binlog_info"); len(files) == 1 {
-		text, err := dir.ReadFile(files[0])
+		text, err := confine.ReadIn(dir, files[0])
 		if fields := strings.Fields(string(text)); len(fields) > 2 {
 			return parsePosition(strings.Join(fields[2:], ""))
 		}
 		return nil, err // nothing was ever written there
 	}
 	for _, name := range []string{"xtrabackup_info", "mariadb_backup_info"} {
-		text, _ := dir.ReadFile(name)
+		text, _ := confine.ReadIn(dir, name)
 		if m := lastChange.FindSubmatch(text); m != nil {
 			return parsePosition(string(m[1]))
 		}
@@ -150,7 +150,7 @@ func (d *dataDir) finishSeeding(ctx context.Context, c *session) error {
 		return err
 	}
 	failpoint.Reach("mariadb.rebuild.position-set")
-	if err := os.Remove(path); err != nil {
+	if err := confine.RemoveNote(path); err != nil {
 		return err
 	}
 	return d.exchange().Forget()

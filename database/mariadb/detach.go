@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/setup"
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
@@ -76,7 +76,7 @@ func (in *installer) detachFiles(primary bool) (steps []database.Step, err error
 	slices.Sort(paths)
 	found := false
 	for _, path := range slices.Compact(paths) {
-		text, err := os.ReadFile(path)
+		text, err := confine.ReadConfig(path)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		} else if err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/tool"
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/proc"
 )
@@ -167,7 +167,7 @@ func (re *replication) saveErrant(ctx context.Context, parts []logged) (string, 
 	if err != nil {
 		return "", err
 	}
-	err = durable.WriteFileWith(path, nil, func(out *os.File) error {
+	err = confine.To(re.o.Data).Beside().WriteFileWith(path, nil, func(out *os.File) error {
 		for _, p := range parts {
 			log := filepath.Join(filepath.Dir(row["logs"]), p.file)
 			err := tool.Run(ctx, proc.Command{Path: program, Env: proc.Env(), User: owner, Stdout: out, Args: []string{"--no-defaults", "--base64-output=decode-rows", "--verbose",

@@ -14,7 +14,7 @@ import (
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // sqlThread starts a replica's applier, if necessary past harmless errant transactions.
@@ -146,7 +146,7 @@ func (st *sqlThread) passed(end position) position {
 }
 
 func (st *sqlThread) notePassed(which position) error {
-	return durable.WriteFile(filepath.Join(st.o.Data, passedNote), []byte(append(st.passed(nil), which...).newest().String()))
+	return confine.WriteNote(filepath.Join(st.o.Data, passedNote), []byte(append(st.passed(nil), which...).newest().String()))
 }
 
 // mayStepOver reports whether strict mode has stopped the applier, for a reason that may be harmless.

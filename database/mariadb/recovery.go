@@ -12,7 +12,7 @@ import (
 
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // trim only saves what crash recovery may remove, and records the crash. A server that starts as a
@@ -109,17 +109,13 @@ func (d *dataDir) noteCrash(newest logfile.Log) error {
 	if _, err := os.Lstat(path); err == nil {
 		return nil
 	}
-	return durable.WriteFile(path, []byte(cmp.Or(newest.Checkpoint, filepath.Base(newest.Path))))
+	return confine.WriteNote(path, []byte(cmp.Or(newest.Checkpoint, filepath.Base(newest.Path))))
 }
 
 func (d *dataDir) forgetCrash() error { return d.removeNote(crashNote) }
 
 func (d *dataDir) removeNote(name string) error {
-	err := os.Remove(filepath.Join(d.o.Data, name))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return cmp.Or(err, durable.SyncDir(d.o.Data))
+	return confine.RemoveNote(filepath.Join(d.o.Data, name))
 }
 
 // afterCrash names the log that the server began after the noted crash, or is "".

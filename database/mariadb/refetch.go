@@ -16,7 +16,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
@@ -103,7 +103,7 @@ func (re *replication) refetch(ctx context.Context, c, there *session, start fun
 		return err
 	}
 	text, _ := json.Marshal(r)
-	if err := durable.WriteFile(filepath.Join(re.o.Data, refetchNote), text); err != nil {
+	if err := confine.WriteNote(filepath.Join(re.o.Data, refetchNote), text); err != nil {
 		return err
 	}
 	re.o.Log.Info("fetching this server's own transactions again, which crash recovery removed", "last", r.Until)
@@ -132,12 +132,12 @@ func (re *replication) keepSourceInMemory(ctx context.Context, c *session) error
 	if err := c.Do(ctx, "RESET SLAVE ALL", "CHANGE MASTER TO MASTER_CONNECT_RETRY = 1"); err != nil {
 		return err
 	}
-	err := os.Remove(filepath.Join(re.o.Data, sourceFile))
-	if errors.Is(err, fs.ErrNotExist) {
+	path := filepath.Join(re.o.Data, sourceFile)
+	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 		re.o.Log.Warn("master_info_file is not the default; until the fetch has ended, only solevip may restart this server")
 		return nil
 	}
-	return cmp.Or(err, durable.SyncDir(re.o.Data))
+	return confine.RemoveNote(path)
 }
 
 // finishRefetch waits for a running fetch, and ends it. If ctx ends first, the fetch keeps running,

@@ -59,7 +59,7 @@ func (se *seeder) send(ctx context.Context, to io.Writer) error {
 	se.probe.forgetLogReset()
 	se.db.admitMembers(ctx)
 	out := &local.Framed{To: to}
-	h := header{row["version"], row["state"], row["at"], mysqlbase.SizeOf(row["datadir"]), readUpgradeNotes(row["datadir"])}
+	h := header{row["version"], row["state"], row["at"], mysqlbase.SizeOf(se.o.Data), readUpgradeNotes(se.o.Data)}
 	if err := json.NewEncoder(out).Encode(h); err != nil {
 		return err
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -16,7 +15,7 @@ import (
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // optionFile is the option file in which solevip keeps its settings.
@@ -69,7 +68,7 @@ type settingsText struct {
 func (of *optionFile) read() settingsText {
 	t := settingsText{values: map[string]string{}}
 	t.path, t.former = of.places()
-	text, _ := os.ReadFile(of.path())
+	text, _ := confine.ReadConfig(of.path())
 	body := string(text)
 	if _, below, found := strings.Cut(body, "[mariadbd]\n"); found {
 		body = below
@@ -112,10 +111,7 @@ func (t settingsText) write(want []setting) []database.Step {
 		if err := setup.Put(t.path, t.with(want)); err != nil {
 			return err
 		}
-		if err := os.Remove(t.former); !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		return nil
+		return confine.RemoveConfig(t.former)
 	}, t.path, t.former)}
 }
 
@@ -144,14 +140,14 @@ func (of *optionFile) storesRelaySync() bool { return of.read().hasRelaySync() }
 // removeRelaySync changes nothing else. The file keeps its name, and so its rank among the others.
 func (of *optionFile) removeRelaySync() error {
 	path := of.path()
-	text, err1 := os.ReadFile(path)
+	text, err1 := confine.ReadConfig(path)
 	info, err2 := os.Stat(path)
 	user, group, err3 := local.Owner(path)
 	if err := cmp.Or(err1, err2, err3); err != nil {
 		return err
 	}
 	text = []byte(strings.Replace(string(text), withRelaySync, withoutRelaySync, 1))
-	return durable.WriteFileWith(path, text, func(f *os.File) error { return errors.Join(f.Chown(user, group), f.Chmod(info.Mode())) })
+	return confine.WriteConfig(path, text, func(f *os.File) error { return errors.Join(f.Chown(user, group), f.Chmod(info.Mode().Perm())) })
 }
 
 const variablesQuery = "SELECT variable_name FROM information_schema.system_variables WHERE "
@@ -176,10 +172,10 @@ func (in *installer) planAdoption(ctx context.Context, wanted []database.Setting
 		return database.Adoption{Manual: manual}, nil
 	}
 	path := filepath.Join(filepath.Dir(in.optionFile.path()), "zz-solevip_adopted.cnf") // the last file counts
-	written, _ := os.ReadFile(path)
+	written, _ := confine.ReadConfig(path)
 	_, group, err := local.Owner(fmt.Sprint("/proc/", in.host.Find().ID))
 	write := func(text []byte) error { // only the server may read it, because values may be secrets
-		return durable.WriteFileWith(path, text, func(f *os.File) error { return errors.Join(f.Chown(-1, group), f.Chmod(0o640)) })
+		return confine.WriteConfig(path, text, func(f *os.File) error { return errors.Join(f.Chown(-1, group), f.Chmod(0o640)) })
 	}
 	adopt := in.db.with(func(c *session, ctx context.Context) error {
 		taken, err := c.Adopt(ctx, "GLOBAL", can, manual)

@@ -14,7 +14,7 @@ import (
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -109,7 +109,7 @@ func (pr *probe) compareOwn(ctx context.Context, f facts) error {
 	if len(skipped) == 0 {
 		return nil
 	}
-	return durable.WriteFile(filepath.Join(pr.o.Data, skippedNote), []byte(text))
+	return confine.WriteNote(filepath.Join(pr.o.Data, skippedNote), []byte(text))
 }
 
 // forgetSkipped is for a promotion, by which an operator has accepted the loss.

@@ -16,7 +16,7 @@ import (
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
@@ -40,7 +40,7 @@ const indexNote = "solevip-log-index"
 
 func (d dataDir) noteIndex(f facts) {
 	if index := f.set["log_bin_index"]; index != d.index() {
-		if err := durable.WriteFile(filepath.Join(d.o.Data, indexNote), []byte(index)); err != nil {
+		if err := confine.WriteNote(filepath.Join(d.o.Data, indexNote), []byte(index)); err != nil {
 			d.o.Log.Warn("could not record the binary log's location; after a crash this server may need a rebuild", "err", err)
 		}
 	}
@@ -98,7 +98,7 @@ func (d dataDir) removeOldData() error {
 			return err
 		}
 	}
-	return errors.Join(os.RemoveAll(mark), d.exchange().Forget())
+	return errors.Join(confine.RemoveNote(mark), d.exchange().Forget())
 }
 
 func exists(path string) bool {

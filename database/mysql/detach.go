@@ -3,11 +3,11 @@ package mysql
 import (
 	"context"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
@@ -33,7 +33,7 @@ func (i *installer) detach(ctx context.Context, server database.Server, primary 
 		return err
 	})
 	if path := schedulerFile(i.o); primary && exists(path) { // a replica still needs it
-		steps = append(steps, database.Step{Text: "remove " + path, Do: func(context.Context) error { return os.Remove(path) }})
+		steps = append(steps, database.Step{Text: "remove " + path, Do: func(context.Context) error { return confine.RemoveConfig(path) }})
 	}
 	if i.o.Control == "" {
 		steps = append(steps, i.host.Unit().Detach(ctx)...)

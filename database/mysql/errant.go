@@ -21,7 +21,7 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/internal/tool"
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/internal/problem"
@@ -170,10 +170,10 @@ const errantWords = 150
 func (d dataDir) describeErrant(ctx context.Context, c session, set string) *database.Extra {
 	out := &database.Extra{Positions: set}
 	path := d.keptPath(fmt.Sprintf("%08x.sql", crc32.ChecksumIEEE([]byte(set))))
-	file, err := os.Open(path)
+	file, err := confine.To(d.o.Data).Beside().Open(path)
 	if err != nil && !exists(path) {
 		if err = d.saveErrant(ctx, c, set, path); err == nil {
-			file, err = os.Open(path)
+			file, err = confine.To(d.o.Data).Beside().Open(path)
 		}
 	}
 	if err != nil {
@@ -203,15 +203,21 @@ func (d dataDir) saveErrant(ctx context.Context, c session, set, path string) er
 	if err := cmp.Or(err1, err2); err != nil {
 		return err
 	}
-	return durable.WriteFileWith(path, nil, func(out *os.File) error {
-		decode := func(files []string, as proc.User) error {
+	beside := confine.To(d.o.Data).Beside()
+	tails, end, err := beside.Lend(d.savedTails()) // the server's user may have written one
+	if err != nil {
+		return err
+	}
+	defer end()
+	return beside.WriteFileWith(path, nil, func(out *os.File) error {
+		decode := func(files []string) error {
 			if len(files) == 0 {
 				return nil
 			}
 			args := append([]string{"--no-defaults", "--base64-output=decode-rows", "--verbose", "--include-gtids=" + set}, files...)
-			return tool.Run(ctx, proc.Command{Path: program, Args: args, Env: proc.Env(), User: as, Stdout: out}, nil)
+			return tool.Run(ctx, proc.Command{Path: program, Args: args, Env: proc.Env(), User: owner, Stdout: out}, nil)
 		}
-		if err := cmp.Or(decode(d.savedTails(), proc.User{}), decode(logs, owner)); err != nil {
+		if err := cmp.Or(decode(tails), decode(logs)); err != nil {
 			return fmt.Errorf("mysqlbinlog: %w", err)
 		}
 		return nil

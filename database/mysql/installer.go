@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/database/internal/unit"
+	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // installer plans the steps of db init and db detach. Some methods take a server argument for the
@@ -242,7 +242,7 @@ func settingsDir(etc string) string {
 		return dir
 	}
 	dir := etc + "/my.cnf.d"
-	if text, _ := os.ReadFile(etc + "/my.cnf"); strings.Contains("\n"+string(text), "\n!includedir "+dir) {
+	if text, _ := confine.ReadConfig(etc + "/my.cnf"); strings.Contains("\n"+string(text), "\n!includedir "+dir) {
 		return dir
 	}
 	return ""

@@ -1,8 +1,8 @@
 package mysql
 
 import (
+	"context"
 	"fmt"
-	"net"
 	"os"
 	"regexp"
 	"strings"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -43,7 +44,7 @@ func (d dataDir) missedShutdown() (local.Process, bool) {
 	if script, _ := local.OwnerOf(d.o.Data).ReadFile(options["--init-file"]); !endsWithShutdown.Match(script) {
 		return p, false
 	}
-	conn, err := net.Dial("unix", options["--socket"]) // it never waits
+	conn, err := confine.To(d.o.Data).Dial(context.Background(), options["--socket"]) // it never waits
 	if err != nil {
 		return p, false
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/internal/setup"
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -236,7 +236,7 @@ var callsLeave = regexp.MustCompile(`(?m)^ExecStop=.* db leave .*--stopping`)
 
 // unitProblems reports a missing or outdated drop-in.
 func unitProblems(name, path string) []database.Problem {
-	if text, _ := os.ReadFile(path); callsLeave.Match(text) {
+	if text, _ := confine.ReadConfig(path); callsLeave.Match(text) {
 		return nil
 	}
 	return []database.Problem{{

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -23,6 +24,7 @@ import (
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/failpoint"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -59,12 +61,12 @@ func (s *seeder) send(ctx context.Context, to io.Writer) error {
 		if err != nil {
 			return err
 		}
-		defer os.RemoveAll(filepath.Dir(dir))
+		defer confine.To(s.o.Data).RemoveAll(filepath.Dir(dir))
 		failpoint.Reach("mysql.send.cloned")
 		if err := s.refuseLoad(ctx, c); err != nil { // one may have begun during the clone
 			return err
 		}
-		if err := pack(dir, to); err != nil {
+		if err := confine.To(s.o.Data).Do(func() error { return pack(os.DirFS(dir), mysqlbase.SizeOf(dir), to) }); err != nil {
 			return fmt.Errorf("send the base backup: %w", err)
 		}
 		return nil
@@ -100,7 +102,7 @@ func (db connections) clonePlaces(ctx context.Context) ([]string, error) {
 	return slices.DeleteFunc([]string{filepath.Dir(data), row["files"]}, func(place string) bool { return !filepath.IsAbs(place) }), cmp.Or(err1, err2)
 }
 
-const makeCloneRoom = "mount a volume with room for the data at the directory of secure_file_priv (usually /var/lib/mysql-files), or configure a rebuild_command"
+const makeCloneRoom = "mount a volume with room for the data at the directory of secure_file_priv (usually /var/lib/mysql-files) and give it to the server's user, or configure a rebuild_command"
 
 // cloneRoom reports a server that is known to have no room for its clone.
 func (db connections) cloneRoom(ctx context.Context) []database.Problem {
@@ -125,21 +127,20 @@ func (s *seeder) clone(ctx context.Context, c session) (string, error) {
 		if err == nil {
 			return dir, nil
 		}
-		failures = errors.Join(failures, fmt.Errorf("clone into %s: %w", place, err), os.RemoveAll(filepath.Dir(dir)))
+		failures = errors.Join(failures, fmt.Errorf("clone into %s: %w", place, err), confine.To(s.o.Data).RemoveAll(filepath.Dir(dir)))
 	}
 	return "", fmt.Errorf("%w; if room is lacking on the primary, %s", failures, makeCloneRoom)
 }
 
 func (s *seeder) cloneTo(ctx context.Context, c session, dir string) error {
 	parent := filepath.Dir(dir)
-	if err := os.RemoveAll(parent); err != nil { // left by a crash
+	if err := confine.To(s.o.Data).RemoveAll(parent); err != nil { // left by a crash
 		return err
 	}
-	if err := os.Mkdir(parent, 0o700); err != nil {
+	if err := confine.To(s.o.Data).Mkdir(parent); err != nil {
 		return err
 	}
-	user, group, err := local.Owner(s.o.Data)
-	if err := cmp.Or(err, os.Lchown(parent, user, group), mysqlbase.Room(parent, mysqlbase.SizeOf(s.o.Data))); err != nil {
+	if err := mysqlbase.Room(parent, mysqlbase.SizeOf(s.o.Data)); err != nil {
 		return err
 	}
 	return c.Exec(ctx, "CLONE LOCAL DATA DIRECTORY = ?", dir)
@@ -201,23 +202,13 @@ type header struct {
 }
 
 // pack writes a directory as a stream.
-func pack(dir string, to io.Writer) error {
-	beside, err := os.OpenRoot(filepath.Dir(filepath.Dir(dir))) // the two folders below it are the server's
-	if err != nil {
-		return err
-	}
-	defer beside.Close()
-	root, err := beside.OpenRoot(filepath.Join(filepath.Base(filepath.Dir(dir)), filepath.Base(dir)))
-	if err != nil {
-		return err
-	}
-	defer root.Close()
+func pack(dir fs.FS, bytes uint64, to io.Writer) error {
 	out := &local.Framed{To: to}
-	if err := json.NewEncoder(out).Encode(header{mysqlbase.SizeOf(dir)}); err != nil {
+	if err := json.NewEncoder(out).Encode(header{bytes}); err != nil {
 		return err
 	}
 	archive := tar.NewWriter(out)
-	if err := errors.Join(archive.AddFS(root.FS()), archive.Close()); err != nil {
+	if err := errors.Join(archive.AddFS(dir), archive.Close()); err != nil {
 		return err
 	}
 	return out.Close()
@@ -275,7 +266,7 @@ func (s *seeder) restore(ctx context.Context, server database.Server, b database
 		if mysqlbase.Unprepared(dir) {
 			return errors.New("the backup isn't prepared: end rebuild_command with xtrabackup --prepare --target-dir=$SOLEVIP_TARGET")
 		}
-		text, _ := dir.ReadFile("xtrabackup_binlog_info")
+		text, _ := confine.ReadIn(dir, "xtrabackup_binlog_info")
 		if fields := strings.Fields(string(text)); len(fields) > 2 {
 			holds = strings.Join(fields[2:], "")
 		}

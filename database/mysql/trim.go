@@ -11,7 +11,7 @@ import (
 
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
@@ -61,7 +61,7 @@ func (s *seeder) keepTail(log *os.File, t tail, name string) (path string, err e
 	if err != nil || !ofUsers {
 		return "", err
 	}
-	return s.files.keptPath(name), logfile.Save(log, t.head, t.from, s.files.keptPath(name))
+	return s.files.keptPath(name), logfile.Save(s.o.Data, log, t.head, t.from, s.files.keptPath(name))
 }
 
 // promotedNote is a file in the data directory with the server's GTIDs at its last promotion. A
@@ -70,7 +70,7 @@ func (s *seeder) keepTail(log *os.File, t tail, name string) (path string, err e
 const promotedNote = "solevip-opened"
 
 func (d dataDir) notePromoted(f facts) error {
-	return durable.WriteFile(filepath.Join(d.o.Data, promotedNote), []byte(f.set["gtid_executed"]))
+	return confine.WriteNote(filepath.Join(d.o.Data, promotedNote), []byte(f.set["gtid_executed"]))
 }
 
 func (d dataDir) promotedAt(uuid string) uint64 {

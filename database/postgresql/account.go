@@ -12,13 +12,11 @@ import (
 
 	"github.com/solevip/solevip/database"
 	accounts "github.com/solevip/solevip/database/account"
-	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	pgrole "github.com/solevip/solevip/database/postgresql/internal/role"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
-	"github.com/solevip/solevip/durable"
 )
 
 // account maintains the replication role, its password files and its lines in pg_hba.conf.
@@ -211,14 +209,12 @@ func (a *account) writeBeside(ctx context.Context, c *session, text string) erro
 		return err
 	}
 	path := filepath.Join(filepath.Dir(data), filepath.Base(a.pg.data().OuterPasswordFile(a.pg.o.Port)))
-	if err := durable.WriteFile(path, []byte(text)); err != nil { // the folder may be root's
-		return err
-	}
-	user, group, err := local.Owner(data)
+	user, group, err := a.pg.data().Owner().IDs()
 	if err != nil {
 		return err
 	}
-	if err := os.Lchown(path, user, group); err != nil {
+	give := func(f *os.File) error { return f.Chown(user, group) }
+	if err := a.pg.data().Owner().In(filepath.Dir(path)).WriteFileWith(path, []byte(text), give); err != nil {
 		return err
 	}
 	return c.Do(ctx, "SELECT length(pg_read_binary_file("+pgsql.Quote(path)+"))") // SELinux may forbid it

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"time"
 
 	"github.com/solevip/solevip/database"
@@ -174,7 +172,7 @@ func (r *role) lowerLimits(ctx context.Context, wait bool) error {
 	if !r.pg.limits().InForce(ctx) {
 		return nil
 	}
-	if err := os.Remove(r.pg.data().Path(limits.OverrideFile)); err != nil {
+	if err := r.pg.data().Remove(limits.OverrideFile); err != nil {
 		return err
 	}
 	r.pg.o.Log.Warn("restarting the server once to apply lowered settings")
@@ -191,7 +189,7 @@ func (r *role) lowerLimits(ctx context.Context, wait bool) error {
 	if err := r.process.start(ctx, database.Writer); err != nil {
 		return err
 	}
-	if err := os.Remove(r.pg.data().Path(limits.OverrideFile)); err != nil && !errors.Is(err, fs.ErrNotExist) { // one attempt is enough
+	if err := r.pg.data().Remove(limits.OverrideFile); err != nil { // one attempt is enough
 		return err
 	}
 	if _, err := r.catchUp(ctx); err != nil {

@@ -111,7 +111,9 @@ func spacesIn(rows []pgsql.Row) (all []local.Space) {
 	return all
 }
 
-func (s *seeder) checkReplace(context.Context) (string, error) { return s.pg.o.Data, nil }
+func (s *seeder) checkReplace(context.Context) (string, error) {
+	return s.pg.o.Data, s.pg.data().Owner().Check()
+}
 
 func (s *seeder) received() uint64 { return s.pg.exchange().Received() }
 
@@ -153,7 +155,7 @@ func (s *seeder) replaceWith(ctx context.Context, fill func() error, start func(
 	}
 	failpoint.Reach("postgresql.rebuild.exchanged")
 	ruined := s.pg.data().RewindUnfinished()
-	err := errors.Join(os.RemoveAll(s.pg.data().RewindDir()), s.pg.data().NewIncarnation(), s.pg.clearTarget(ctx))
+	err := errors.Join(s.pg.data().RemoveRewindDir(), s.pg.data().NewIncarnation(), s.pg.clearTarget(ctx))
 	if err == nil {
 		err = start(ctx)
 	}
@@ -171,7 +173,7 @@ func (s *seeder) replaceWith(ctx context.Context, fill func() error, start func(
 // prepareExchange stops the server, and copies its configuration files to the new data.
 func (s *seeder) prepareExchange(ctx context.Context, swap local.Exchange) error {
 	gauge.Wait(ctx, "syncing the base backup to disk")
-	if err := swap.Claim(); err != nil {
+	if err := swap.Sync(); err != nil {
 		return err
 	}
 	gauge.Wait(ctx, "stopping the server and replacing its data directory")

@@ -15,7 +15,7 @@ var groups = map[string]row{
 	"network": {may: []string{"internal/text/..."}, why: "it serves listeners and HTTP clients, and knows no feature"},
 	"service": {may: []string{"durable", "proc", "internal/host/...", "internal/text/..."}, why: "it starts and stops services, and knows no ledger"},
 	"cluster": {may: []string{"arbiter/...", "cert", "claim", "internal/network/...", "internal/text/..."}, why: "it serves the ledger and the lease"},
-	"db":      {may: []string{"internal/host/systemctl", "proc", "arbiter", "database/...", "internal/private", "internal/text/..."}, why: "it serves the database layer, and knows no status"},
+	"db":      {may: []string{"durable", "internal/host/systemctl", "proc", "arbiter", "database/...", "internal/private", "internal/text/..."}, why: "it serves the database layer, and knows no status"},
 	"status":  {may: []string{"api", "arbiter", "internal/service", "internal/text/..."}, why: "it only interprets a status"},
 }
 

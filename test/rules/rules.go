@@ -38,6 +38,7 @@ func Check(root string) ([]string, error) {
 		out = append(out, imports(f)...)
 		out = append(out, purity(f)...)
 		out = append(out, permits(f)...)
+		out = append(out, plainFiles(f)...)
 		out = append(out, problemLiterals(f)...)
 		out = append(out, sentenceReads(f)...)
 		out = append(out, oldWords(f)...)

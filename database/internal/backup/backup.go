@@ -17,6 +17,7 @@ import (
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -47,13 +48,24 @@ func Fill(ctx context.Context, b database.Backup, swap local.Exchange, layout lo
 		return errors.New("rebuild_command left an empty directory: it must put the backup into $SOLEVIP_TARGET")
 	}
 	gauge.Wait(ctx, "checking the backup")
+	if isOwner(b.Command.User, swap) { // root then gives nothing away
+		return swap.Sync()
+	}
 	return swap.Claim()
+}
+
+// isOwner reports whether the user of a command, as NAME or NAME:GROUP, is the owner of the data.
+func isOwner(name string, swap local.Exchange) bool {
+	name, _, _ = strings.Cut(name, ":")
+	owner, _, _ := confine.To(swap.Data).IDs()
+	u, err := user.Lookup(name)
+	return name == "" || err == nil && u.Uid == strconv.Itoa(owner)
 }
 
 func commandOf(b database.Backup, swap local.Exchange) (proc.Command, error) {
 	name := b.Command.User
 	if name == "" {
-		id, _, err := local.Owner(swap.Data)
+		id, _, err := confine.To(swap.Data).IDs()
 		if err != nil {
 			return proc.Command{}, err
 		}

@@ -1,6 +1,7 @@
 package logfile
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -12,7 +13,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // Tail is the end of a log, from one transaction on. The zero value has no transaction.
@@ -45,15 +46,15 @@ func Keep(data string, log Log, t Tail) (path string, err error) {
 		when = time.Unix(int64(t.first.Time), 0)
 	}
 	path = local.KeptPath(data, fmt.Sprintf("%s-%s-%d.binlog", when.UTC().Format("20060102-150405"), strings.TrimPrefix(filepath.Ext(log.Path), "."), t.first.Offset))
-	if saved, err := os.Stat(path); err == nil && saved.Size() >= log.head+info.Size()-t.first.Offset {
-		return path, durable.SyncDir(filepath.Dir(path))
+	if saved, err := os.Lstat(path); err == nil && saved.Size() >= log.head+info.Size()-t.first.Offset {
+		return path, confine.To(data).Beside().Sync(filepath.Dir(path))
 	}
 	file, err := local.OwnerOf(data).Open(log.Path)
 	if err != nil {
 		return "", err
 	}
 	defer file.Close()
-	return path, Save(file, log.head, t.first.Offset, path)
+	return path, Save(data, file, log.head, t.first.Offset, path)
 }
 
 // KeepFrom saves one transaction and all that follows it, in a server's logs with these paths.
@@ -83,29 +84,30 @@ func KeepFrom(data string, paths []string, isFirst func(Transaction) bool) error
 	return err
 }
 
-// Save writes a log's head and its end to a file, and returns once the disk has it. The daemon and
-// the server's unit may both be here, so a file that is there only gives way to a longer one.
-func Save(log io.ReaderAt, head, from int64, path string) error {
-	out, err := os.CreateTemp(filepath.Dir(path), ".solevip-partial-")
+// Save writes a log's head and its end to a file beside the data, and returns once the disk has it. The
+// daemon and the server's unit may both be here, so a file that is there only gives way to a longer one.
+func Save(data string, log io.ReaderAt, head, from int64, path string) error {
+	beside, partial := confine.To(data).Beside(), filepath.Join(filepath.Dir(path), ".solevip-partial-"+rand.Text())
+	out, err := beside.Create(partial)
 	if err != nil {
 		return err
 	}
-	defer os.Remove(out.Name())
+	defer beside.Remove(partial)
 	size, err := io.Copy(out, io.MultiReader(io.NewSectionReader(log, 0, head), io.NewSectionReader(log, from, math.MaxInt64-from)))
 	if err := errors.Join(err, out.Sync(), out.Close()); err != nil {
 		return err
 	}
-	err = os.Link(out.Name(), path)
+	err = beside.Link(partial, path)
 	if errors.Is(err, fs.ErrExist) {
 		var saved fs.FileInfo
-		if saved, err = os.Stat(path); err == nil && saved.Size() < size {
-			err = os.Rename(out.Name(), path)
+		if saved, err = os.Lstat(path); err == nil && saved.Size() < size {
+			err = beside.Rename(partial, path)
 		}
 	}
 	if err != nil {
 		return err
 	}
-	return durable.SyncDir(filepath.Dir(path))
+	return beside.Sync(filepath.Dir(path))
 }
 
 // Index returns the paths in a server's index of logs, oldest first.

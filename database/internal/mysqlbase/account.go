@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
 
@@ -13,6 +12,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -146,7 +146,7 @@ var hasPassword = regexp.MustCompile(`(?m)^\s*password[ \t]*=[ \t]*\S`)
 
 // maintenanceLogin finds the random password that some packages give debian-sys-maint on each machine.
 func maintenanceLogin(p database.Plan, path string) []database.Problem {
-	if text, _ := os.ReadFile(path); !p.Replaced || !hasPassword.Match(text) {
+	if text, _ := confine.ReadConfig(path); !p.Replaced || !hasPassword.Match(text) {
 		return nil
 	}
 	return []database.Problem{{

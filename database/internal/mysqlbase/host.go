@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/locate"
 )
 
@@ -91,6 +92,9 @@ func New(kind Kind, o *Options) (*Host, error) {
 		return nil, err
 	}
 	o.Unit, o.Data, o.Socket, o.Port = at.Unit, at.Data, at.Socket, at.Port
+	if err := confine.To(o.Data).Check(); err != nil {
+		return nil, err
+	}
 	h := &Host{kind: kind, o: o, accounts: account.Open(o.Account, o.Data), own: map[string]local.Process{}}
 	h.kept, h.lanes, h.remotes.parked = newKept(h.logIn), newLanes(), map[string]*link{}
 	return h, nil

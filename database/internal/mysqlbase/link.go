@@ -56,8 +56,8 @@ func (h *Host) connectHere(ctx context.Context) (l *link, socket net.Conn, err e
 	c := mysql.NewConfig()
 	c.User, c.Passwd, c.Net, c.Addr = h.o.User, h.o.Password, "unix", h.o.Socket
 	var wrapped net.Conn
-	c.DialFunc = func(ctx context.Context, network, address string) (_ net.Conn, err error) {
-		if socket, err = new(net.Dialer).DialContext(ctx, network, address); err != nil {
+	c.DialFunc = func(ctx context.Context, _, _ string) (_ net.Conn, err error) {
+		if socket, err = h.socket().dial(ctx); err != nil {
 			err = cmp.Or(h.verify(h.inData()), err)
 		} else if err = h.meet(socket); err != nil {
 			socket.Close()

@@ -51,7 +51,7 @@ func (h *Host) meet(conn net.Conn) error {
 	if activated {
 		p = h.inData()
 	}
-	if err := h.verify(p); err != nil { // another server must never be changed or killed
+	if err := cmp.Or(h.verify(p), h.socket().check(p)); err != nil { // no other process may be changed or killed
 		return err
 	}
 	h.mu.Lock()
@@ -84,7 +84,7 @@ func (h *Host) listens() bool {
 	if activated && !h.inData().Runs() {
 		return false
 	}
-	conn, err := net.Dial("unix", h.o.Socket) // it never waits
+	conn, err := h.socket().dial(context.Background())
 	if err != nil {
 		return errors.Is(err, syscall.EAGAIN) // the queue of a busy server is full
 	}

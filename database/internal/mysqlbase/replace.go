@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/failpoint"
 	"github.com/solevip/solevip/internal/db/locate"
 )
@@ -213,7 +214,9 @@ var enginePlaces = strings.Fields("innodb_data_home_dir innodb_log_group_home_di
 func (h *Host) FitsCopy(ctx context.Context) error {
 	set, err := h.places(ctx)
 	if err != nil && h.o.Control == "" {
-		set, _ = locate.Options(h.kind.Sections, nil)
+		if as, err := confine.To(h.o.Data).Runner(); err == nil {
+			set, _ = locate.Options(as, h.kind.Sections, nil)
+		}
 	}
 	for _, name := range enginePlaces {
 		if dir := set[name]; !h.isData(dir) {
@@ -245,4 +248,6 @@ func (h *Host) isData(dir string) bool {
 }
 
 // CheckReplace does the work of [database.ReplaceChecker].
-func (h *Host) CheckReplace(ctx context.Context) (string, error) { return h.o.Data, h.FitsCopy(ctx) }
+func (h *Host) CheckReplace(ctx context.Context) (string, error) {
+	return h.o.Data, cmp.Or(confine.To(h.o.Data).Check(), h.FitsCopy(ctx))
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/backup"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // Origin is what a backup must fit, as the writer describes it.
@@ -221,7 +222,7 @@ func isPartial(note []byte) bool {
 func toolSays(dir *os.Root, pattern string, says func(note []byte) bool) bool {
 	names, _ := fs.Glob(dir.FS(), pattern)
 	return slices.ContainsFunc(names, func(name string) bool {
-		text, _ := dir.ReadFile(name)
+		text, _ := confine.ReadIn(dir, name)
 		return says(text)
 	})
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"strconv"
 	"sync"
 	"time"
@@ -50,15 +49,9 @@ type room struct {
 	pending bool // a task will put it back
 }
 
-// roomNote is a link whose target is a [raise]. By it the next daemon puts back what a killed one
-// has left. A link needs no room on a disk, and is never followed.
-func (h *Host) roomNote() string { return h.o.Socket + ".solevip" }
-
-func (h *Host) raised() (r raise) {
-	if note, err := os.Readlink(h.roomNote()); err == nil {
-		if _, err := fmt.Sscanf(note, "%d %d %q", &r.from, &r.to, &r.process); err == nil && r.to-r.from <= mostRoom {
-			return r
-		}
+func (h *Host) raised() raise {
+	if r, found := h.socket().readNote(); found {
+		return r
 	}
 	h.room.mu.Lock()
 	defer h.room.mu.Unlock()
@@ -70,10 +63,7 @@ func (h *Host) noteRaised(r raise) {
 	h.room.raised, h.room.until = r, time.Now().Add(roomLasts)
 	h.room.mu.Unlock()
 	// Without the note, only a daemon that is killed in this moment leaves the limit raised.
-	_ = os.Remove(h.roomNote())
-	if r != (raise{}) {
-		_ = os.Symlink(fmt.Sprintf("%d %d %q", r.from, r.to, r.process), h.roomNote())
-	}
+	_ = h.socket().writeNote(r)
 }
 
 // operatorsLimit is max_connections without what solevip has added for the moment.
@@ -252,11 +242,14 @@ func (h *Host) relay(ctx context.Context, client net.Conn) {
 
 // greeted connects until ctx ends, and reads the server's first packet, which may be a refusal.
 func (h *Host) greeted(ctx context.Context) (net.Conn, []byte, error) {
-	server, err := new(net.Dialer).DialContext(ctx, "unix", h.o.Socket)
+	server, err := h.socket().dial(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	context.AfterFunc(ctx, func() { server.Close() })
+	if err := h.meet(server); err != nil {
+		return nil, nil, err
+	}
 	head := make([]byte, 4) // three bytes of length, and the packet's number
 	if _, err := io.ReadFull(server, head); err != nil {
 		return nil, nil, err

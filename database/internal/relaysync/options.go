@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -25,11 +26,20 @@ func Configured(ctx context.Context, process int, sections ...string) (string, e
 	if err != nil {
 		return "", err
 	}
+	uid, err := confine.UserOfProcess(process) // that user chooses the files
+	if err != nil {
+		return "", err
+	}
+	as, err := confine.RunnerOf(uid)
+	if err != nil {
+		return "", err
+	}
 	given := strings.Split(string(line), "\x00")
 	files := slices.DeleteFunc(slices.Clone(given), func(option string) bool {
 		return !strings.HasPrefix(option, "--defaults-") && option != "--no-defaults"
 	})
-	r, err := proc.Run(ctx, proc.Command{Path: program, Args: append(files, sections...), Env: proc.Env(), Timeout: 5 * time.Second, Quiet: true})
+	r, err := proc.Run(ctx, proc.Command{Path: program, Args: append(files, sections...), Env: proc.Env(), User: as,
+		Timeout: 5 * time.Second, Quiet: true})
 	if err != nil {
 		return "", err
 	}

@@ -8,17 +8,16 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/unit"
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // Write is the step that writes a file which all may read, unless it is so already.
 func Write(path, text string) []database.Step {
-	if now, err := os.ReadFile(path); err == nil && string(now) == text {
+	if now, err := confine.ReadConfig(path); err == nil && string(now) == text {
 		return nil
 	}
 	return []database.Step{Change("write "+path, func() error { return Put(path, text) }, path)}
@@ -31,7 +30,7 @@ func Change(text string, change func() error, paths ...string) database.Step {
 		Text: text,
 		Do: func(context.Context) error {
 			for _, path := range paths {
-				switch was, err := os.ReadFile(path); {
+				switch was, err := confine.ReadConfig(path); {
 				case err == nil:
 					before[path] = new(string(was))
 				case errors.Is(err, fs.ErrNotExist):
@@ -46,7 +45,7 @@ func Change(text string, change func() error, paths ...string) database.Step {
 			for path, was := range before {
 				if was != nil {
 					failed = errors.Join(failed, Put(path, *was))
-				} else if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+				} else if err := confine.RemoveConfig(path); err != nil {
 					failed = errors.Join(failed, err)
 				}
 			}
@@ -57,10 +56,7 @@ func Change(text string, change func() error, paths ...string) database.Step {
 
 // Put replaces a file whole, so that a server never reads half of it. All may read it.
 func Put(path, text string) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return err
-	}
-	return durable.WriteFileWith(path, []byte(text), func(f *os.File) error { return f.Chmod(0o644) })
+	return confine.WriteConfig(path, []byte(text), func(f *os.File) error { return f.Chmod(0o644) })
 }
 
 // DropIn is the step that writes a unit's drop-in and has systemd read it. If an earlier setup ended

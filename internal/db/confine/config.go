@@ -26,6 +26,20 @@ func follow(path string, operation func(end string) error) error {
 	return named(operation(pathOf(r.file)), pathOf(r.file), path)
 }
 
+// Controller returns a user other than root who decides what a file contains, or 0. A program that
+// reads the file must run as that user, because such a file can include others.
+func Controller(path string) int {
+	r, err := walk(path)
+	defer r.close()
+	if uid := cmp.Or(r.linker, r.mover); uid != 0 {
+		return uid
+	}
+	if err == nil && !isRoot(ownerOf(r.info)) {
+		return ownerOf(r.info)
+	}
+	return r.holder
+}
+
 // ReadConfig reads a regular file.
 func ReadConfig(path string) (text []byte, err error) {
 	err = follow(path, func(end string) error {

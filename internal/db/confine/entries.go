@@ -278,6 +278,43 @@ func (t Tree) copyFile(from string, into Tree, to string) error {
 	return errors.Join(err, out.Chown(ownerOf(info), groupOf(info)), out.Chmod(info.Mode().Perm()), out.Sync(), out.Close())
 }
 
+// Lend copies files to where a program of the user's can read them, until end is called.
+func (t Tree) Lend(paths []string) (copies []string, end func(), err error) {
+	uid, gid, err := t.user.IDs()
+	if err != nil {
+		return nil, nil, err
+	}
+	dir, err := os.MkdirTemp("", "solevip-lent")
+	if err != nil {
+		return nil, nil, err
+	}
+	end = func() { os.RemoveAll(dir) }
+	for _, path := range paths {
+		to := filepath.Join(dir, filepath.Base(path))
+		copies = append(copies, to)
+		err = errors.Join(err, t.lend(path, to, uid, gid))
+	}
+	if err = errors.Join(err, os.Chmod(dir, 0o711)); err != nil {
+		end()
+		return nil, nil, err
+	}
+	return copies, end, nil
+}
+
+func (t Tree) lend(path, to string, uid, gid int) error {
+	in, err := t.Open(path)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	out, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(out, in)
+	return errors.Join(err, out.Chown(uid, gid), out.Close())
+}
+
 // AsUser runs a function with the user's rights in a directory, from which no link leads out.
 func (t Tree) AsUser(dir string, operations func(*os.Root) error) error {
 	return t.within(dir, func(f folder) error {

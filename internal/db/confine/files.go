@@ -78,6 +78,24 @@ func (u User) Remove(path string) error {
 	return unlessMissing(u.Do(func() error { return os.Remove(path) }))
 }
 
+// Mkdir creates a directory for the user. That may be beside the data, even if only root may write there.
+func (u User) Mkdir(path string) error {
+	err := u.Do(func() error { return os.Mkdir(path, 0o700) })
+	if errors.Is(err, fs.ErrPermission) {
+		return u.In(filepath.Dir(path)).MkdirForUser(path)
+	}
+	return err
+}
+
+// RemoveAll takes [User.Mkdir] back, with all that is in the directory.
+func (u User) RemoveAll(path string) error {
+	err := u.Do(func() error { return os.RemoveAll(path) })
+	if errors.Is(err, fs.ErrPermission) {
+		return u.In(filepath.Dir(path)).RemoveAll(path)
+	}
+	return err
+}
+
 // Rename renames a file or a directory.
 func (u User) Rename(from, to string) error {
 	return u.Do(func() error { return os.Rename(from, to) })

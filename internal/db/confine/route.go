@@ -21,7 +21,8 @@ type route struct {
 	linker  int    // that user
 	// mover is the owner of the first directory, other than root's, in which the path has a link. That
 	// user can rename a link of root's.
-	mover int
+	mover  int
+	holder int // the owner of the last directory on the way that is not root's
 }
 
 // maxLinks is the kernel's limit: see path_resolution(7).
@@ -61,6 +62,9 @@ func (r *route) step(name string) (target string, err error) {
 	at, path := pathOf(r.file)+"/"+name, filepath.Join(r.path, name)
 	file, info, err := handle(at)
 	exposed := r.exposes(info)
+	if !isRoot(ownerOf(r.info)) {
+		r.holder = ownerOf(r.info)
+	}
 	if exposed && r.exposed == "" {
 		r.exposed = path
 	}

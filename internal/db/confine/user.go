@@ -155,6 +155,12 @@ func (u User) IDs() (uid, gid int, err error) {
 	return id.uid, id.gid, err
 }
 
+// OwnerNow returns whom [To] would take for the user of a path, and establishes nothing.
+func OwnerNow(path string) (uid int, err error) {
+	id, err := To(path).find()
+	return id.uid, err
+}
+
 // Runner returns as whom programs work on the data.
 func (u User) Runner() (proc.User, error) {
 	id, err := u.identity()

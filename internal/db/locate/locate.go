@@ -70,8 +70,19 @@ func (k Kind) findByUnit(q Query) (_ Found, err error) {
 	return k.inspect(q.Keys, last, properties)
 }
 
-// inspect asks the unit's process. It reads the configuration unless the server runs as recorded.
+// inspect finds the unit's server, and refuses a data directory that its user may not name.
 func (k Kind) inspect(keys Place, last Found, properties string) (Found, error) {
+	f, err := k.search(keys, last, properties)
+	if keys.Data == "" {
+		if foreign := checkOwner(f, properties); foreign != nil {
+			return Found{Place: Place{Unit: f.Unit, Port: f.Port}}, foreign
+		}
+	}
+	return f, err
+}
+
+// search asks the unit's process. It reads the configuration unless the server runs as recorded.
+func (k Kind) search(keys Place, last Found, properties string) (Found, error) {
 	pid, _ := strconv.Atoi(match(`(?m)^MainPID=(.*)`, properties))
 	f := k.observe(pid, keys, last)
 	if f.PID != 0 && f.Place == last.Place {

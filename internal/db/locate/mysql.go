@@ -6,6 +6,9 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/proc"
 )
 
 // MariaDB and MySQL differ in their units, and in the sections of the option files that they read.
@@ -31,10 +34,10 @@ func Arguments(text string) (files, place []string) {
 
 // Options returns the options that my_print_defaults prints for the arguments, if it is installed.
 // Those of commandLine override them.
-func Options(args, commandLine []string) (_ map[string]string, err error) {
+func Options(as proc.User, args, commandLine []string) (_ map[string]string, err error) {
 	text, out := "", map[string]string{}
 	if path, missing := exec.LookPath("my_print_defaults"); missing == nil {
-		text, err = ask(path, args...)
+		text, err = ask(as, path, args...)
 	}
 	for _, line := range append(strings.Split(text, "\n"), commandLine...) {
 		name, value, _ := strings.Cut(strings.TrimPrefix(line, "--"), "=")
@@ -46,7 +49,11 @@ func Options(args, commandLine []string) (_ map[string]string, err error) {
 func optionFiles(sections ...string) func(_, _ string) (Place, error) {
 	return func(_, properties string) (Place, error) {
 		files, place := Arguments(properties)
-		set, err := Options(append(files, sections...), place)
+		as, err := confine.RunnerOf(unitUser(properties))
+		if err != nil {
+			return Place{}, err
+		}
+		set, err := Options(as, append(files, sections...), place)
 		return Place{Data: set["datadir"], Socket: match(`^(/.*)`, set["socket"]), Port: number(set["port"], 10)}, err
 	}
 }

@@ -14,9 +14,10 @@ import (
 
 const askWithin = 5 * time.Second
 
-func ask(path string, args ...string) (string, error) {
+func ask(as proc.User, path string, args ...string) (string, error) {
 	var out strings.Builder
-	r, err := proc.Run(context.Background(), proc.Command{Path: path, Args: args, Env: proc.Env(), Stdout: &out, Timeout: askWithin})
+	r, err := proc.Run(context.Background(), proc.Command{Path: path, Args: args, Env: proc.Env(), User: as,
+		Stdout: &out, Timeout: askWithin})
 	if err == nil && r.Code != 0 {
 		err = fmt.Errorf("%s can't read the server's configuration: %s", filepath.Base(path), match(`^(?:.*(?:LOG|FATAL): +)?(.*)`, string(r.Output)))
 	}

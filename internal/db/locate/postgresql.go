@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // PostgreSQL has a unit for each cluster.
@@ -51,9 +52,10 @@ func cluster(unit, properties string) (p Place, err error) {
 	if dir == "" {
 		return Place{Data: cmp.Or(match(` -D ?(/\S+)`, properties), match(`\bPGDATA=(/\S*[^/\s])`, properties), filepath.Join("/var/lib/pgsql", version, "data"))}, nil
 	}
+	as, err := confine.RunnerOf(configUser(unit))
 	setting := func(name string) (value string) {
 		if err == nil {
-			value, err = ask("/usr/lib/postgresql/"+version+"/bin/postgres", "-C", name, "-D", dir)
+			value, err = ask(as, "/usr/lib/postgresql/"+version+"/bin/postgres", "-C", name, "-D", dir)
 		}
 		return value
 	}

@@ -17,11 +17,11 @@ import (
 
 	"github.com/solevip/solevip/database"
 	accounts "github.com/solevip/solevip/database/account"
-	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/hba"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/role"
+	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // These names stand for the two files among the compared settings, wherever the files are.
@@ -41,9 +41,13 @@ type Rules struct {
 type File struct{ Path, Text string }
 
 // write replaces the file, and gives it the mode of the file like.
-func (f File) write(as local.User, like string) error {
-	return as.Replace(f.Path, []byte(f.Text), like)
+func (f File) write(as confine.User, like string) error {
+	return as.Replace(f.Path, []byte(f.Text), like, rulesName.MatchString(filepath.Base(like)))
 }
+
+// rulesName matches the files that root replaces where the server's user may not. The server says
+// where its rules are, and could name any file of root's.
+var rulesName = regexp.MustCompile(`(^|[_.-])(hba|ident)([_.-].*)?\.conf$`)
 
 // Plan is pg_hba.conf with solevip's lines as they should be.
 type Plan struct {

@@ -17,6 +17,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // Log is a server's pg_wal.
@@ -46,7 +47,7 @@ func (l Log) Start(name string) (at uint64, is bool) {
 
 // Ready are the files that wait for the archiver, oldest first.
 func (l Log) Ready() (names []string) {
-	entries, _ := os.ReadDir(l.path("archive_status"))
+	entries, _ := confine.To(l.Data).ReadDir(l.path("archive_status"))
 	for _, entry := range entries {
 		if name, ready := strings.CutSuffix(entry.Name(), ".ready"); ready {
 			names = append(names, name)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // Archive runs the operator's commands. A path is relative to the data directory.
@@ -42,14 +43,14 @@ const Readme = "README.txt"
 
 // Kept lists the files that are kept beside the data because the archive lacks them.
 func Kept(data string) (paths []string) {
-	prefix := local.KeptPath(data, "")
-	folders, _ := os.ReadDir(filepath.Dir(prefix))
+	prefix, beside := local.KeptPath(data, ""), confine.To(data).Beside()
+	folders, _ := beside.ReadDir(filepath.Dir(prefix))
 	for _, folder := range folders {
 		dir := filepath.Join(filepath.Dir(prefix), folder.Name())
 		if !folder.IsDir() || !strings.HasPrefix(dir, prefix) || !strings.HasSuffix(dir, local.NotArchived) {
 			continue
 		}
-		files, _ := os.ReadDir(dir)
+		files, _ := beside.ReadDir(dir)
 		for _, file := range files {
 			if file.Type().IsRegular() && Needed(file.Name()) {
 				paths = append(paths, filepath.Join(dir, file.Name()))
@@ -121,18 +122,18 @@ const stage = "pgsql_tmp.solevip"
 // putKept archives the kept files in order, and deletes each that the archive has. It returns how
 // many.
 func (l Late) putKept(ctx context.Context) (count int, err error) {
-	tidy := func() error { return os.RemoveAll(filepath.Join(l.Data, stage)) }
+	tidy := func() error { return confine.To(l.Data).RemoveAll(filepath.Join(l.Data, stage)) }
 	for _, path := range Kept(l.Data) {
 		name := filepath.Base(path)
 		err := l.stage(path)
 		archived := err == nil && l.Put(ctx, name, stage+"/"+name)
-		if err = errors.Join(err, local.OwnerOf(l.Data).Do(tidy), ctx.Err()); err != nil {
+		if err = errors.Join(err, tidy(), ctx.Err()); err != nil {
 			return count, err
 		}
 		if !archived {
 			continue
 		}
-		if err := discard(path); err != nil {
+		if err := l.discard(path); err != nil {
 			return count, err
 		}
 		count++
@@ -142,7 +143,7 @@ func (l Late) putKept(ctx context.Context) (count int, err error) {
 
 // stage lays a file out as in pg_wal: pgBackRest's asynchronous push goes by archive_status.
 func (l Late) stage(path string) error {
-	text, err := local.ReadNote(path)
+	text, err := confine.To(l.Data).Beside().ReadFile(path)
 	if err != nil {
 		return err
 	}
@@ -154,12 +155,13 @@ func (l Late) stage(path string) error {
 }
 
 // discard deletes a kept file, and its folder with the last one.
-func discard(path string) error {
-	if err := os.Remove(path); err != nil {
+func (l Late) discard(path string) error {
+	beside := confine.To(l.Data).Beside()
+	if err := beside.Remove(path); err != nil {
 		return err
 	}
-	if left, err := os.ReadDir(filepath.Dir(path)); err != nil || len(left) > 1 || len(left) == 1 && left[0].Name() != Readme {
+	if left, err := beside.ReadDir(filepath.Dir(path)); err != nil || len(left) > 1 || len(left) == 1 && left[0].Name() != Readme {
 		return err
 	}
-	return os.RemoveAll(filepath.Dir(path))
+	return beside.RemoveAll(filepath.Dir(path))
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/solevip/solevip/database/internal/backup"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // Backup is what the files that a backup tool has left say about their origin.
@@ -43,18 +44,18 @@ func Ready(swap local.Exchange, version string, spaces []local.Space) (b Backup,
 		if err := backup.Need(dir, "global/pg_control", "PostgreSQL"); err != nil {
 			return err
 		}
-		if text, _ := dir.ReadFile("PG_VERSION"); strings.TrimSpace(string(text)) != version {
+		if text, _ := confine.ReadIn(dir, "PG_VERSION"); strings.TrimSpace(string(text)) != version {
 			return fmt.Errorf("the backup is not of PostgreSQL %s, as the primary is", version)
 		}
-		control, err := dir.ReadFile("global/pg_control")
+		control, err := confine.ReadIn(dir, "global/pg_control")
 		if len(control) < 8 {
 			return cmp.Or(err, errors.New("the backup's control file is damaged"))
 		}
 		b.System = binary.NativeEndian.Uint64(control) // the file's first field
-		label, _ := dir.ReadFile("backup_label")
+		label, _ := confine.ReadIn(dir, "backup_label")
 		id, _ := strconv.ParseUint(last(timelineLine, label), 10, 32)
 		b.Timeline, b.Checkpoint = uint32(id), last(checkpointLine, label)
-		settings, _ := dir.ReadFile("postgresql.auto.conf")
+		settings, _ := confine.ReadIn(dir, "postgresql.auto.conf")
 		b.RestoreCommand = strings.NewReplacer("''", "'", `\\`, `\`, swap.Fresh(), swap.Data).Replace(last(commandLine, settings))
 		if err := attach(swap, dir, spaces); err != nil {
 			return err
@@ -84,7 +85,7 @@ func attach(swap local.Exchange, dir *os.Root, spaces []local.Space) error {
 	for _, entry := range entries {
 		ids = append(ids, entry.Name())
 	}
-	text, _ := dir.ReadFile("tablespace_map")
+	text, _ := confine.ReadIn(dir, "tablespace_map")
 	for line := range strings.Lines(string(text)) {
 		id, _, _ := strings.Cut(line, " ")
 		ids = append(ids, id)
@@ -94,7 +95,7 @@ func attach(swap local.Exchange, dir *os.Root, spaces []local.Space) error {
 		if i < 0 {
 			return fmt.Errorf("the backup has the tablespace %s, which the primary doesn't have; take a newer backup", id)
 		}
-		if entries, _ := os.ReadDir(swap.Staged(spaces[i])); len(entries) == 0 {
+		if entries, _ := confine.To(swap.Data).ReadDir(swap.Staged(spaces[i])); len(entries) == 0 {
 			return fmt.Errorf("rebuild_command must put the tablespace %s into $SOLEVIP_TABLESPACES/%[1]s", spaces[i].Name)
 		}
 		if err := swap.Attach(spaces[i]); err != nil {

@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database/internal/gauge"
-	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/backlog"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/database/postgresql/internal/waldump"
+	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // These files are in the data directory.
@@ -36,7 +36,7 @@ func (d Dir) Path(name string) string { return filepath.Join(string(d), name) }
 func (d Dir) WALPath(name string) string { return filepath.Join(string(d), "pg_wal", name) }
 
 // Owner returns the user with whose rights the server's files are read and written.
-func (d Dir) Owner() local.User { return local.OwnerOf(string(d)) }
+func (d Dir) Owner() confine.User { return confine.To(string(d)) }
 
 // Read reads a file in the data directory.
 func (d Dir) Read(name string) ([]byte, error) { return d.Owner().ReadFile(d.Path(name)) }
@@ -45,6 +45,9 @@ func (d Dir) Read(name string) ([]byte, error) { return d.Owner().ReadFile(d.Pat
 func (d Dir) Write(name, text string) error {
 	return d.Owner().WriteFile(d.Path(name), []byte(text))
 }
+
+// Remove removes a file in the data directory. One that isn't there is no error.
+func (d Dir) Remove(name string) error { return d.Owner().Remove(d.Path(name)) }
 
 // StartsAsStandby reports whether standby.signal exists.
 func (d Dir) StartsAsStandby() bool {
@@ -77,6 +80,9 @@ func (d Dir) RewindUnfinished() bool {
 	return err == nil
 }
 
+// RemoveRewindDir removes [Dir.RewindDir], if it exists.
+func (d Dir) RemoveRewindDir() error { return d.Owner().Beside().RemoveAll(d.RewindDir()) }
+
 // RemoveStaleLocks deletes the lock files of a postmaster that is a zombie. A new server would take
 // that process for alive, and refuse to start.
 func (d Dir) RemoveStaleLocks(socket string) error {
@@ -108,7 +114,7 @@ func (d Dir) History(of wal.Timeline) (wal.History, error) {
 // LaterTimelines sorts the history files of later timelines by whether the data may be on them. The
 // others are foreign: they came from an archive or from another server.
 func (d Dir) LaterTimelines(c wal.Control) (own, foreign []wal.Timeline, err error) {
-	files, err := os.ReadDir(d.WALPath(""))
+	files, err := d.Owner().ReadDir(d.WALPath(""))
 	if err != nil {
 		return nil, nil, err
 	}

@@ -75,7 +75,7 @@ func (d Dir) NewIncarnation() error {
 	if err := d.WriteNote(Note{Life: rand.Text(), Born: d.Note().Born}); err != nil {
 		return err
 	}
-	return os.RemoveAll(d.Path(ExposedPasswordFile))
+	return d.Remove(ExposedPasswordFile)
 }
 
 // A standby's WAL receiver reads the password from a file, by a path relative to the data

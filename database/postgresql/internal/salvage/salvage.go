@@ -18,7 +18,7 @@ import (
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // File is a file to be saved.
@@ -55,18 +55,18 @@ func CopyOf(data datadir.Dir, path string, size wal.LSN) File {
 // the free space, because beside a mount point that space is the system's.
 func Save(ctx context.Context, data datadir.Dir, label string, files []File) (string, error) {
 	prefix := local.KeptPath(string(data), "")
-	dir := filepath.Dir(prefix)
-	entries, err := os.ReadDir(dir)
+	dir, beside := filepath.Dir(prefix), data.Owner().Beside()
+	entries, err := beside.ReadDir(dir)
 	if err != nil {
 		return "", err
 	}
 	if i := slices.IndexFunc(entries, func(e os.DirEntry) bool {
 		return strings.HasPrefix(e.Name(), filepath.Base(prefix)) && strings.HasSuffix(e.Name(), "-"+label)
 	}); i >= 0 {
-		return filepath.Join(dir, entries[i].Name()), durable.SyncDir(dir)
+		return filepath.Join(dir, entries[i].Name()), beside.Sync(dir)
 	}
 	partial := PartialDir(data)
-	if err := os.RemoveAll(partial); err != nil {
+	if err := beside.RemoveAll(partial); err != nil {
 		return "", err
 	}
 	var need uint64
@@ -76,34 +76,28 @@ func Save(ctx context.Context, data datadir.Dir, label string, files []File) (st
 	if room, _, err := local.Free(dir); err == nil && need > room/2 {
 		return "", fmt.Errorf("the disk of %s has %d MB left, and %d MB must be free", dir, room>>20, 2*need>>20+1)
 	}
-	if err := writeFolder(ctx, partial, files); err != nil {
-		return "", errors.Join(err, os.RemoveAll(partial))
+	if err := writeFolder(ctx, beside, partial, files); err != nil {
+		return "", errors.Join(err, beside.RemoveAll(partial))
 	}
 	path := prefix + time.Now().UTC().Format("20060102-150405") + "-" + label
-	if err := os.Rename(partial, path); err != nil {
+	if err := beside.Rename(partial, path); err != nil {
 		return "", err
 	}
-	return path, durable.SyncDir(dir)
+	return path, beside.Sync(dir)
 }
 
 // PartialDir returns the name that the directory of [Save] has until it is complete.
 func PartialDir(data datadir.Dir) string { return filepath.Clean(string(data)) + "-solevip-keeping" }
 
-func writeFolder(ctx context.Context, dir string, files []File) error {
-	if err := os.Mkdir(dir, 0o700); err != nil {
+func writeFolder(ctx context.Context, beside confine.Tree, dir string, files []File) error {
+	if err := beside.Mkdir(dir); err != nil {
 		return err
 	}
-	// The server's user may own the parent directory, and replace this one by a link.
-	above, err := os.OpenRoot(filepath.Dir(dir))
-	if err != nil {
-		return err
-	}
-	defer above.Close()
 	for _, f := range files {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		file, err := above.OpenFile(filepath.Join(filepath.Base(dir), f.name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		file, err := beside.Create(filepath.Join(dir, f.name))
 		if err != nil {
 			return err
 		}
@@ -112,5 +106,5 @@ func writeFolder(ctx context.Context, dir string, files []File) error {
 			return fmt.Errorf("%s: %w", f.name, err)
 		}
 	}
-	return durable.SyncDir(dir)
+	return beside.Sync(dir)
 }
