@@ -3,6 +3,7 @@
 package access
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/sqltest"
+	"github.com/solevip/solevip/test/need"
 )
 
 func TestAFileThatIncludesOthersIsNotAdopted(t *testing.T) {
@@ -36,5 +38,23 @@ func TestRulesThatLockSolevipOutAreUndone(t *testing.T) {
 	backups, _ := filepath.Glob(data.Path("pg_hba.before-solevip-*.conf"))
 	if got, _ := data.Read(HBAName); err == nil || string(got) != "old" || len(backups) != 1 {
 		t.Errorf("the file has %q, its backups are %q: %v", got, backups, err)
+	}
+}
+
+// The server says where its rules are.
+func TestRootReplacesOnlyFilesOfRules(t *testing.T) {
+	need.OtherUsers(t)
+	top := t.TempDir()
+	data := datadir.Dir(top + "/data")
+	if err := errors.Join(os.Chmod(top, 0o755), os.Chmod(filepath.Dir(top), 0o755), os.Mkdir(string(data), 0o700),
+		os.Chown(string(data), 65534, 65534)); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]string{"pg_hba.conf": "new", "shop-ident.conf": "new", "passwd": "old", "ld.so.conf": "old"} {
+		f := File{filepath.Join(top, name), "new"}
+		err := errors.Join(os.WriteFile(f.Path, []byte("old"), 0o644), f.write(data.Owner(), f.Path))
+		if got, _ := os.ReadFile(f.Path); string(got) != want {
+			t.Errorf("%s has %q: %v", name, got, err)
+		}
 	}
 }
