@@ -51,7 +51,11 @@ func TestTakeOverFromALivingPrimary(t *testing.T) {
 
 	must(t, b.Kill(b.ctx()))
 	must(t, b.Start(b.ctx(), database.Writer))
-	b.await("it reconnects by itself", func() bool { return b.look().Connected })
+	if s := b.look(); s.Connected || s.Applying {
+		t.Fatal("replication has started by itself")
+	}
+	b.do("START SLAVE")
+	b.await("it reconnects", func() bool { return b.look().Connected })
 	if b.look().Acknowledges {
 		t.Fatal("the restarted standby acknowledges the deposed primary")
 	}

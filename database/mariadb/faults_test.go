@@ -91,11 +91,11 @@ func TestWhatAReplicaLeavesOut(t *testing.T) {
 		b.await("the heartbeat is applied", func() bool { return b.get("SELECT @@gtid_slave_pos") == a.get("SELECT @@gtid_binlog_pos") })
 		must(t, b.Kill(b.ctx()))
 		must(t, b.Start(b.ctx(), database.Replica))
+		must(t, b.Follow(b.ctx(), a.peer, true))
 		b.await("its log was searched", func() bool { s := b.look(); return s.Unsure == "" && s.Applying })
 		if gap := slices.ContainsFunc(b.look().Problems, func(p database.Problem) bool { return p.Gap }); gap != (filter != "") {
 			t.Errorf("with the filter %q: %+v", filter, b.look().Problems)
 		}
-		b.do("STOP SLAVE IO_THREAD", "SET GLOBAL rpl_semi_sync_slave_enabled = ON", "START SLAVE IO_THREAD")
 	}
 
 	a.do("SET GLOBAL replicate_do_db = 'shop'")

@@ -97,6 +97,9 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 	if source["id"] == f.set["server_id"] {
 		return fmt.Errorf("%s and this server have the same server_id, %s: give each its own", primary.Node, source["id"])
 	}
+	if err := re.role.replayer.beforeDiscard(ctx, c, there, primary); err != nil {
+		return err
+	}
 	if moves { // nothing of the previous primary may be applied after the comparison
 		if err := cmp.Or(c.stopReceiver(ctx, f), c.Exec(ctx, "STOP SLAVE")); err != nil {
 			return err
@@ -132,9 +135,12 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 	return re.sqlThread.stepOver(ctx, c, f)
 }
 
-// follows reports whether the settings are right already.
+// follows reports whether the settings are right already, and a thread runs. Starting the first
+// thread discards the relay log, so that waits until the primary has answered.
 func (f facts) follows(primary database.Peer) bool {
-	return f.replica != nil && f.replica.source() == primary.Address && f.replica["using_gtid"] == "Slave_Pos" && f.set["rpl_semi_sync_master_enabled"] == "OFF"
+	r := f.replica
+	return (r.receives() || r.applies()) && r.source() == primary.Address && r["using_gtid"] == "Slave_Pos" &&
+		f.set["rpl_semi_sync_master_enabled"] == "OFF"
 }
 
 // resume starts the stopped threads, and reconnects the receiver if it must start or stop

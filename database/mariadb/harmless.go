@@ -158,6 +158,11 @@ func (st *sqlThread) mayStepOver(f facts) bool {
 
 // stepOver lets an applier that strict mode has stopped go past harmless transactions.
 func (st *sqlThread) stepOver(ctx context.Context, c *session, f facts) error {
+	return st.stepOverWith(ctx, c, f, "START SLAVE SQL_THREAD")
+}
+
+// stepOverWith takes the statement that starts the applier.
+func (st *sqlThread) stepOverWith(ctx context.Context, c *session, f facts, start string) error {
 	logged, err1 := parsePosition(f.set["gtid_binlog_pos"])
 	applied, err2 := parsePosition(f.set["gtid_slave_pos"])
 	if err := errors.Join(err1, err2); err != nil {
@@ -182,7 +187,7 @@ func (st *sqlThread) stepOver(ctx context.Context, c *session, f facts) error {
 	}
 	st.o.Log.Info("resuming replication past errant transactions that changed no data", "last", which.String())
 	return c.withoutStrictMode(ctx, func() error {
-		if err := c.Exec(ctx, "START SLAVE SQL_THREAD"); err != nil {
+		if err := c.Exec(ctx, start); err != nil {
 			return err
 		}
 		_, err := c.nextApplied(ctx, f.set["gtid_slave_pos"])

@@ -202,7 +202,7 @@ func (pr *probe) incarnation(f facts) string {
 		}
 		fmt.Fprint(h, " ", log)
 		// With skip-slave-start the index outlasts a reboot, and the process may look the same, too.
-		if !f.replica.receives() && !f.replica.applies() && f.replica["master_server_id"] == "0" {
+		if r := f.replica; !r.receives() && (!r.applies() || r.replays()) && r["master_server_id"] == "0" {
 			fmt.Fprint(h, " never started")
 		}
 	}

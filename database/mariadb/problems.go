@@ -178,14 +178,14 @@ func (pr *probe) replicaProblems(f facts) []database.Problem {
 	add(f.count("slave_skipped_errors") > 0 && f.set["slave_skip_errors"] != "OFF", database.Problem{
 		Code: problem.WritesLeftOut,
 		Text: "the replica has skipped transactions that failed to apply", Remedy: "remove slave_skip_errors from the server's option file" + rebuild, Breaks: true, Gap: true})
-	add(r["using_gtid"] == "No", database.Problem{
+	add(r["using_gtid"] == "No" && r.receives(), database.Problem{ // a replay runs without them
 		Code: problem.ReplicationByHand,
 		Text: "the replica doesn't use GTIDs, so its position can't be compared with the primary's", Remedy: "rebuild the replica: on that server, run solevip db rebuild", Breaks: true})
 	add(r["sql_delay"] != "0", database.Problem{
 		Code:   problem.Behind,
 		Text:   "the replica is delayed by " + r["sql_delay"] + " s (MASTER_DELAY), and a failover would take at least that long",
 		Remedy: "on the delayed replica: STOP SLAVE; CHANGE MASTER TO MASTER_DELAY = 0; START SLAVE", Breaks: true})
-	add(r.limited(), database.Problem{
+	add(r.limited() && !r.replays(), database.Problem{
 		Code: problem.NotApplying,
 		Text: "the replica was started with UNTIL, so its SQL thread will stop at that position", Remedy: "STOP SLAVE; START SLAVE", Breaks: true, Mendable: r.receives()})
 	add(r.paused(), database.Problem{ // a promotion starts it
@@ -193,7 +193,8 @@ func (pr *probe) replicaProblems(f facts) []database.Problem {
 		Text: "the replication SQL thread was stopped", Remedy: "START SLAVE SQL_THREAD", Mendable: true})
 	add(!r.receives() && !r.applies() && r.left(f.set["gtid_slave_pos"]), database.Problem{
 		Code: problem.NotApplying,
-		Text: "replication was stopped before the relay log was applied; MariaDB discards the rest when replication restarts", Remedy: "START SLAVE", Breaks: true})
+		Text: "replication was stopped before the relay log was applied", Breaks: true,
+		Remedy: "solevip resumes replication, or applies the relay log in a promotion; START SLAVE would discard it"})
 	add(f.waitsAsReplica(), database.Problem{
 		Code: problem.NotApplying,
 		Text: "the replica's SQL thread is blocked: it waits for a semi-sync acknowledgement, as only a primary should", Remedy: "SET GLOBAL rpl_semi_sync_master_enabled = OFF", Breaks: true, Mendable: true})

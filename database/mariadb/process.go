@@ -33,13 +33,15 @@ type process struct {
 // They also decide about transactions that the engine hasn't committed (MDEV-33465). A replica
 // truncates them, and fetches those that the primary has (recovery.go). A server that stays primary
 // must keep them, because reusing their numbers would break its replicas.
+//
+// Replication stays stopped in both roles, because its start discards the relay log (replay.go).
 func (ps *process) options(role database.Role) []string {
 	as := "MASTER"
 	if role == database.Replica {
 		as = "SLAVE"
 	}
-	all := []string{"--read-only=ON", "--event-scheduler=OFF", "--init-rpl-role=" + as}
-	if ps.o.Unfenced { // replication resumes by itself, perhaps from a deposed primary
+	all := []string{"--read-only=ON", "--event-scheduler=OFF", "--skip-slave-start=ON", "--init-rpl-role=" + as}
+	if ps.o.Unfenced { // its source may be a deposed primary
 		all = append(all, "--rpl-semi-sync-slave-enabled=OFF")
 	}
 	return all

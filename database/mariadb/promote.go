@@ -12,28 +12,38 @@ import (
 	"github.com/solevip/solevip/internal/private"
 )
 
-// catchUp stops the receiver only when the applier is known to work. The server discards the relay
-// log when it starts one of these threads after both were stopped.
-func (ro *role) catchUp(ctx context.Context) (state database.State, err error) {
+// catchUp applies all that the server has received, also before its last restart.
+func (ro *role) catchUp(ctx context.Context) (database.State, error) {
+	state, err := ro.catchUpAsIs(ctx)
+	if !mysqlbase.Is(err, errReplicaFiles) {
+		return state, err
+	}
+	if err := ro.replayer.restartWithoutPosition(ctx); err != nil {
+		return state, err
+	}
+	return ro.catchUpAsIs(ctx)
+}
+
+func (ro *role) catchUpAsIs(ctx context.Context) (state database.State, err error) {
 	err = ro.db.withFacts(ctx, func(c *session, f facts) (err error) {
 		if f.writable() {
 			if err := ro.demote(ctx, false); err != nil {
 				return err
 			}
 		}
-		if f.replica == nil {
+		if f.replica == nil && !ro.replayer.isStoppedReplica(f) {
 			f, err = c.facts(ctx)
 			state = ro.probe.state(f)
 			return err
 		}
-		incarnation := ro.probe.incarnation(f)
+		incarnation, hadSource := ro.probe.incarnation(f), f.replica != nil
 		if err := ro.host.TakeOver(ctx, c.Session, writesLocked, func() error { return ro.applyAll(ctx, c, f) }); err != nil {
 			return err
 		}
 		if f, err = c.facts(ctx); err != nil {
 			return err
 		}
-		if now := ro.probe.incarnation(f); now != incarnation {
+		if now := ro.probe.incarnation(f); now != incarnation && hadSource {
 			return errors.New("the replica lost its relay log: the server or its replication threads were restarted during the promotion")
 		}
 		state = ro.probe.state(f)
@@ -42,15 +52,21 @@ func (ro *role) catchUp(ctx context.Context) (state database.State, err error) {
 	return state, err
 }
 
-// applyAll ends with the receiver stopped and all that it had received applied.
+// applyAll ends with the receiver stopped and all that it had received applied. It stops the receiver
+// only when the applier is known to work. The server discards the relay log when it starts one of
+// these threads after both were stopped.
 func (ro *role) applyAll(ctx context.Context, c *session, f facts) error {
-	receives, applies := f.replica["slave_io_running"] != "No", f.replica["slave_sql_running"] == "Yes"
-	if !receives && !applies {
-		if f.replica.left(f.set["gtid_slave_pos"]) {
-			return fmt.Errorf("both replication threads were stopped before the relay log was applied (applied %s, received %s); MariaDB discards the rest when replication restarts",
-				f.set["gtid_slave_pos"], f.replica["gtid_io_pos"])
+	receives, applies := f.replica.receives(), f.replica.applies()
+	if !receives && !applies || f.replica.replays() {
+		if err := ro.replayer.replay(ctx, c); err != nil {
+			return err
 		}
-		return nil
+		now, err := c.variables(ctx)
+		if err != nil || !f.replica.left(now.set["gtid_slave_pos"]) {
+			return err
+		}
+		return fmt.Errorf("the relay log is missing transactions that the replica has received (applied %s, received %s)",
+			now.set["gtid_slave_pos"], f.replica["gtid_io_pos"])
 	}
 	if f.set["rpl_semi_sync_master_enabled"] == "ON" { // the applier would wait for an answer that never comes
 		if err := ro.db.setSemiSync(ctx, false); err != nil {
@@ -140,7 +156,7 @@ func (ro *role) promote(ctx context.Context, wait bool) error {
 		if err := errors.Join(ro.data.abandonRefetch(ctx, c, f), ro.probe.forgetSkipped()); err != nil {
 			return err
 		}
-		if f.replica != nil {
+		if f.replica != nil || ro.replayer.isStoppedReplica(f) {
 			if err := c.Do(ctx, "STOP SLAVE", "RESET SLAVE ALL"); err != nil {
 				return err
 			}

@@ -67,7 +67,7 @@ func TestLife(t *testing.T) {
 		t.Error("the life outlasts the server")
 	}
 
-	// What was acknowledged is gone with it: nobody may count on this server.
+	// Stopping both threads keeps the relay log, so a promotion applies it.
 	must(t, b.Follow(b.ctx(), a.peer, true))
 	before = life()
 	b.do("STOP SLAVE SQL_THREAD")
@@ -75,10 +75,10 @@ func TestLife(t *testing.T) {
 	orders.more(1)
 	must(t, a.Kill(a.ctx()))
 	b.do("STOP SLAVE IO_THREAD")
-	if _, err := b.Complete(b.ctx()); err == nil || !strings.Contains(err.Error(), "both replication threads were stopped") {
-		t.Errorf("complete after both threads were stopped: %v", err)
-	}
-	b.do("START SLAVE SQL_THREAD")
+	_, err := b.Complete(b.ctx())
+	must(t, err)
+	b.has(orders)
+	b.do("CHANGE MASTER TO MASTER_USE_GTID = slave_pos", "START SLAVE SQL_THREAD")
 	if state, err := b.Complete(b.ctx()); err == nil && state.Life == before {
 		t.Error("the life outlasts the relay log")
 	}

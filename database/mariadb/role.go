@@ -14,6 +14,7 @@ type role struct {
 	data      *dataDir
 	probe     *probe
 	replicas  *replicaSet
+	replayer  *replayer
 	sqlThread *sqlThread
 	tasks     *primaryTasks
 

@@ -46,6 +46,7 @@ func New(o Options) (*Server, error) {
 	s.probe = &probe{o: &o, host: host, db: db, data: data, optionFile: file, replicas: replicas, sqlThread: thread, tasks: tasks}
 	s.process = &process{o: &o, host: host, db: db, data: data, probe: s.probe}
 	s.role = &role{o: &o, host: host, db: db, data: data, probe: s.probe, replicas: replicas, sqlThread: thread, tasks: tasks}
+	s.role.replayer = &replayer{o: &o, host: host, db: db, probe: s.probe, process: s.process, sqlThread: thread}
 	s.replication = &replication{o: &o, host: host, db: db, data: data, optionFile: file, replicas: replicas, role: s.role, sqlThread: thread, tasks: tasks}
 	s.seeder = &seeder{o: &o, host: host, db: db, data: data, probe: s.probe}
 	s.installer = &installer{o: &o, host: host, db: db, optionFile: file, replication: s.replication}
