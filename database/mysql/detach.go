@@ -68,7 +68,8 @@ func (i *installer) endSemiSync(ctx context.Context) error {
 func ordinaryStart(persisted map[string]string, primary bool) (statements []string) {
 	readOnly := []string{"read_only", "super_read_only"}
 	for _, name := range slices.Sorted(maps.Keys(persisted)) {
-		if name == "skip_replica_start" || name == "skip_slave_start" || strings.HasPrefix(name, "rpl_semi_sync_") || primary && slices.Contains(readOnly, name) {
+		keptRelayLog := name == "relay_log_recovery" && isOff(persisted[name])
+		if keptRelayLog || name == "skip_replica_start" || name == "skip_slave_start" || strings.HasPrefix(name, "rpl_semi_sync_") || primary && slices.Contains(readOnly, name) {
 			statements = append(statements, "RESET PERSIST IF EXISTS "+name)
 		}
 	}

@@ -32,6 +32,7 @@ type facts struct {
 	oldestLog   string            // see [dataDir.oldestLog]
 	backup      string            // see [database.State.Backup]
 	bypassed    string            // see [probe.findBypassed]
+	discards    bool              // see [session.discardsRelayLog]
 	failure     failure
 	ackSources
 }
@@ -46,7 +47,7 @@ var (
 	serverVariables = selectVariables(`version read_only super_read_only server_id server_uuid gtid_executed gtid_purged gtid_mode enforce_gtid_consistency
 		log_bin log_bin_index log_replica_updates sync_binlog sync_relay_log innodb_flush_log_at_trx_commit innodb_doublewrite
 		replica_skip_errors replica_exec_mode replica_net_timeout binlog_expire_logs_seconds binlog_error_action event_scheduler offline_mode
-		log_bin_basename relay_log_basename innodb_log_group_home_dir max_connections`)
+		log_bin_basename relay_log_basename innodb_log_group_home_dir max_connections relay_log_recovery`)
 	pluginVariables = selectVariables(pluginNames)
 )
 
@@ -189,7 +190,7 @@ func (f facts) dumps() (out []string) {
 // stranded reports whether commits wait, and no replica is connected that could release them.
 func (f facts) stranded() bool { return f.waiting() > 0 && f.connected() == 0 }
 
-// incarnation changes with anything that can delete the relay log: a restart (relay_log_recovery),
+// incarnation changes with anything that can delete the relay log: a restart (after a power cut),
 // RESET REPLICA, or CHANGE REPLICATION SOURCE. Stopping and starting replication keeps the log.
 func (f facts) incarnation() string {
 	h := fnv.New64a()

@@ -17,7 +17,7 @@ func (r *replication) fix(ctx context.Context) error {
 		return temporary.Signal(syscall.SIGTERM)
 	}
 	return r.db.with(ctx, func(c session, f facts) error {
-		err := r.evictForeign(ctx, c, f)
+		err := errors.Join(r.evictForeign(ctx, c, f), c.fixRelayRecovery(ctx, f))
 		for _, setting := range rules {
 			if p, broken := setting.check(f); broken && p.Mendable {
 				err = errors.Join(err, c.Exec(ctx, setting.statement()))

@@ -99,6 +99,9 @@ func (r *replication) changeSource(ctx context.Context, c, there session, f fact
 		return err
 	}
 	if f.replica != nil {
+		if err := r.applyBeforeDiscard(ctx, c, there, f, primary); err != nil {
+			return err
+		}
 		if err := c.stopReplica(ctx); err != nil {
 			return err
 		}

@@ -150,6 +150,9 @@ func (p *probe) readFacts(ctx context.Context, was, f facts) (facts, error) {
 	if f.unpersisted, err = c.missingAtStart(ctx); err != nil {
 		return f, err
 	}
+	if f.discards, err = c.discardsRelayLog(ctx, f); err != nil {
+		return f, err
+	}
 	if f.filters, err = c.filters(ctx); err != nil {
 		return f, err
 	}

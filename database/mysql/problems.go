@@ -168,6 +168,8 @@ func (f facts) problems() (out []database.Problem) {
 			"GTIDs or the plugins for semi-synchronous replication are off; db init turns them on, and shows its plan first", ""},
 		{len(f.unpersisted) > 0, problem.UnsafeSetting, warns, false,
 			"after a restart the server would be writable, or start replicating before solevip has checked it", strings.Join(f.unpersisted, "; ")},
+		{f.discards, problem.UnsafeSetting, warns, true,
+			"relay_log_recovery is ON: a restart would discard commits that are received and not applied", keepRelayLog},
 		{f.waits() && len(f.foreign) > 0, problem.Stranger, noted, false, "a replica other than the synchronous standby may be acknowledging commits", ""},
 		{len(f.answering) > 1 && !f.replacing, problem.Stranger, warns, false,
 			"several semi-sync replicas acknowledge commits, so the synchronous standby may not have the latest commit",
