@@ -41,6 +41,11 @@ func Complete(s api.Status) []api.Problem {
 	}
 	all := withoutConsequences(l.problems(), partnerless(s))
 	slices.SortStableFunc(all, func(a, b api.Problem) int { return cmp.Compare(causes.severity(a), causes.severity(b)) })
+	for _, g := range s.Groups { // after all advice that loses nothing
+		if p := lastResort(g, all); !p.IsZero() {
+			all = append(all, p)
+		}
+	}
 	return all
 }
 
