@@ -47,6 +47,15 @@ func reports(node string, f proof.Facts) func(*Cluster) {
 	return func(c *Cluster) { c.report(node, f) }
 }
 
+// restartedStandby makes db2 the standby, with a MariaDB server that has restarted since.
+func restartedStandby(f proof.Facts) func(*Cluster) {
+	return func(c *Cluster) {
+		inLedger(func(g *arbiter.Group) { g.Data.Partner, g.Data.Life = "db2", "earlier" })(c)
+		c.Database.Nodes[1].GTID = "0-1-77"
+		c.report("db2", f)
+	}
+}
+
 func refusesLogin(member int) func(*Cluster) {
 	return func(c *Cluster) {
 		n := &c.Database.Nodes[member]
@@ -74,6 +83,13 @@ func TestAPromotionNamesTheLossOrCallsItUnknown(t *testing.T) {
 		{"the position", "db2", unchanged, "position of db2: 0-1-77"},
 		{"another node's position", "db3", func(c *Cluster) { c.Database.Nodes[2].GTID = "0-1-70" }, "position of db3: GTID 0-1-70"},
 		{"no timeline", "db3", func(c *Cluster) { c.Database.Nodes[2].LSN = "0/A0" }, "LSN 0/A0, plus"},
+		{"a kept relay log", "db2", restartedStandby(proof.Facts{}),
+			"0-1-77, plus the complete transactions in its relay log, which are replayed first writes lost: any writes that the relay log"},
+		{"a discarded relay log", "db2", restartedStandby(proof.Facts{Applying: true}),
+			"which discarded the earlier relay log writes lost: any writes that db2 had not replayed"},
+		{"a recovery at its target", "db2", reports("db2", proof.Facts{Recovering: true, AtTarget: true}), "0-1-77 writes lost"},
+		{"a running recovery", "db2", reports("db2", proof.Facts{Recovering: true}), "plus the log up to the target"},
+		{"a replay error", "db2", reports("db2", proof.Facts{BreaksCode: problem.NotApplying}), "stays down unless db2 can replay"},
 		{"no position", "db3", unchanged, "position of db3: unknown"},
 		{"the time", "db2", unchanged, "about 42s before the last write that db1 reported"},
 		{"a replica behind", "db2", unchanged, "db3 afterwards: is behind db2"},

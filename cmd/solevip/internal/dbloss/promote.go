@@ -17,6 +17,7 @@ type Promotion struct {
 	Group    string `json:"group"`
 	Primary  string `json:"primary"`
 	Position string `json:"position,omitempty"` // of Primary; "" if unknown
+	Replays  string `json:"replays,omitempty"`  // what Primary keeps beyond Position, in words
 	Previous string `json:"previous_primary,omitempty"`
 	Loss     string `json:"loss"`
 	Since    string `json:"since,omitempty"` // in words; "" if no loss is expected
@@ -68,6 +69,7 @@ func PlanPromotion(c Cluster, r api.EntrustRequest) (Promotion, error) {
 	case !again.IsZero():
 		p.Fences = again.Node
 	}
+	p.Replays = c.replays(r.To, p.Previous)
 	p.estimateLoss(c)
 	for _, n := range c.Database.Nodes {
 		if n.Node != r.To {
@@ -90,6 +92,29 @@ func (c Cluster) position(node string) string {
 		return c.Database.Server.Position
 	}
 	return ""
+}
+
+// restarted reports whether a node is the standby, and has lost its right to take over only by a
+// restart of its MariaDB or MySQL server. PostgreSQL syncs what it acknowledges.
+func (c Cluster) restarted(node string) bool {
+	data := c.Record.Groups[c.Group].Data
+	reported, _ := c.Record.Nodes[node].Server(c.Group)
+	return node == data.Partner && reported.Life != data.Life && c.member(node).GTID != ""
+}
+
+// replays says what a promotion adds to a node's position, or is "".
+func (c Cluster) replays(node, previous string) string {
+	switch f := c.facts(node); {
+	case f.AtTarget || node == previous && !f.Recovering:
+		return ""
+	case f.Recovering:
+		return "the log up to the target of its recovery"
+	case c.restarted(node) && f.Applying: // MariaDB under release 0.4.0, or after START SLAVE
+		return "any transactions received since replication restarted, which discarded the earlier relay log"
+	case c.member(node).GTID != "" && !f.Applying && !f.Receiving:
+		return "the complete transactions in its relay log, which are replayed first"
+	}
+	return "any transactions received but not yet replayed"
 }
 
 // received is the last of the primary's heartbeats that a replica has. It is 0 if that is unknown,
@@ -117,6 +142,12 @@ func (p *Promotion) estimateLoss(c Cluster) {
 		p.Loss = "unknown: " + p.Primary + " was the last primary, so writes are lost only if its data was restored or replaced"
 	case target.Up && target.Complete:
 		p.Loss, p.LostMS = "none: "+p.Primary+" is the synchronous standby, and has every acknowledged write", new(int64)
+	case c.restarted(p.Primary) && c.defect(p.Primary) == "" && c.facts(p.Primary).Applying:
+		p.Loss = "any writes that " + p.Primary + " had not replayed when it restarted, and has not received again"
+		p.Since = "unknown: the relay log was discarded"
+	case c.restarted(p.Primary) && c.defect(p.Primary) == "":
+		p.Loss = "any writes that the relay log of " + p.Primary + " has lost; it was the synchronous standby"
+		p.Since = "unknown: the relay log survives a restart of the server, but a crash of the machine may cut off its end"
 	case has == 0 || newest == 0:
 		p.Since = fmt.Sprintf("unknown: %s can't be compared with the last report from %s", p.Primary, p.Previous)
 	case has >= newest:
@@ -178,6 +209,9 @@ func (p Promotion) cautions(c Cluster) (out []string) {
 	case !n.Up:
 		out = append(out, "the database server on "+p.Primary+" is not known to be up; "+p.Group+" stays down until that server runs")
 	}
+	if f := c.facts(p.Primary); f.BreaksCode == problem.NotApplying {
+		out = append(out, p.Group+" stays down unless "+p.Primary+" can replay all that it has received: "+f.Breaks)
+	}
 	defect := c.defect(p.Primary)
 	if defect != "" {
 		out = append(out, defect)
@@ -203,9 +237,9 @@ func (p Promotion) cautions(c Cluster) (out []string) {
 }
 
 func (p Promotion) String() string {
-	position := "unknown"
-	if p.Position != "" {
-		position = p.Position + ", plus any transactions received but not yet replayed"
+	position := cmp.Or(p.Position, "unknown")
+	if p.Position != "" && p.Replays != "" {
+		position += ", plus " + p.Replays
 	}
 	rows := [][2]string{{"position of " + p.Primary, position}, {"writes lost", p.Loss}}
 	if p.Since != "" {
