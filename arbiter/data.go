@@ -43,6 +43,8 @@ type Data struct {
 	// that node is complete again; from version 5 on.
 	Earlier         string `json:"earlier,omitempty"`
 	EarlierPosition string `json:"earlier_position,omitempty"`
+	// Promotions lists the last promotions of a standby, from version 6 on: see [Data.PastPromotions].
+	Promotions string `json:"promotions,omitempty"`
 	// Entrusted is the operator and the reason, when a person decided who has the data that count. It
 	// stays, whoever writes later, until the next such decision.
 	Entrusted string `json:"entrusted,omitempty"`

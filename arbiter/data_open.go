@@ -104,6 +104,9 @@ func (c Open) apply(r Record) (Record, error) {
 		if d.Clean && r.KnowsUnfenced() {
 			d.Earlier, d.EarlierPosition = d.Former, d.Position
 		}
+		if r.AtLeast(withPromotions) {
+			d = d.withPromotion(Promotion{Previous: d.Writer, Position: c.Position})
+		}
 		d.Writer, d.Former, d.Clean, d.Position = c.Boot.Node, d.Writer, true, c.Position
 	case d.Former == "" || d.Epoch == 0:
 		d.Position = c.Position

@@ -135,6 +135,7 @@ func (c Detach) attached(g Group) (Data, error) {
 // watched what the replicas left out.
 func (d Data) asAttached(g Group, id string) Data {
 	d.Heartbeat, d.GivenUp, d.Earlier, d.EarlierPosition = Heartbeat{}, g.Epoch, "", ""
+	d.Promotions = ""
 	if !g.Holder.IsZero() { // it goes on in this epoch
 		d.GivenUp--
 	}
