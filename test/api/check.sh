@@ -5,7 +5,7 @@
 # The released API is kept in a file beside this script, so the check needs no history. After a
 # release, name its commit here, empty allowed.txt, run "test/api/check.sh record", and commit.
 set -eu
-released=c69005cf
+released=00541132
 tool=golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f
 
 cd "$(dirname "$0")/../.."

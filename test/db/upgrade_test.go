@@ -133,3 +133,40 @@ func TestUpgrade(t *testing.T) {
 		b.failsOver(writer, partner)
 	}})
 }
+
+// release040 is the last release whose ledger forgets a failover when the previous primary is back.
+const release040 = "00541132"
+
+var programOf040 = programOf(release040)
+
+type from040 struct{ fromRelease }
+
+func (from040) prepare(b *bed) error {
+	program, err := programOf040()
+	if err != nil {
+		return err
+	}
+	return os.Symlink(program, b.Binary)
+}
+
+// TestUpgradeFrom040 begins with a pair that release 0.4.0 set up, and never runs db init again.
+func TestUpgradeFrom040(t *testing.T) {
+	tier.Long(t)
+	needCommit(t, release040)
+	t.Parallel()
+	fenced := options{protection: underFence}
+	whole := func(b *bed, primary, standby string) {
+		b.undisturbed(primary, standby, func() { b.reloadUpgraded(primary, standby, "arb", standby, primary) })
+		b.await("the ledger has the newest version", func() bool {
+			s, err := b.Status(b.t.Context(), "arb")
+			return err == nil && s.Quorum && s.Upgrade == nil
+		})
+		b.failsOver(primary, standby)
+	}
+	halfway := func(b *bed, primary, standby string) {
+		b.reloadUpgraded(primary, standby, "arb", standby)
+		b.failsOver(primary, standby)
+	}
+	playOn(t, onAll, 0, from040{}, scenario{name: "upgrade from 0.4.0, then a failover", o: fenced, befall: whole})
+	playOn(t, onAll, 0, from040{}, scenario{name: "failover halfway from 0.4.0", o: fenced, befall: halfway})
+}

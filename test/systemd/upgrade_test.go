@@ -32,7 +32,11 @@ type release struct {
 	deb    func() ([]byte, error)
 }
 
-var release020, release030 = newRelease("f0a0e30"), newRelease("c69005cf")
+var (
+	release020 = newRelease("f0a0e30")
+	release030 = newRelease("c69005cf")
+	release040 = newRelease("00541132")
+)
 
 func newRelease(commit string) release {
 	return release{commit, sync.OnceValues(func() ([]byte, error) {
@@ -65,7 +69,13 @@ func TestAnsibleUpgradesAPair(t *testing.T) {
 				}
 				s.switchOver()
 			},
-			"from 0.3.0": (*site).upgradeAndOperate,
+			"from 0.3.0": func(s *site) {
+				s.pairOfRelease(release030)
+				s.awaitLedgerVersion(4)
+				s.upgradeWithoutNewProblems()
+				s.cutWriter()
+			},
+			"from 0.4.0": (*site).upgradeAndOperate,
 			"with faults": func(s *site) {
 				s.pairOfRelease(release020)
 				s.upgradeWithBrokenStandby()
@@ -90,12 +100,12 @@ func TestAnsibleUpgradesAPair(t *testing.T) {
 	}
 }
 
-// upgradeAndOperate upgrades a pair of 0.3.0 under sysbench or pgbench, and then works with it.
+// upgradeAndOperate upgrades a pair of 0.4.0 under sysbench or pgbench, and then works with it.
 func (s *site) upgradeAndOperate() {
 	t, w := s.t, &week{site: s}
 	defer func() { s.t = t }()
-	s.pairOfRelease(release030)
-	s.awaitLedgerVersion(4)
+	s.pairOfRelease(release040)
+	s.awaitLedgerVersion(5)
 	w.startWorkload()
 	defer w.load.reader.stop()
 	w.checkWorkload()
