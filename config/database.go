@@ -34,6 +34,9 @@ type Database struct {
 	// HoldAnswers makes the guard hold back answers to clients while commits wait for a silent
 	// partner.
 	HoldAnswers bool `mapstructure:"hold_answers" default:"true"`
+	// RebuildOnMissingLog rebuilds a replica automatically when the primary no longer has the log that it
+	// needs.
+	RebuildOnMissingLog bool `mapstructure:"rebuild_on_missing_log" default:"false" json:",omitempty"`
 	// Addresses has, for each member, the address at which the others reach its server.
 	Addresses map[string]netip.Addr `mapstructure:"addresses" computed:"cluster.nodes.NODE.address" entry:"NODE" hint:"write addresses: {db1: 10.1.0.5, db2: 10.1.0.6}"`
 	// ReplicationTLS may be nil. Members then use TLS if the other server offers it, and verify

@@ -79,9 +79,15 @@ type Trimmer interface {
 type Renewer interface {
 	// IsTail reports whether all errant transactions continue the previous primary's log after a fork.
 	IsTail(extra Extra, fork string) bool
-	// Renew is [Server.Replace] for a trusted copy with such a tail. It keeps the tail beside the
-	// data. Only if that fails does it keep all of the old data.
+	// Renew is [Server.Replace] for a trusted copy with such a tail. It also saves the tail beside
+	// the data.
 	Renew(ctx context.Context, from io.Reader, extra Extra, fork string) error
+}
+
+// RewindSource is a [Server] from which another member's rewind reads. Its demotion would interrupt that.
+type RewindSource interface {
+	// FeedsRewind reports whether a rewind is reading from this server now.
+	FeedsRewind(ctx context.Context) (bool, error)
 }
 
 // ReplaceChecker is a [Server] that can check a rebuild in advance.

@@ -16,7 +16,8 @@ func (s State) forMachine() dbstate.State {
 		Source: s.Source, Connected: s.Connected, Applying: s.Applying, Acknowledges: s.Acknowledges, Renamed: s.Renamed, Lag: s.Lag,
 		Life: s.Life, Copy: s.Copy, Position: s.Position, Received: s.Received, Commits: s.Commits, Log: s.Log, Version: s.Version, Tables: s.Tables,
 		Unsure: s.Unsure, FullDisk: s.FullDisk, Backup: s.Backup, Answering: s.Answering, Acks: s.Acks, Due: s.Due, Recovery: s.Recovery,
-		Replay: dbstate.Replay(s.Replay), Process: dbstate.Process(s.Process), Stall: dbstate.Stall{On: dbstate.Obstacle(s.Stall.On), Detail: s.Stall.Detail},
+		Rebuild: s.Rebuild,
+		Replay:  dbstate.Replay(s.Replay), Process: dbstate.Process(s.Process), Stall: dbstate.Stall{On: dbstate.Obstacle(s.Stall.On), Detail: s.Stall.Detail},
 	}
 	for _, p := range s.Problems {
 		out.Problems = append(out.Problems, dbstate.Problem(p))
@@ -30,7 +31,8 @@ func stateOf(s dbstate.State) State {
 		Source: s.Source, Connected: s.Connected, Applying: s.Applying, Acknowledges: s.Acknowledges, Renamed: s.Renamed, Lag: s.Lag,
 		Life: s.Life, Copy: s.Copy, Position: s.Position, Received: s.Received, Commits: s.Commits, Log: s.Log, Version: s.Version, Tables: s.Tables,
 		Unsure: s.Unsure, FullDisk: s.FullDisk, Backup: s.Backup, Answering: s.Answering, Acks: s.Acks, Due: s.Due, Recovery: s.Recovery,
-		Replay: Replay(s.Replay), Process: Process(s.Process), Stall: Stall{On: Obstacle(s.Stall.On), Detail: s.Stall.Detail},
+		Rebuild: s.Rebuild,
+		Replay:  Replay(s.Replay), Process: Process(s.Process), Stall: Stall{On: Obstacle(s.Stall.On), Detail: s.Stall.Detail},
 	}
 	for _, p := range s.Problems {
 		out.Problems = append(out.Problems, Problem(p))
@@ -54,6 +56,7 @@ func (g Standing) forMachine() control.Standing {
 
 func expectedOf(e control.Expect) Expected {
 	out := Expected{Partner: Peer(e.Standby), Fork: e.Fork, Deposed: e.Deposed, Unfenced: e.Unfenced}
+	out.Promotions = e.Promotions
 	for _, m := range e.Members {
 		out.Members = append(out.Members, Peer(m))
 	}
@@ -67,11 +70,14 @@ func expectedOf(e control.Expect) Expected {
 func outcome(err error) control.Outcome {
 	out := control.Outcome{Err: err}
 	errant := errantIn(err)
+	_, logMissing := errors.AsType[dbstate.LogMissing](err)
 	switch _, refused := errors.AsType[*LoginError](err); {
 	case errant != nil && errant.Unacknowledged:
 		out.Cause = control.UnacknowledgedTail
 	case errant != nil:
 		out.Cause = control.Errant
+	case logMissing:
+		out.Cause = control.LogMissing
 	case errors.Is(err, ErrNotInForce): // the wait is set, even if the step was then cancelled
 		out.Cause = control.NotInForce
 	case errors.Is(err, context.Canceled):

@@ -35,8 +35,11 @@ type Options struct {
 	// Agree has the ledger agree to a command. An error means that it was refused, or that nobody
 	// knows.
 	Agree func(context.Context, arbiter.Command) error
-	// Copy gets a copy of another node's data, for a [Renewer]. It may be nil.
+	// Copy gets a copy of another node's data, for an automatic rebuild. It may be nil.
 	Copy func(ctx context.Context, node string) (io.ReadCloser, error)
+	// RebuildOnMissingLog also rebuilds a replica automatically when the primary no longer has the log
+	// that it needs.
+	RebuildOnMissingLog bool
 	// Clock reads the node's clock.
 	Clock func() time.Duration
 	// Changed is called when [Keeper.Report] has news. It must not block.
@@ -93,6 +96,7 @@ func NewKeeper(o Options) *Keeper {
 	k.machine.Config = control.Config{
 		Group: o.Group, AloneAfter: o.AloneAfter, Never: o.Never, Unfenced: o.Unfenced, DownAfter: cmp.Or(o.DownAfter, defaultDownAfter),
 		Heartbeats: k.prover != nil, HoldsReplies: k.hold != nil && o.Guard != nil, MarksGaps: marksGaps,
+		Rebuilds: o.Copy != nil, RebuildOnMissingLog: o.RebuildOnMissingLog,
 	}
 	return k
 }

@@ -102,6 +102,11 @@ func (k *Keeper) rebuild(ctx context.Context, began *control.Standing, replace f
 		return err
 	}
 	defer k.release()
+	return k.replaceData(ctx, began, replace)
+}
+
+// replaceData is [Keeper.rebuild] for the owner of the role lane.
+func (k *Keeper) replaceData(ctx context.Context, began *control.Standing, replace func(context.Context) error) error {
 	if err := cmp.Or(k.view().WhyNotReplica(), k.view().WhyNoCopy()); err != nil {
 		return err
 	}
@@ -174,32 +179,6 @@ func (k *Keeper) trustNewCopy(ctx context.Context, g control.Standing) error {
 		k.o.Log.Warn("rebuilt data not registered in the ledger yet; retrying", "error", err)
 	}
 	return nil
-}
-
-// rebuildByItself replaces a third member's data by a copy of the primary's.
-func (k *Keeper) rebuildByItself(ctx context.Context, m *control.Machine) error {
-	ctx, end := gauge.Patient(ctx)
-	defer end()
-	g := m.Standing()
-	gauge.Wait(ctx, preparing(g))
-	// Only the transfer is given up. A copy that has arrived is put in place.
-	receiving, stop := cancelWhen(ctx, control.CheckEvery, func() error {
-		if !k.view().MayRebuild(g.Data.Writer, m.State().Copy) {
-			return context.Canceled
-		}
-		return nil
-	})
-	defer stop()
-	stream, err := k.o.Copy(receiving, g.Data.Writer)
-	if err != nil {
-		return err
-	}
-	defer stream.Close()
-	fork, _ := m.Fork()
-	if err := k.o.Server.(Renewer).Renew(ctx, stream, *errantIn(m.Errant()), fork); err != nil {
-		return err
-	}
-	return k.trustNewCopy(ctx, g)
 }
 
 // Vouch has the ledger trust the copy that this node has, on an operator's word.

@@ -31,10 +31,16 @@ func (s ahead) Renew(ctx context.Context, from io.Reader, _ Extra, _ string) err
 
 var former = Member{Peer: Peer{Node: "db3", Address: netip.MustParseAddrPort("10.0.0.7:3306")}}
 
+// afterRejoin is the ledger's record when db3 has become the standby of db2.
+var afterRejoin = arbiter.Data{
+	Writer: "db2", Epoch: 4, Partner: "db3", Promotions: `[{"previous": "db3", "position": "9"}, {"previous": "db3", "position": "7"}]`,
+}
+
 // thirdMember runs the keeper of db1 after db2 took over from db3. A copy takes a minute.
 func thirdMember(t *testing.T, change func(*Standing, *ahead)) (*Keeper, *ahead, Standing) {
 	s := &ahead{&server{tape: &tape{}, state: State{Up: true, Life: "life1", Copy: "c1", Source: former.Address}, fails: map[string]error{"follow": &Extra{}}}, true}
 	g := Standing{Self: "db1", Holds: true, Members: []Member{one, two, former}, Data: arbiter.Data{Writer: "db2", Epoch: 4, Former: "db3", Clean: true, Position: "7"}}
+	g.Members[1].Fresh = true
 	change(&g, s)
 	began := time.Now()
 	k := NewKeeper(Options{
@@ -65,14 +71,18 @@ func TestAThirdMemberTakesACopyByItself(t *testing.T) {
 		change func(*Standing, *ahead)
 		copies int
 	}{
-		"its tail was never acknowledged":       {func(*Standing, *ahead) {}, 1},
-		"somebody accepted a loss":              {func(g *Standing, _ *ahead) { g.Data.Clean = false }, 0},
-		"it has other transactions":             {func(_ *Standing, s *ahead) { s.isTail = false }, 0},
-		"it followed another server":            {func(_ *Standing, s *ahead) { s.state.Source = netip.AddrPort{} }, 0},
-		"it is the ledger's partner":            {func(g *Standing, _ *ahead) { g.Data.Partner = "db1" }, 0},
-		"its copy isn't trusted":                {func(g *Standing, _ *ahead) { g.Data.Copies = "db2=c2" }, 0},
-		"maintenance is on":                     {func(g *Standing, _ *ahead) { g.Aside = true }, 0},
-		"copies fail, and are tried less often": {func(_ *Standing, s *ahead) { s.fails["renew"] = errors.New("no room") }, 8},
+		"its tail was never acknowledged":        {func(*Standing, *ahead) {}, 1},
+		"somebody accepted a loss":               {func(g *Standing, _ *ahead) { g.Data.Clean = false }, 0},
+		"it has other transactions":              {func(_ *Standing, s *ahead) { s.isTail = false }, 0},
+		"it followed another server":             {func(_ *Standing, s *ahead) { s.state.Source = netip.AddrPort{} }, 0},
+		"it is the ledger's partner":             {func(g *Standing, _ *ahead) { g.Data.Partner = "db1" }, 0},
+		"its copy isn't trusted":                 {func(g *Standing, _ *ahead) { g.Data.Copies = "db2=c2" }, 0},
+		"the primary doesn't report":             {func(g *Standing, _ *ahead) { g.Members[1].Fresh = false }, 0},
+		"the previous primary is back":           {func(g *Standing, _ *ahead) { g.Data = afterRejoin }, 1},
+		"it followed a member that never failed": {func(g *Standing, s *ahead) { g.Data, s.state.Source = afterRejoin, two.Address }, 0},
+		"an earlier old copy is kept":            {func(_ *Standing, s *ahead) { s.state.Rebuild.KeptCopy = "/data-auto" }, 0},
+		"maintenance is on":                      {func(g *Standing, _ *ahead) { g.Aside = true }, 0},
+		"copies fail, and are tried less often":  {func(_ *Standing, s *ahead) { s.fails["renew"] = errors.New("no room") }, 8},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			_, s, _ := thirdMember(t, row.change)

@@ -28,6 +28,8 @@ type Report struct {
 	OldestWait time.Duration
 	// Copying is how a copy or a rewind stands. Its Phase is "" while none is under way.
 	Copying Copying
+	// Notice is the latest news of an automatic rebuild.
+	Notice dbstate.Notice
 
 	// Undecided says that this node is the last primary, and its standby may still take over. Its unit must
 	// not restart the server by itself then: see [Role].
@@ -53,6 +55,7 @@ func (k *Keeper) Report() Report {
 	return Report{
 		State: stateOf(s.State), At: s.At, Doing: s.Doing, Extra: errantIn(s.Errant), Stop: Stop(s.Stop), Serves: s.Serves, Failed: s.Failed, NotSetUp: s.NotSetUp,
 		AnswersHeld: s.Replies.Held, OldestWait: s.OldestWait, Copying: k.copies.progress(), Undecided: s.Undecided, Nominee: s.Nominee,
+		Notice: s.Notice,
 	}
 }
 

@@ -74,6 +74,8 @@ type Expected struct {
 	// Fork is the [State.Position] at which the primary took over as the standby, if it did. It
 	// acknowledged no commit of the previous primary beyond that.
 	Fork string
+	// Promotions are the positions at which the last standbys were promoted, newest first.
+	Promotions []string
 	// Deposed says that this is a former primary. It lets no member in before it becomes a replica.
 	Deposed bool
 	// Unfenced is [Options.Unfenced].

@@ -75,6 +75,8 @@ type State struct {
 	Log *lag.Position
 	// Tables is set by a server whose sessions can create tables without logging that.
 	Tables dbstate.Tables
+	// Rebuild is set on a server that is not writable, also while it is down.
+	Rebuild dbstate.Rebuild
 	// Acks is set on a primary whose replication connections could be read.
 	Acks *dbstate.Acks
 	// Due lists the housekeeping that the server needs and could run now. The tasks that concern

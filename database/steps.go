@@ -101,7 +101,7 @@ func (k *Keeper) perform(ctx context.Context, step control.Step, log *slog.Logge
 		return "resume replay", err
 	case control.Rebuild:
 		log.Warn("rebuilding this replica from the primary", "writer", g.Data.Writer)
-		return "rebuild this replica", k.withPrograms(ctx, func(ctx context.Context) error { return k.rebuildByItself(ctx, m) })
+		return "rebuild this replica", k.rebuildAutomatically(ctx, m)
 	case control.Fix:
 		return "fix a problem on the database server", k.fix(ctx, m.State(), log)
 	}
@@ -202,10 +202,8 @@ func (k *Keeper) follow(ctx context.Context, m *control.Machine) error {
 	})
 	defer stop()
 	err := k.o.Server.Follow(ctx, Peer(m.Primary()), m.Volunteers())
-	errant, refused := errors.AsType[*Extra](err)
-	if server, can := k.o.Server.(Renewer); can && refused && k.o.Copy != nil {
-		fork, followsPrevious := m.Fork()
-		errant.Unacknowledged = followsPrevious && server.IsTail(*errant, fork)
+	if errant := errantIn(err); errant != nil && k.o.Copy != nil {
+		errant.Unacknowledged = k.forkBefore(errant, m) != ""
 	}
 	return err
 }

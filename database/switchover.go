@@ -172,6 +172,11 @@ func (s *switchover) drainAndDemote(ctx context.Context) error {
 		}
 	}
 	s.k.hold.awaitRelease(limited)
+	if !s.forced() { // a rewind may have begun since the preparation
+		if err := s.checkNoRewind(ctx); err != nil {
+			return err
+		}
+	}
 	// The waits are over. A demotion that times out half-way may be irreversible.
 	deadline, _ := limited.Deadline()
 	last, cancel := context.WithTimeout(ctx, max(time.Until(deadline), killLimit))

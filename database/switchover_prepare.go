@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/solevip/solevip/database/internal/control"
@@ -70,17 +71,48 @@ func (s *switchover) awaitWorkAndStandby(ctx context.Context) error {
 	left, flushWithin := time.Duration(0), standbyTime
 	if !s.forced() { // otherwise they get their time only once, in the drain
 		began := time.Now()
-		if err := s.awaitWork(ctx); err != nil {
+		if err := s.awaitRewind(ctx); err != nil {
+			return err
+		}
+		if err := s.awaitWork(ctx, began.Add(s.limit)); err != nil {
 			return err
 		}
 		left, flushWithin = s.limit-time.Since(began), flushTime
-	} else if side := s.standbyReport(); !s.mandatory && side.ReplayBlocked == "" && side.Backup == "" {
+	} else if s.mandatory {
+		_ = s.awaitRewind(ctx) // a rewind that takes longer is followed by a rebuild
+	} else if side := s.standbyReport(); side.ReplayBlocked == "" && side.Backup == "" {
 		left = control.LagLimit + reportTime // until the standby has caught up, or reports that it lags
 	}
 	s.flush(ctx, flushWithin)
 	ctx, cancel := context.WithTimeout(ctx, max(left, standbyTime))
 	defer cancel()
 	return s.awaitStandby(ctx)
+}
+
+// awaitRewind waits until no member's rewind reads from this server.
+func (s *switchover) awaitRewind(ctx context.Context) error {
+	end := time.Now().Add(s.limit)
+	for wait := newBackoff(); ; {
+		if err := s.checkNoRewind(ctx); err == nil || !time.Now().Before(end) || !wait.pause(ctx) {
+			return err
+		}
+	}
+}
+
+// checkNoRewind fails while a rewind reads from this server. A server that can't be asked fails the
+// switchover's other checks.
+func (s *switchover) checkNoRewind(ctx context.Context) error {
+	server, can := s.k.o.Server.(RewindSource)
+	nodes := s.k.view().MayRewind()
+	if !can || len(nodes) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, control.CheckLimit)
+	defer cancel()
+	if feeds, _ := server.FeedsRewind(ctx); !feeds {
+		return nil
+	}
+	return fmt.Errorf("a switchover would abort the rewind of %s; try again when that has ended", strings.Join(nodes, " or "))
 }
 
 // flush only shortens the demotion, so it refuses nothing.
@@ -95,9 +127,8 @@ func (s *switchover) flush(ctx context.Context, within time.Duration) {
 }
 
 // awaitWork waits for the work that has begun by now. Later work is the drain's matter.
-func (s *switchover) awaitWork(ctx context.Context) error {
-	end := time.Now().Add(s.limit)
-	ctx, cancel := context.WithTimeout(ctx, s.limit+control.CheckLimit)
+func (s *switchover) awaitWork(ctx context.Context, end time.Time) error {
+	ctx, cancel := context.WithDeadline(ctx, end.Add(control.CheckLimit))
 	defer cancel()
 	begun, err := s.mover.Unfinished(ctx)
 	for wait := newBackoff(); err == nil && len(begun) > 0; {

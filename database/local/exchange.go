@@ -41,6 +41,10 @@ type Exchange struct {
 	Spaces string
 	// OnTrial says that the new data are not proved yet, so [Exchange.Forget] leaves the old ones.
 	OnTrial bool
+	// Identity is the file whose [CopyID] identifies the data. Without it, Vital does.
+	Identity string
+	// Automatic is the token of a rebuild that no operator asked for, or "".
+	Automatic string
 
 	// The exchange on another disk has the data directory as main. Only entries whose names begin
 	// with only belong to the data.
@@ -142,7 +146,7 @@ func (e Exchange) eachFresh(do func(confine.Tree, string) error) error {
 
 // Adopt syncs the new data, and copies the files that aren't part of the data, such as certificates.
 func (e Exchange) Adopt() error {
-	if err := errors.Join(e.keepLink(), e.Sync()); err != nil {
+	if err := errors.Join(e.keepLink(), e.Sync(), e.noteToken()); err != nil {
 		return err
 	}
 	return e.copyOwn(e.Data, e, e.Fresh(), e.leadsToData)

@@ -47,20 +47,22 @@ func (e Exchange) Kept() []database.Problem {
 	}
 	return []database.Problem{{
 		Code:   problem.WritesKept,
-		Text:   "this replica had data that the current primary may not have; solevip saved it before a rewind or rebuild removed it: " + strings.Join(names, ", "),
+		Text:   "this replica had data that the current primary may not have; solevip has saved it: " + strings.Join(names, ", "),
 		Remedy: "check whether any of it is needed, apply that on the primary, then delete the saved files",
 		Kept:   true,
 	}}
 }
 
 // oldData matches the names that [Exchange.KeepOld] gives.
-var oldData = regexp.MustCompile(`-extra-\d{8}-\d{6}b*$`)
+var oldData = regexp.MustCompile(`-extra-\d{8}-\d{6}b*(-auto)?$`)
 
 // IsOldData reports whether a directory has the name of old data that a new copy replaced.
 func IsOldData(path string) bool { return oldData.MatchString(path) }
 
 func describeKept(path string) string {
 	switch {
+	case strings.HasSuffix(path, automaticSuffix):
+		return "old data directory that an automatic rebuild replaced; no further one begins while it is kept"
 	case IsOldData(path):
 		return "old data directory that a rebuild replaced"
 	case strings.HasSuffix(path, logsSuffix):
@@ -144,6 +146,9 @@ func (e Exchange) KeepOld() error {
 	name := time.Now().UTC().Format("20060102-150405")
 	for slices.ContainsFunc(e.keptPaths(), func(path string) bool { return strings.HasSuffix(path, name) }) {
 		name += "b"
+	}
+	if e.Automatic != "" {
+		name += automaticSuffix
 	}
 	return e.tree().WriteFile(e.order(), []byte(name))
 }

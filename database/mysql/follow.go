@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
@@ -75,19 +76,52 @@ func (r *replication) checkCanFollow(ctx context.Context, c, there session, f fa
 		received = f.replica["retrieved_gtid_set"]
 	}
 	purged, err4 := c.lacking(ctx, source["gtid_purged"], own, received)
-	switch err := cmp.Or(err1, err2, err3, err4); {
+	reused, err5 := r.reusedGTIDs(ctx, c, f, own, is.errant)
+	switch err := cmp.Or(err1, err2, err3, err4, err5); {
 	case err != nil:
 		return err
 	case source["server_id"] == f.set["server_id"]:
 		return fmt.Errorf("the primary and this server have the same server_id, %s: give each its own with SET PERSIST", source["server_id"])
 	case source["server_uuid"] == f.set["server_uuid"]:
 		return errors.New("the primary and this server have the same server_uuid; rebuild this server: solevip db rebuild")
+	case reused != "":
+		return r.files.describeErrant(ctx, c, reused)
 	case is.errant != "" && !is.harmless:
 		return r.files.describeErrant(ctx, c, is.errant)
 	case purged != "":
-		return errors.New(needsRebuild)
+		return dbstate.LogMissing(needsRebuild)
 	}
 	return nil
+}
+
+// reusedGTIDs returns the executed transactions whose GTIDs the primary may have given to others. A
+// former primary uses the numbers of its truncated transactions again when it is promoted once more,
+// so a replica that got those seems to have the new ones. But a true copy can't have a transaction
+// from after a promotion while it lacks one from before it.
+func (r *replication) reusedGTIDs(ctx context.Context, c session, f facts, executed, errant string) (string, error) {
+	if f.replica["replica_io_running"] == "Yes" { // it was checked before it connected
+		return "", nil
+	}
+	local := f.set["server_uuid"] + ":1-9223372036854775806" // the comparison with the primary judges these
+	var early string
+	for _, promoted := range r.host.Expected().Promotions {
+		lacks, err1 := c.lacking(ctx, promoted, executed)
+		later, err2 := c.lacking(ctx, executed, promoted, local)
+		if err := cmp.Or(err1, err2); err != nil {
+			return "", err
+		}
+		if lacks == "" {
+			break
+		}
+		early = cmp.Or(later, early)
+	}
+	if early == "" {
+		return "", nil
+	}
+	if hidden, err := c.lacking(ctx, early, errant); err != nil || hidden == "" {
+		return "", err
+	}
+	return early, nil
 }
 
 // changeSource replaces the replica's settings and its relay log. It leaves replication stopped.

@@ -23,6 +23,7 @@ import (
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/failpoint"
@@ -173,7 +174,19 @@ func (s *seeder) beginExchange(ctx context.Context) local.Exchange {
 	if f, err := s.db.variables(brief); err == nil {
 		s.files.noteIndex(f)
 	}
-	return s.files.exchange()
+	swap := s.files.exchange()
+	swap.Automatic = runner.AutomaticToken(ctx)
+	return swap
+}
+
+// checkReplace also estimates the room for an automatic rebuild. The exact size is only known when
+// the primary has made its clone, which it shouldn't do again and again in vain.
+func (s *seeder) checkReplace(ctx context.Context) (string, error) {
+	dir, err := s.host.CheckReplace(ctx)
+	if err == nil && runner.AutomaticToken(ctx) != "" {
+		err = mysqlbase.Room(dir, mysqlbase.SizeOf(dir))
+	}
+	return dir, err
 }
 
 // oneRange matches a GTID set with one server's transactions, without a gap.
@@ -189,11 +202,12 @@ func (s *seeder) isTail(errant database.Extra, fork string) bool {
 func (s *seeder) renew(ctx context.Context, server database.Server, from io.Reader, errant database.Extra, fork string) error {
 	former, _, _ := strings.Cut(errant.Positions, ":")
 	first, uuid := lastOf(fork, former)+1, strings.ReplaceAll(former, "-", "")
-	return s.replace(ctx, server, from, func(ctx context.Context) bool {
-		return s.isTail(errant, fork) && s.host.KeepTail(ctx, "STOP REPLICA", func(t logfile.Transaction) bool {
+	if s.isTail(errant, fork) {
+		s.host.KeepTail(ctx, "STOP REPLICA", func(t logfile.Transaction) bool {
 			return t.Number == first && hex.EncodeToString(t.UUID[:]) == uuid
 		})
-	})
+	}
+	return s.replace(ctx, server, from, s.host.IsEmpty)
 }
 
 // header comes before the copy, which is a tar archive.

@@ -185,7 +185,7 @@ func (s *Server) Replace(ctx context.Context, from io.Reader) error {
 }
 
 // CheckReplace implements [database.ReplaceChecker].
-func (s *Server) CheckReplace(ctx context.Context) (string, error) { return s.host.CheckReplace(ctx) }
+func (s *Server) CheckReplace(ctx context.Context) (string, error) { return s.seeder.checkReplace(ctx) }
 
 // Received implements [database.Inspector].
 func (s *Server) Received() uint64 { return s.seeder.files.exchange().Received() }

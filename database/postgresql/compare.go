@@ -1,6 +1,7 @@
 package postgresql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/salvage"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/database/postgresql/internal/waldump"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // logs compares this server's WAL with the primary's. Each record has a checksum and the position
@@ -28,7 +30,8 @@ type logs struct {
 // sample is how much is compared, in bytes.
 const sample = 512
 
-var errPurged = errors.New("the primary no longer has the WAL that this server needs; rebuild the server: solevip db rebuild")
+var errPurged = error(dbstate.LogMissing(
+	"the primary no longer has the WAL that this server needs; rebuild the server: solevip db rebuild"))
 
 // ownWAL finds the timelines of this server's WAL. The server must have replayed all of it.
 func (ar *archive) ownWAL(ctx context.Context, here *session, f replstate.Facts) (l logs, err error) {
@@ -98,13 +101,17 @@ func (l logs) primarySample(ctx context.Context, from, to wal.LSN) (string, erro
 	return l.own.Sample(path, from, to)
 }
 
-// compare returns the part of this server's WAL that the primary lacks, or nil.
+// compare returns the part of this server's WAL that the primary lacks, or nil. If the primary no
+// longer has the WAL to compare, it goes by the timelines, and also returns [errPurged].
 func (l logs) compare(ctx context.Context) (*waldump.Tail, error) {
 	from := min(l.own.History.Fork(l.theirs), l.own.End)
 	if from == 0 {
 		return &waldump.Tail{To: l.own.End}, nil
 	}
 	switch same, err := l.same(ctx, from); {
+	case errors.Is(err, errPurged) && from < l.own.End:
+		t, err := l.readTail(ctx, from)
+		return t, cmp.Or(err, errPurged)
 	case err != nil:
 		return nil, err
 	case !same:

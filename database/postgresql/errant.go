@@ -80,6 +80,9 @@ func (rw *rewinder) reconcile(ctx context.Context, primary database.Peer) error 
 		return err
 	}
 	t, err := l.compare(ctx)
+	if errors.Is(err, errPurged) && t != nil {
+		return l.saveForRebuild(ctx, t, f, rw.replicas.expected().Fork)
+	}
 	if err != nil {
 		return err
 	}
@@ -161,6 +164,22 @@ func (l logs) saveErrant(ctx context.Context, t *waldump.Tail) error {
 	}
 	log.Warn("rewinding to the primary's timeline; this removes commits that never reached the new primary, and a copy was saved for review", "commits", len(t.Commits), "kept", path)
 	return nil
+}
+
+// saveForRebuild returns [errPurged] once the errant transactions of a server that is too old for a
+// rewind are saved. A rebuild may then begin without an operator.
+func (l logs) saveForRebuild(ctx context.Context, t *waldump.Tail, f replstate.Facts, ledgerFork string) error {
+	if why := l.mayDiscard(ctx, t, f, ledgerFork); why != nil {
+		return l.describeErrant(ctx, t, why)
+	}
+	if len(t.Commits) > 0 && !l.pg.exchange().OnTrial {
+		ctx, cancel := gauge.Patient(ctx)
+		defer cancel()
+		if _, err := l.salvage().Save(ctx, t); err != nil {
+			return fmt.Errorf("the server needs a rebuild, and its %d errant transactions can't be saved: %w", len(t.Commits), err)
+		}
+	}
+	return errPurged
 }
 
 const errantRows = 20 // that db extra shows

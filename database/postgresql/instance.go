@@ -57,7 +57,7 @@ var ownFiles = []string{"*.conf", "*.crt", "*.key", "*.pem"}
 // WAL and the tablespaces on their disks.
 func (pg *instance) exchange() local.Exchange {
 	logs := []string{"log", "pg_log", "logfile", "*.log", "*.csv"}
-	return local.Exchange{Data: pg.o.Data, Vital: "global", Own: ownFiles, Logs: logs, Linked: "pg_wal", Spaces: "pg_tblspc", OnTrial: pg.onTrial.Load()}
+	return local.Exchange{Data: pg.o.Data, Vital: "global", Identity: datadir.ControlFile, Own: ownFiles, Logs: logs, Linked: "pg_wal", Spaces: "pg_tblspc", OnTrial: pg.onTrial.Load()}
 }
 
 // exchangeWithLogs also keeps a log_directory with an unusual name.

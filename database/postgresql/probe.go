@@ -83,7 +83,14 @@ func (p *probe) observe(ctx context.Context) database.State {
 	}
 	state.FullDisk = local.FullDisk(p.pg.directories())
 	state.Copy = local.CopyID(p.pg.data().Path(datadir.ControlFile)) // the server and pg_rewind write it in place
+	state.Rebuild = p.pg.exchange().RebuildState(state)
+	state.Rebuild.RewindInterrupted = !state.Up && p.rewindInterrupted()
 	return state
+}
+
+// rewindInterrupted is false while a rebuild has not ended, because the data may be new by then.
+func (p *probe) rewindInterrupted() bool {
+	return !p.lifecycle.rewinds.Load() && p.pg.data().RewindUnfinished() && !p.pg.exchange().Pending()
 }
 
 // check asks the kernel first, because sessions keep working while the postmaster accepts no

@@ -72,6 +72,11 @@ func (p *process) prepare(ctx context.Context, role database.Role) error {
 	if err := p.pg.exchange().Mend(); err != nil {
 		return fmt.Errorf("restore the data that were being replaced: %w", err)
 	}
+	if p.pg.exchange().Pending() { // new data are in place, and an interrupted rewind was the old data's
+		if err := p.pg.data().RemoveRewindDir(); err != nil {
+			return err
+		}
+	}
 	if p.pg.data().RewindUnfinished() {
 		return errRuined
 	}

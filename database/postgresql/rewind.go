@@ -95,7 +95,7 @@ func (rw *rewinder) rewind(ctx context.Context, l logs, primary database.Peer) e
 	if err := errors.Join(rw.pg.data().Write(datadir.StandbyFile, ""), rw.pg.data().NewIncarnation(), backlog.Log{Data: rw.pg.o.Data}.MarkDone(rw.pg.readyFiles()...)); err != nil {
 		return err
 	}
-	if err := rw.restoreOwnFiles(); err != nil {
+	if err := rw.pg.exchange().RestoreOwn(rw.pg.data().RewindDir()); err != nil {
 		return err
 	}
 	failpoint.Reach("postgresql.rewind.own-files-restored")
@@ -108,6 +108,9 @@ func (rw *rewinder) rewind(ctx context.Context, l logs, primary database.Peer) e
 	// An idle primary sends the last of that only with its next commit.
 	if err := there.Do(ctx, "SET LOCAL synchronous_commit = local; SELECT pg_logical_emit_message(true, 'solevip', 'rewound')"); err != nil {
 		rw.pg.o.Log.Debug("no commit on the primary after the rewind", "err", err)
+	}
+	if err := rw.pg.data().RemoveRewindDir(); err != nil { // without a source the server would never become consistent
+		return err
 	}
 	failpoint.Reach("postgresql.rewind.source-set")
 	return rw.process.recover(ctx)
@@ -167,8 +170,33 @@ func (rw *rewinder) relay(ctx context.Context, password string, primary database
 		if err != nil {
 			return nil, fmt.Errorf("the database server on %s (%s): %w", primary.Node, primary.Address, err)
 		}
+		if err := there.Do(ctx, announceRewind); err != nil {
+			there.Conn().Drop()
+			return nil, err
+		}
 		return there.Conn(), nil
 	})
+}
+
+// A rewind holds a shared advisory lock on the primary, by which a switchover knows to wait. The
+// primary ends that session within 20 s if the other machine has died.
+const (
+	rewindLockClass, rewindLockKey = "1936682085", "1920429668" // "sole" and "rwnd" in ASCII
+
+	announceRewind = "SET tcp_keepalives_idle = 5; SET tcp_keepalives_interval = 3; SET tcp_keepalives_count = 5; " +
+		"SELECT pg_try_advisory_lock_shared(" + rewindLockClass + ", " + rewindLockKey + ")"
+	findRewind = "SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND objsubid = 2 AND classid = " +
+		rewindLockClass + " AND objid = " + rewindLockKey
+)
+
+func (p *probe) feedsRewind(ctx context.Context) (bool, error) {
+	c, err := p.conns.session(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer c.Close()
+	rows, err := c.Rows(ctx, findRewind)
+	return len(rows) > 0, err
 }
 
 // dryRun makes sure that pg_rewind can work on the stopped server. It uses the timeline of the last

@@ -134,6 +134,7 @@ func (s *seeder) replace(ctx context.Context, from io.Reader) error {
 // replaceWith replaces the data with what fill has received. The old data come back if start fails.
 func (s *seeder) replaceWith(ctx context.Context, fill func() error, start func(context.Context) error) error {
 	swap := s.pg.exchangeWithLogs(ctx)
+	swap.Automatic = runner.AutomaticToken(ctx)
 	if s.pg.runs() && s.probe.awaitUp(ctx).Writable {
 		return errors.New("this server is writable, so its data aren't replaced")
 	}
@@ -209,10 +210,13 @@ func (s *seeder) rollBack(ctx context.Context, swap local.Exchange, ruined bool)
 	if err := s.process.kill(killing); err != nil {
 		return err
 	}
-	if err := swap.Undo(); err != nil {
+	if ruined && !s.pg.data().RewindUnfinished() { // the mark comes back before the data that need it
+		if err := swap.SaveOwn(s.pg.data().RewindDir()); err != nil {
+			return err
+		}
+	}
+	if err := swap.Undo(); err != nil || ruined {
 		return err
-	} else if ruined {
-		return swap.SaveOwn(s.pg.data().RewindDir())
 	} else if _, err := os.Lstat(s.pg.data().Path("PG_VERSION")); err != nil {
 		return nil
 	}

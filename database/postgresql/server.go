@@ -144,6 +144,9 @@ func (s *Server) Unfinished(ctx context.Context) ([]database.Work, error) {
 	return s.probe.unfinished(ctx)
 }
 
+// FeedsRewind implements [database.RewindSource].
+func (s *Server) FeedsRewind(ctx context.Context) (bool, error) { return s.probe.feedsRewind(ctx) }
+
 // LastHeartbeat implements [database.Prover].
 func (s *Server) LastHeartbeat(ctx context.Context) (h database.Heartbeat, err error) {
 	return s.probe.lastHeartbeat(ctx)

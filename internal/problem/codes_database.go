@@ -19,6 +19,7 @@ const (
 	CommitsWait        Code = "database-commits-wait"
 	DiskFull           Code = "database-disk-full"
 	NeedsCopy          Code = "database-needs-copy"
+	NeedsRebuild       Code = "database-needs-rebuild"
 	ExtraTransactions  Code = "database-extra-transactions"
 	NotReceiving       Code = "database-not-receiving"
 	NotApplying        Code = "database-not-applying"

@@ -359,6 +359,6 @@ func (r *reader) changedPassword() {
 	r.await("both daemons are refused", func() error { return r.onAll(r.members, "solevip db status | grep database-logins-refused") })
 	r.symptom("[database-logins-refused]")
 	r.must(r.onAll(r.members, "umask 077; echo changed >/etc/solevip/database.password"))
-	r.must(r.onAll(r.nodes, "sed -i 's|database: mariadb|database: {kind: mariadb, password_file: /etc/solevip/database.password}|' "+configFile))
+	r.must(r.onAll(r.nodes, setDatabase("{kind: mariadb, password_file: /etc/solevip/database.password}")))
 	r.step(r.nodes...)
 }

@@ -19,13 +19,34 @@ import (
 // DangerLog logs when a danger to a group begins and when it ends. The zero value is ready.
 type DangerLog struct {
 	open dangers // logged, and without an all-clear so far
+	// notices has the number of the last notice that each group's keeper gave.
+	notices map[string]uint64
 }
 
 // Update compares the groups' dangers with those of the last call. n gets an alarm for new dangers
 // that have no notification of their own. A group without a Server comes with only Name, Config,
 // Machine, Conflicts and Unreachable.
 func (l *DangerLog) Update(cl *snapshot.Cluster, groups iter.Seq[*snapshot.Group], log *slog.Logger, n *Notifier) {
-	l.open = findDangers(cl, groups).report(l.open, log, n)
+	l.open = findDangers(cl, func(yield func(*snapshot.Group) bool) {
+		for g := range groups {
+			if l.passNotice(g, n); !yield(g) {
+				return
+			}
+		}
+	}).report(l.open, log, n)
+}
+
+// passNotice sends a keeper's news of an automatic rebuild as an alarm, once.
+func (l *DangerLog) passNotice(g *snapshot.Group, n *Notifier) {
+	if g.Server == nil || g.Server.Report.Notice.Number == l.notices[g.Name] {
+		return
+	}
+	if l.notices == nil {
+		l.notices = map[string]uint64{}
+	}
+	notice := g.Server.Report.Notice
+	l.notices[g.Name] = notice.Number
+	n.Alarm(g.Name, "group "+g.Name+": "+notice.Text)
 }
 
 // unprotected returns why a group was unprotected at the last update, in the order of the nodes.

@@ -203,7 +203,7 @@ func DatabaseWarnings(cl *snapshot.Cluster, g *snapshot.Group, r database.Report
 	if r.Stop.Ordered {
 		return append(out, proof.Stopped(self, r.Stop.Undo))
 	}
-	if r.Extra != nil && !side.OnlyCopy {
+	if r.Extra != nil && !side.OnlyCopy && !side.ClaimsRebuild {
 		out = append(out, c.HasExtra(self))
 	}
 	for _, p := range r.Problems {

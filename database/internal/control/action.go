@@ -55,6 +55,7 @@ type (
 		Standby                 dbstate.Peer
 		Members, MayAcknowledge []dbstate.Peer
 		Fork                    string
+		Promotions              []string
 		Deposed, Unfenced       bool
 	}
 	// Notify has the daemon read the report.
@@ -110,7 +111,7 @@ const (
 	Distrust       Step = "distrust" // a copy may have missed writes
 	RegisterCopy   Step = "enrol"
 	Fix            Step = "mend"  // the problems that the driver can correct
-	Rebuild        Step = "renew" // a replica has unacknowledged commits of the previous primary
+	Rebuild        Step = "renew" // a replica can't continue
 )
 
 // isMinor reports whether a step can wait for all others, and delays none of them when it fails.

@@ -38,8 +38,8 @@ func (e Decide) apply(m *Machine, now time.Duration) {
 	m.noteBreach(now)
 	m.noteRejoined()
 	m.considerFailover(now)
-	m.replica.lastFailover.note(m.ledger)
 	m.steps.noteGoal(m.ledger.Data.Writer, m.ShouldAcknowledge())
+	m.considerRebuild(now)
 	step, why := m.choose(now, own)
 	m.replica.volunteers = step == Follow && m.ShouldAcknowledge()
 	if left := m.WaitsForNominee(now); left > 0 {
@@ -53,6 +53,9 @@ func (e Decide) apply(m *Machine, now time.Duration) {
 	// The result of a step that has just ended may not be visible yet.
 	if step == nothing || step == m.steps.last && now < m.steps.endedAt+CheckEvery {
 		step, why = m.chooseMinor(now, own)
+	}
+	if step == Rebuild {
+		m.beginRebuild()
 	}
 	if step != nothing {
 		m.emit(RunStep{step, why})
@@ -88,10 +91,14 @@ func (m *Machine) choose(now time.Duration, own proof.Facts) (Step, string) {
 		return nothing, "the server is left as it is until solevip can log in"
 	case m.failover.why != "" && !(serves && s.Writable):
 		return nothing, "failing over to " + g.Data.Partner + ", because " + m.failover.why
+	case m.rebuildMayBegin():
+		return Rebuild, "rebuilding, because " + string(m.deadEnd())
 	case backsOff && !(serves && s.Writable && m.steps.last != DropStandby && (g.Data.Partner != "" || m.replacement.began != 0)): // no other failure delays a drop
 		return nothing, ""
 	case g.Maintenance && !(s.Up && serves) && !m.completesEviction() && now >= m.rejoin.until:
 		return nothing, "solevip doesn't manage this server during maintenance"
+	case m.deadEnd() == rewindInterrupted:
+		return nothing, "the server can't start until it is rebuilt"
 	case !s.Up:
 		return m.chooseWhileDown(now)
 	case serves:
@@ -99,11 +106,7 @@ func (m *Machine) choose(now time.Duration, own proof.Facts) (Step, string) {
 	case g.isPrimary():
 		return nothing, "this node was the last primary, and will be promoted again once it has the lease"
 	}
-	step, why := m.chooseAsReplica(now)
-	if step == Follow && m.rebuildIsDue(now) {
-		return Rebuild, "rebuilding, because this replica has unacknowledged commits of the previous primary"
-	}
-	return step, why
+	return m.chooseAsReplica(now)
 }
 
 // chooseDetached only ends the primary's wait, which an ordinary replica would never acknowledge.
@@ -161,7 +164,8 @@ func (s *steps) ended(now time.Duration, step Step, failed bool) {
 }
 
 func (e StepEnded) apply(m *Machine, now time.Duration) {
-	m.replica.stepEnded(now, e)
+	m.replica.stepEnded(e)
+	m.noteStepForRebuild(now, e)
 	m.replacement.stepEnded(now, e)
 	if e.Cause == NotLogged { // no heartbeat may have run while there was no standby
 		m.noteUnlogged(now)

@@ -129,4 +129,5 @@ const (
 	LoginRefused
 	Errant
 	UnacknowledgedTail // errant transactions that no client saw committed
+	LogMissing         // see [dbstate.LogMissing]
 )

@@ -49,6 +49,7 @@ func (m *Machine) facts(now time.Duration) proof.Facts {
 		Refusals: m.switchovers.refusals, Refused: m.switchovers.refused, Backup: arbiter.Brief(s.Backup),
 		LockedOut: s.LockedOut || s.Writable && m.heartbeat.last.Cause == LoginRefused,
 	}
+	f.DeadEnd, f.ClaimsRebuild = string(m.deadEnd()), m.rebuild.claimed
 	if !s.Up {
 		f.NotFound = arbiter.Brief(dbstate.FirstProblem(s.State, func(p dbstate.Problem) bool { return p.Code == problem.ServerNotFound }))
 		f.Runs = s.Process == dbstate.ProcessRuns
@@ -77,6 +78,7 @@ func (m *Machine) primaryFacts(now time.Duration, f proof.Facts) proof.Facts {
 		f.Unsure = cmp.Or(f.Unsure, arbiter.Brief("the heartbeat write failed: "+h.last.Err.Error()))
 	}
 	f.Tables, f.Spare, f.Nominee = m.server.Tables, m.replacement.spare, m.Nominee()
+	f.NoRoomToSend = slices.ContainsFunc(m.server.Problems, func(p dbstate.Problem) bool { return p.Code == problem.CannotCopy })
 	code, text := m.describeStall(now)
 	f.HindranceCode, f.Hindrance = code, arbiter.Brief(text)
 	// In failsafe mode replies can stay held for long. Commits then end only as clients give up.

@@ -7,6 +7,7 @@
 //   - failover.go decides what happens when the primary's server dies or stalls.
 //   - lagging.go leaves the group to the last primary while the standby has much to replay.
 //   - replica.go keeps the other members replicating.
+//   - rebuild.go decides when a replica that can't continue is rebuilt without an operator.
 //   - promote.go and demote.go have the conditions of a role change that the daemon asks for.
 //   - restored.go protects a backup that an operator has restored.
 //   - upkeep.go schedules what runs beside the steps, such as an eviction.
@@ -34,6 +35,8 @@ type Config struct {
 	Heartbeats            bool // the driver can commit and read heartbeats
 	HoldsReplies          bool // hold_answers is in effect
 	MarksGaps             bool // the driver can record a gap in the log
+	Rebuilds              bool // the keeper can fetch a copy from the primary
+	RebuildOnMissingLog   bool
 }
 
 // Machine is the keeper's state. Only [Machine.Step] changes it. The other exported methods are
@@ -48,6 +51,7 @@ type Machine struct {
 	standby     standby
 	replacement replacement
 	replica     replica
+	rebuild     rebuild
 	rejoin      rejoin
 	heartbeat   heartbeat
 	stall       stall

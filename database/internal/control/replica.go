@@ -2,7 +2,6 @@ package control
 
 import (
 	"fmt"
-	"net/netip"
 	"slices"
 	"time"
 
@@ -10,13 +9,8 @@ import (
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
-const (
-	// reconnectTime is how long a server may try to reconnect before replication is set up again.
-	reconnectTime = 3 * time.Second
-	// A rebuild is heavy work for the primary, so the pause after a failed one grows to an hour.
-	firstRebuildPause = 10 * time.Second
-	lastRebuildPause  = time.Hour
-)
+// reconnectTime is how long a server may try to reconnect before replication is set up again.
+const reconnectTime = 3 * time.Second
 
 // Reading says which of the primary's heartbeats a replica has.
 type Reading struct {
@@ -40,28 +34,9 @@ type replica struct {
 
 // following ends with a rebuild.
 type following struct {
-	interruptedSince          time.Duration
-	errant                    Outcome // of the last Follow, if errant transactions made it fail
-	tables                    tableDifference
-	lastFailover              lastFailover
-	nextRebuild, rebuildPause time.Duration
-}
-
-// lastFailover is how the primary took over as a standby. The ledger forgets that when the previous
-// primary is back, which may be before this node has compared its data.
-type lastFailover struct {
-	primary  string
-	previous netip.AddrPort
-	fork     string
-}
-
-func (f *lastFailover) note(g Standing) {
-	switch previous, known := g.member(g.Data.Former); {
-	case g.Data.Clean && known:
-		*f = lastFailover{g.Data.Writer, previous.Address, g.Data.Position}
-	case g.Data.Writer != f.primary:
-		*f = lastFailover{}
-	}
+	interruptedSince time.Duration
+	errant           Outcome // of the last Follow, if errant transactions made it fail
+	tables           tableDifference
 }
 
 // chooseAsReplica leaves working replication alone: a server may forget what it has received when
@@ -143,38 +118,15 @@ func (m *Machine) ShouldAcknowledge() bool {
 	return fallback == g.Self
 }
 
-// Fork returns the position at which the primary took over, or "". It also reports whether this
-// replica still follows the previous primary, so that errant transactions may be that one's last.
-func (m *Machine) Fork() (position string, followsPrevious bool) {
-	f := m.replica.lastFailover
-	return f.fork, f.fork != "" && m.server.Source == f.previous
-}
-
 // Errant returns the last Follow's error if that names errant transactions, or nil.
 func (m *Machine) Errant() error { return m.replica.errant.Err }
 
-func (m *Machine) rebuildIsDue(now time.Duration) bool {
-	r := m.replica
-	return m.steps.last == Follow && r.errant.Cause == UnacknowledgedTail && now >= r.nextRebuild && m.MayRebuild(r.lastFailover.primary, m.server.Copy)
-}
-
-// MayRebuild reports whether this node's copy may be replaced from a primary without an operator. The
-// standby may have the only copy of acknowledged writes, and an untrusted copy may have anything.
-func (m *Machine) MayRebuild(primary, copyID string) bool {
-	g := m.ledger
-	return g.Data.Writer == primary && !m.server.stop.Ordered && !g.Maintenance && !g.Data.IsDetached() &&
-		!g.isStandby() && g.Data.Trusts(g.Self, copyID) && m.WhyNoCopy() == nil && !m.mayBeOnlyCopy()
-}
-
-func (r *replica) stepEnded(now time.Duration, e StepEnded) {
+func (r *replica) stepEnded(e StepEnded) {
 	switch {
 	case e.Step == Follow && (e.Cause == Errant || e.Cause == UnacknowledgedTail):
 		r.errant = e.Outcome
 	case e.Step == Follow:
 		r.errant = Outcome{}
-	case e.Step == Rebuild && e.Err != nil:
-		r.rebuildPause = min(max(2*r.rebuildPause, firstRebuildPause), lastRebuildPause)
-		r.nextRebuild = now + r.rebuildPause
 	}
 }
 

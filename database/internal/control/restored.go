@@ -19,7 +19,7 @@ import (
 func (m *Machine) restored() bool {
 	g, s := m.ledger, m.server
 	replaced := s.Copy != "" && g.Data.CopyOf(g.Self) != "" && !g.Data.Trusts(g.Self, s.Copy)
-	return s.Recovery != "" || replaced && !m.trust.newCopy.pending
+	return s.Recovery != "" || replaced && !m.hasNewCopy()
 }
 
 // anyRestored reports whether that has happened on this node or another.

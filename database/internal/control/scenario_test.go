@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/golden"
 )
 
@@ -31,7 +32,7 @@ import (
 //	transfer fast|slow|stops  say how db2 receives a backlog from now on
 //	held all|committers   say whose replies are held during the transfer
 //	wait DURATION         check the server and decide, once a second
-//	done NAME [ERROR]     end a running step or task
+//	done NAME [ERROR]     end a running step or task; some errors have a [Cause]
 //	proved                the driver has proved a standby, which is now proposed to the ledger
 //	replay                begin a promotion, which stays in the replay of the received log
 //	demote [planned]      begin a demotion, which "done demotion" ends
@@ -134,6 +135,7 @@ var (
 	fieldName = regexp.MustCompile(`(\w+): `)
 	constants = strings.NewReplacer("ProcessRuns", fmt.Sprint(dbstate.ProcessRuns), "ProcessGone", fmt.Sprint(dbstate.ProcessGone),
 		"OnLock", fmt.Sprint(dbstate.OnLock), "OnStorage", fmt.Sprint(dbstate.OnStorage))
+	causes    = map[string]Cause{"errant": Errant, "unacknowledged tail": UnacknowledgedTail, "log missing": LogMissing}
 	stepNames = map[Step]string{
 		Start: "start", MakeReadOnly: "make-read-only", PromoteAgain: "promote-again", DropStandby: "drop-standby",
 		AddStandby: "add-standby", Follow: "follow", DisableSync: "disable-sync", EnableSync: "enable-sync",
@@ -203,6 +205,15 @@ func (p *player) second() {
 	p.step(Decide{RoleLaneFree: p.roleLane == ""})
 	p.report("nominee", p.m.Nominee())
 	p.report("status", p.m.Status().Doing)
+	p.report("notice", p.m.Status().Notice.Text)
+	p.report("claims a rebuild", map[bool]string{true: "yes"}[p.m.rebuild.claimed])
+	var remedy string
+	for _, found := range p.m.Status().Problems {
+		if found.Code == problem.NeedsRebuild {
+			remedy = found.Remedy
+		}
+	}
+	p.report("next", remedy)
 }
 
 func (p *player) end(words string) {
@@ -216,7 +227,10 @@ func (p *player) end(words string) {
 	}
 	var outcome Outcome
 	if failed {
-		outcome.Err = errors.New(failure)
+		outcome = Outcome{errors.New(failure), causes[failure]}
+	}
+	if name == "rebuild" && !failed {
+		p.step(Rebuilt{p.ledger.Data.Distrusts})
 	}
 	for step, known := range stepNames {
 		if known == name {

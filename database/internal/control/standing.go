@@ -21,7 +21,8 @@ type Standing struct {
 
 	Holds, Taken, HandedOver, Maintenance, KnowsCopies, Sealed, CutOff, Failsafe bool
 
-	sides []proof.Side // of Members, parsed once for the many decisions that read them
+	sides     []proof.Side // of Members, parsed once for the many decisions that read them
+	positions []string     // of [arbiter.Data.PastPromotions], likewise
 }
 
 // Member is one node that may hold the group. database.Member documents the fields.
@@ -39,6 +40,12 @@ func (e Recorded) apply(m *Machine, _ time.Duration) {
 		g.sides = nil // copies of the machine share the old slice
 		for _, member := range g.Members {
 			g.sides = append(g.sides, g.side(member.Node))
+		}
+	}
+	if g.positions = was.positions; g.Data.Promotions != was.Data.Promotions {
+		g.positions = nil
+		for _, p := range g.Data.PastPromotions() {
+			g.positions = append(g.positions, p.Position)
 		}
 	}
 	m.ledger = g
@@ -143,5 +150,6 @@ func (g Standing) expected() (e Expect) {
 	if g.Data.Clean {
 		e.Fork = g.Data.Position
 	}
+	e.Promotions = g.positions
 	return e
 }

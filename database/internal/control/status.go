@@ -17,6 +17,7 @@ type Status struct {
 	Stop                        dbstate.Stop
 	Serves, NotSetUp, Undecided bool
 	Replies                     Replies
+	Notice                      dbstate.Notice
 }
 
 // Status describes the server for the operator. The caller may change the list of problems.
@@ -28,6 +29,7 @@ func (m *Machine) Status() Status {
 		Undecided: g.hasStandby() && !m.In(Startup) && !m.In(MakingWritable) && !g.Maintenance,
 	}
 	r.Problems = slices.Concat(r.Problems, m.stallProblems(r.At))
+	r.Problems, r.Notice = m.explainDeadEnd(r.Problems), m.rebuild.notice
 	if m.trust.primaryLacks { // nothing may advise a rebuild
 		r.Failed, r.Errant, r.Doing = "", nil, "don't rebuild this node: "+g.Data.Writer+" may be missing writes that this node has"
 	}

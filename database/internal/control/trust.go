@@ -97,6 +97,18 @@ func (m *Machine) Missed() string { return cmp.Or(m.trust.missed, m.trust.recall
 
 func (e Recalled) apply(m *Machine, _ time.Duration) { m.trust.recalled = e.Missed }
 
+// hasNewCopy reports whether solevip has made the data, and the ledger has yet to list them. The files
+// remember an automatic rebuild, because nobody would repeat it after a restart of the daemon.
+func (m *Machine) hasNewCopy() bool {
+	return m.trust.newCopy.pending || m.server.Rebuild.Token == m.RebuildToken()
+}
+
+// RebuildToken names the ledger's trust in this node's data. It changes when new data are registered,
+// and when any copy may have missed writes.
+func (m *Machine) RebuildToken() string {
+	return fmt.Sprintf("%s/%d", m.ledger.Data.CopyOf(m.ledger.Self), m.ledger.Data.Distrusts)
+}
+
 // copyIsUnregistered reports whether this node's copy is to be trusted, and the ledger lacks its ID.
 func (m *Machine) copyIsUnregistered(own proof.Facts) bool {
 	g, s := m.ledger, m.server
@@ -107,7 +119,7 @@ func (m *Machine) copyIsUnregistered(own proof.Facts) bool {
 	case g.isPrimary():
 		return m.serves() && s.Writable && own.Beating
 	}
-	return m.trust.newCopy.pending || listed == arbiter.AnyCopy && s.Connected && !own.Gap
+	return m.hasNewCopy() || listed == arbiter.AnyCopy && s.Connected && !own.Gap
 }
 
 // DistrustCommand withdraws the ledger's trust from this node's copy.
@@ -134,6 +146,7 @@ func (CopyRegistered) apply(m *Machine, _ time.Duration) { m.trust.newCopy.pendi
 // A rebuild makes the machine forget what it knew of the old data.
 func (e Rebuilt) apply(m *Machine, _ time.Duration) {
 	m.steps, m.replica.following = steps{doing: m.steps.doing}, following{}
+	m.rebuild.refusal, m.server.Rebuild = refusal{}, dbstate.Rebuild{}
 	m.trust.missed, m.trust.newCopy = "", newCopy{pending: true, seen: e.Distrusts}
 	m.server.Copy, m.server.downSince, m.standby.silentSince = "", 0, 0
 	m.server.number = m.server.begun // a check that has begun may be of the old data

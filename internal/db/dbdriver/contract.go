@@ -122,6 +122,7 @@ type Replication interface {
 	// it receives. Follow first demotes a writable server. It may remove commits that the
 	// primary lacks only if they provably waited in vain for the standby, and must save them first.
 	// With any other errant transaction it keeps the data, and returns a [*database.Extra].
+	// Only if none is left, or all are saved, does it return [dbstate.LogMissing].
 	Follow(ctx context.Context, writer database.Peer, partner bool) error
 	// Pair makes replication to one standby synchronous, without a timeout. It returns when that
 	// standby has all earlier commits. While the standby is far behind, Pair fails and no commit
@@ -147,7 +148,7 @@ type Seeder interface {
 	// Send streams a hot backup of all data, for Replace on another node.
 	Send(ctx context.Context, to io.Writer) error
 	// Replace installs such a stream, and starts the server read-only. The old data stay until the
-	// copy is complete, and come back if it is not.
+	// copy is complete, and come back if it is not. Afterwards they are kept beside the new data.
 	Replace(ctx context.Context, from io.Reader) error
 	// CheckReplace returns the data directory, or the setting of this server for which Replace and
 	// Restore would refuse. It is no step.
@@ -198,9 +199,15 @@ type (
 	Renewer interface {
 		// IsTail reports whether all errant transactions continue the old primary's log after fork.
 		IsTail(extra database.Extra, fork string) bool
-		// Renew is Replace for a server with such a tail. It keeps only the tail, or all of the old
-		// data if that fails.
+		// Renew is Replace for a server with such a tail. It also saves the tail by itself.
 		Renew(ctx context.Context, from io.Reader, extra database.Extra, fork string) error
+	}
+
+	// RewindSource is for a server that another member reads from while it rewinds. Without it a
+	// switchover interrupts that rewind.
+	RewindSource interface {
+		// FeedsRewind reports whether a rewind is reading from this server now. It is no step.
+		FeedsRewind(ctx context.Context) (bool, error)
 	}
 
 	// GapMarker records in the data that writes bypassed the log. Without it Restore can't refuse a
@@ -271,12 +278,14 @@ var _ interface {
 	database.Flusher
 	database.GapMarker
 	database.Renewer
+	database.RewindSource
 	database.Swapper
 	database.Trimmer
 } = interface {
 	Flusher
 	GapMarker
 	Renewer
+	RewindSource
 	Swapper
 	Trimmer
 }(nil)

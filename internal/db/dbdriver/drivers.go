@@ -45,6 +45,7 @@ var (
 	_ interface {
 		Flusher
 		LimitOverrider
+		RewindSource
 	} = (*postgresql.Server)(nil)
 )
 

@@ -33,6 +33,7 @@ type State struct {
 	Recovery  Recovery
 	Log       *lag.Position
 	Tables    Tables
+	Rebuild   Rebuild
 	Acks      *Acks
 	Due       []Task
 }

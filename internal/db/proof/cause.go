@@ -272,6 +272,8 @@ func (c Case) unable(s Side) cause {
 		return cause{Problem: c.NeedsCopy(s.Node, s.Node+"'s database server is detached")}
 	case s.OnlyCopy && (s.Extra || !s.Trusted):
 		return cause{Problem: c.lookAt(problem.OnlyCopy, s.Node, s.Node+" has data that the primary lacks, and may be the only complete copy")}
+	case s.DeadEnd != "" && (!s.Extra || s.ClaimsRebuild):
+		return cause{Problem: c.needsRebuild(s)}
 	case s.Extra || !s.Reports && problem.ServerHasExtra(told.Note):
 		return cause{Problem: c.HasExtra(s.Node)}
 	case told.Life == "" && c.starting(s):

@@ -48,6 +48,12 @@ type Facts struct {
 	NotSetUp   bool         `json:"not_set_up,omitempty"` // db init has not run on its node
 	NoProver   bool         `json:"no_prover,omitempty"`  // this kind of server commits no heartbeats
 
+	// DeadEnd is why a replica can't continue without a rebuild. ClaimsRebuild says that an automatic one
+	// runs or is about to, so no other member may begin one. NoRoomToSend is the primary's.
+	DeadEnd       string `json:"dead_end,omitempty"`
+	ClaimsRebuild bool   `json:"claims_rebuild,omitempty"`
+	NoRoomToSend  bool   `json:"no_room_to_send,omitempty"`
+
 	// Data identifies the database. Applied is the newest heartbeat in its table.
 	Data    string `json:"data,omitempty"`
 	Applied uint64 `json:"applied,omitempty"`

@@ -140,6 +140,15 @@ func (c Case) NeedsCopy(node, what string) problem.Problem {
 	return problem.Problem{Code: problem.NeedsCopy, Node: node, What: what, Remedy: "to clone " + node + " from the primary as a replica, run", Command: command, RunOn: node}
 }
 
+// needsRebuild is the problem of a replica at a dead end. Its own node knows what holds the rebuild up.
+func (c Case) needsRebuild(s Side) problem.Problem {
+	p := c.lookAt(problem.NeedsRebuild, s.Node, s.Node+" needs a rebuild, because "+s.DeadEnd)
+	if s.ClaimsRebuild || s.rebuilding() {
+		p.Remedy, p.Command, p.RunOn = "wait: solevip is rebuilding it", "", ""
+	}
+	return p
+}
+
 // HasExtra is the problem of a replica that can't follow the writer.
 func (c Case) HasExtra(node string) problem.Problem {
 	return problem.Problem{

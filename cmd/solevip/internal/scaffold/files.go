@@ -104,10 +104,8 @@ groups:
 		if len(s.databasePassword) > 0 {
 			value += ", password_file: " + file(databasePassword)
 		}
-		if value != s.Database.Name {
-			value = "{kind: " + value + "}"
-		}
-		fmt.Fprintf(b, "    database: %s  # see docs/databases.md\n", value)
+		b.WriteString("    # rebuild_on_missing_log: a replica that was away for too long gets a new copy from the primary.\n")
+		fmt.Fprintf(b, "    database: {kind: %s, rebuild_on_missing_log: true}  # see docs/databases.md\n", value)
 		return
 	}
 	b.WriteString(`    # To move the service with the VIP, add a database (docs/databases.md), or

@@ -66,6 +66,7 @@ func (b *Builder) ForGroup(g config.Group, kernel *vip.Kernel) (*daemon.Database
 		Product: kind.Title, Peers: serversOf(g), AloneAfter: c.Alone, Never: c.Never, DownAfter: c.DownAfter, CloseWithin: c.CloseWithin,
 		Refuse: func() error { return kernel.Refuse(g.Name, c.Port) },
 	}
+	s.options.RebuildOnMissingLog = c.RebuildOnMissingLog
 	if r := c.RebuildCommand; r.Path != "" {
 		s.options.Rebuild = &database.RestoreCommand{Path: r.Path, Args: r.Args, User: r.User}
 	}

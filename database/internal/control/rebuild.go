@@ -1,0 +1,259 @@
+package control
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// When is a replica rebuilt without an operator?
+//
+//  1. It is at a dead end, which a driver reports only after it has saved or ruled out the commits
+//     that no other member has.
+//  2. Its data may be replaced: see [Machine.MayRebuild].
+//  3. No old copy of an earlier automatic rebuild is kept. Each rebuild keeps one, and none is deleted.
+//  4. The primary is healthy, and no disk is known to lack room. The step measures the room exactly.
+//  5. No other member is being rebuilt. Each claims its turn in its report, and begins only when the
+//     ledger shows that claim and no other. Of two claims, that of the later member is withdrawn.
+//  6. The pause after the last attempt has passed.
+
+// A rebuild is heavy work for the primary, so the pause between attempts grows to an hour.
+const (
+	firstRebuildPause = 10 * time.Second
+	lastRebuildPause  = time.Hour
+)
+
+// deadEnd is why a replica can't continue with its data, in words for people, or "".
+type deadEnd string
+
+const (
+	rewindInterrupted deadEnd = "a rewind was interrupted"
+	aheadOfPrimary    deadEnd = "it has commits of a previous primary that were never acknowledged"
+	logMissing        deadEnd = "the primary no longer has the log that it needs"
+)
+
+// rebuild is what the machine remembers for automatic rebuilds.
+type rebuild struct {
+	refusal      refusal
+	lastFailover lastFailover
+	claimed      bool          // it is this member's turn, or about to be
+	running      bool          // from the step's choice to its end
+	next, pause  time.Duration // both are 0 once the replica has replicated
+	notice       dbstate.Notice
+}
+
+// refusal is the dead end that the last Follow met. It only counts for that primary and those data.
+type refusal struct {
+	cause           deadEnd
+	primary, copyID string
+}
+
+// lastFailover is how the primary took over as a standby. A ledger before version 6 forgets that when
+// the previous primary is back, which may be before this node has compared its data.
+type lastFailover struct {
+	primary  string
+	previous netip.AddrPort
+	fork     string
+}
+
+func (f *lastFailover) note(g Standing) {
+	switch previous, known := g.member(g.Data.Former); {
+	case g.Data.Clean && known:
+		*f = lastFailover{g.Data.Writer, previous.Address, g.Data.Position}
+	case g.Data.Writer != f.primary:
+		*f = lastFailover{}
+	}
+}
+
+// Forks returns the positions at which standbys took over from the server that this replica still
+// follows, newest first. Errant transactions may be the last that it sent before one of them.
+func (m *Machine) Forks() (positions []string) {
+	if f := m.rebuild.lastFailover; f.fork != "" && f.previous == m.server.Source {
+		positions = append(positions, f.fork)
+	}
+	for _, p := range m.ledger.Data.PastPromotions() {
+		if previous, known := m.ledger.member(p.Previous); known && previous.Address == m.server.Source {
+			positions = append(positions, p.Position)
+		}
+	}
+	return slices.Compact(positions)
+}
+
+func (m *Machine) deadEnd() deadEnd {
+	switch s, r := m.server, m.rebuild.refusal; {
+	case m.WhyNotReplica() != nil:
+		return ""
+	case s.Rebuild.RewindInterrupted:
+		return rewindInterrupted
+	case s.Up && !m.replicates() && r.primary == m.ledger.Data.Writer && r.copyID == s.Copy:
+		return r.cause
+	}
+	return ""
+}
+
+func (m *Machine) replicates() bool {
+	return m.server.Connected && m.server.Applying && m.server.Source == m.Primary().Address
+}
+
+// MayRebuild reports whether this node's copy may be replaced from a primary without an operator. The
+// standby may have the only copy of acknowledged writes, and an untrusted copy may have anything.
+func (m *Machine) MayRebuild(primary, copyID string) bool {
+	return m.ledger.Data.Writer == primary && m.whyKeepData(copyID) == ""
+}
+
+func (m *Machine) whyKeepData(copyID string) string {
+	switch g := m.ledger; {
+	case g.Data.IsDetached():
+		return "the database is detached"
+	case m.mayBeOnlyCopy():
+		return "it may have the only complete copy"
+	case !g.Data.Trusts(g.Self, copyID) || m.server.Recovery != "":
+		return "its data were restored, or are not known to be complete"
+	case g.isStandby():
+		return "it is the synchronous standby"
+	case m.server.stop.Ordered:
+		return "an operator has stopped the server"
+	case g.Maintenance:
+		return "a maintenance is on"
+	case m.WhyNoCopy() != nil:
+		return "no copy of " + g.Data.Writer + " could be trusted now"
+	}
+	return ""
+}
+
+// whyNoRebuild says what prevents an automatic rebuild, apart from the pause and other members'
+// claims. The first match wins, and the reasons that need an operator come first.
+func (m *Machine) whyNoRebuild() string {
+	g, s := m.ledger, m.server
+	primary := g.side(g.Data.Writer)
+	member, _ := g.member(primary.Node)
+	switch keep := m.whyKeepData(s.Copy); {
+	case !m.Rebuilds:
+		return "this node can't fetch copies from other nodes"
+	case m.deadEnd() == logMissing && !m.RebuildOnMissingLog:
+		return "database.rebuild_on_missing_log is off"
+	case s.Rebuild.KeptCopy != "":
+		return "the old data of an earlier automatic rebuild must first be deleted (" + s.Rebuild.KeptCopy + ")"
+	case keep != "":
+		return keep
+	case s.FullDisk != "":
+		return "the disk of " + s.FullDisk + " is full"
+	case primary.FullDisk != "" || primary.NoRoomToSend:
+		return primary.Node + " has no room to make a copy"
+	case g.CutOff || !g.Holds || !member.Alive || !primary.Fresh || primary.Ails() || primary.Leaves():
+		return "the primary " + primary.Node + " is not known to be healthy"
+	}
+	return ""
+}
+
+// otherReplicas are the sides of the running members that are neither this one nor the primary.
+// Earlier says how many of them come before this one.
+func (g Standing) otherReplicas() (sides []proof.Side, earlier int) {
+	for _, member := range g.Members {
+		switch {
+		case member.Node == g.Self:
+			earlier = len(sides)
+		case member.Alive && member.Node != g.Data.Writer:
+			sides = append(sides, g.side(member.Node))
+		}
+	}
+	return sides, earlier
+}
+
+func claimsRebuild(s proof.Side) bool { return s.ClaimsRebuild }
+
+// considerRebuild makes or withdraws the claim. A dead end that Follow has found counts only directly
+// after such a step, so that each attempt has a new comparison with the primary.
+func (m *Machine) considerRebuild(now time.Duration) {
+	r := &m.rebuild
+	r.lastFailover.note(m.ledger)
+	if m.replicates() {
+		r.next, r.pause = 0, 0
+	}
+	cause := m.deadEnd()
+	proved := cause == rewindInterrupted || cause != "" && m.steps.last == Follow
+	if !proved || now < r.next || m.whyNoRebuild() != "" {
+		r.claimed = false
+		return
+	}
+	rivals, earlier := m.ledger.otherReplicas()
+	if r.claimed {
+		rivals = rivals[:earlier]
+	}
+	r.claimed = !slices.ContainsFunc(rivals, claimsRebuild)
+}
+
+func (m *Machine) rebuildMayBegin() bool {
+	if !m.rebuild.claimed {
+		return false
+	}
+	others, _ := m.ledger.otherReplicas()
+	busy := func(s proof.Side) bool { return s.ClaimsRebuild || s.Replication != nil && s.Replication.Rebuilding }
+	return len(others) == 0 || m.ledger.side(m.ledger.Self).ClaimsRebuild && !slices.ContainsFunc(others, busy)
+}
+
+// beginRebuild notifies only of the first attempt, and noteStepForRebuild only of the first failure.
+func (m *Machine) beginRebuild() {
+	if m.rebuild.running = true; m.rebuild.pause == 0 {
+		g := m.ledger
+		m.notify(g.Self + " is being rebuilt automatically from " + g.Data.Writer + ", because " + string(m.deadEnd()))
+	}
+}
+
+func (m *Machine) noteStepForRebuild(now time.Duration, e StepEnded) {
+	r, self := &m.rebuild, m.ledger.Self
+	switch e.Step {
+	case Follow:
+		causes := map[Cause]deadEnd{UnacknowledgedTail: aheadOfPrimary, LogMissing: logMissing}
+		r.refusal = refusal{causes[e.Cause], m.steps.primary, m.server.copyID}
+	case Rebuild:
+		if e.Err == nil {
+			m.notify(self + " was rebuilt automatically; no further automatic rebuild begins there until you delete " +
+				"its old data, which solevip db status " + m.Group + " lists on " + self)
+		} else if r.pause == 0 && e.Cause != Cancelled {
+			m.notify("the automatic rebuild of " + self + " failed, and will be tried again: " + e.Err.Error())
+		}
+		r.pause = min(max(2*r.pause, firstRebuildPause), lastRebuildPause)
+		r.next, r.claimed, r.running = now+r.pause, false, false
+	}
+}
+
+func (m *Machine) notify(text string) {
+	m.rebuild.notice = dbstate.Notice{Number: m.rebuild.notice.Number + 1, Text: text}
+	m.emit(Notify{})
+}
+
+// explainDeadEnd adds the problem of a replica that needs a rebuild. That also explains a server
+// which is down.
+func (m *Machine) explainDeadEnd(problems []dbstate.Problem) []dbstate.Problem {
+	cause := m.deadEnd()
+	if cause == "" || m.trust.primaryLacks || m.mayBeOnlyCopy() {
+		return problems
+	}
+	p := dbstate.Problem{Code: problem.NeedsRebuild, Text: "the replica needs a rebuild, because " + string(cause), Warns: true}
+	switch why := m.whyNoRebuild(); {
+	case m.rebuild.running || why == "" && m.rebuild.pause == 0:
+		p.Remedy = "wait: solevip rebuilds it automatically"
+	case why == "":
+		p.Remedy, p.Verb = "the automatic rebuild failed, and is tried again after a pause; to rebuild it now", "rebuild"
+	default:
+		p.Remedy, p.Verb = "no automatic rebuild begins, because "+why+"; to rebuild it now", "rebuild"
+	}
+	problems = slices.DeleteFunc(problems, func(p dbstate.Problem) bool { return p.Code == problem.ServerDown })
+	return slices.Insert(problems, 0, dbstate.ForGroup(p, m.Group))
+}
+
+// MayRewind names the running members that may be reading from this primary for a rewind.
+func (m *Machine) MayRewind() (nodes []string) {
+	others, _ := m.ledger.otherReplicas()
+	for _, s := range others {
+		if s.Node != m.ledger.Data.Partner {
+			nodes = append(nodes, s.Node)
+		}
+	}
+	return nodes
+}

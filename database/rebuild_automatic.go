@@ -1,0 +1,58 @@
+package database
+
+import (
+	"context"
+	"slices"
+
+	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/database/internal/runner"
+)
+
+// rebuildAutomatically takes the steps of an operator's rebuild. It always copies from the primary:
+// nobody would be there to check a backup whose trial was interrupted.
+func (k *Keeper) rebuildAutomatically(ctx context.Context, m *control.Machine) error {
+	ctx, end := gauge.Patient(runner.Automatic(ctx, m.RebuildToken()))
+	defer end()
+	if server, can := k.o.Server.(ReplaceChecker); can {
+		if _, err := server.CheckReplace(ctx); err != nil {
+			return err
+		}
+	}
+	g := m.Standing()
+	return k.replaceData(ctx, &g, func(ctx context.Context) error {
+		gauge.Wait(ctx, preparing(g))
+		// Only the transfer is given up. A copy that has arrived is put in place.
+		receiving, stop := cancelWhen(ctx, control.CheckEvery, func() error {
+			if !k.view().MayRebuild(g.Data.Writer, m.State().Copy) {
+				return context.Canceled
+			}
+			return nil
+		})
+		defer stop()
+		stream, err := k.o.Copy(receiving, g.Data.Writer)
+		if err != nil {
+			return err
+		}
+		defer stream.Close()
+		errant := errantIn(m.Errant())
+		if fork := k.forkBefore(errant, m); fork != "" {
+			return k.o.Server.(Renewer).Renew(ctx, stream, *errant, fork)
+		}
+		return k.o.Server.Replace(ctx, stream)
+	})
+}
+
+// forkBefore returns the position after which a previous primary has sent all of the errant
+// transactions, or "" if there is none.
+func (k *Keeper) forkBefore(errant *Extra, m *control.Machine) string {
+	server, can := k.o.Server.(Renewer)
+	if !can || errant == nil {
+		return ""
+	}
+	forks := m.Forks()
+	if i := slices.IndexFunc(forks, func(fork string) bool { return server.IsTail(*errant, fork) }); i >= 0 {
+		return forks[i]
+	}
+	return ""
+}

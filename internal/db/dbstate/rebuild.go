@@ -1,0 +1,26 @@
+package dbstate
+
+// Rebuild is what a read-only server's files say about an automatic rebuild.
+type Rebuild struct {
+	// RewindInterrupted says that a rewind has begun and not ended, so no server can start from the
+	// data. Their errant transactions were saved before it began.
+	RewindInterrupted bool
+	// KeptCopy is the path of old data that an earlier automatic rebuild has kept, or "". It is only
+	// set while the server doesn't replicate.
+	KeptCopy string
+	// Token is the one that the automatic rebuild which made the present data was given, or "".
+	Token string
+}
+
+// LogMissing is the error of a replica that needs a part of the log which the primary no longer has.
+// The replica has no errant transactions, or only saved ones that were never acknowledged.
+type LogMissing string
+
+func (e LogMissing) Error() string { return string(e) }
+
+// Notice is the latest news of an automatic rebuild, for a notification. Number counts the notices of
+// one process.
+type Notice struct {
+	Number uint64
+	Text   string
+}
