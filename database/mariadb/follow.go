@@ -16,7 +16,6 @@ import (
 
 // fatalIOErrors are the receiver's errors that no retry resolves.
 var fatalIOErrors = map[string]string{
-	"1236": "the primary's binary logs don't have the transactions that this replica needs; rebuild the replica: solevip db rebuild",
 	"1593": "replication from the primary failed with a fatal error",
 	"1045": "the primary refuses the login of the replication account",
 }
@@ -35,7 +34,7 @@ var errOwnPending = errors.New("the primary has transactions of this server that
 func (re *replication) follow(ctx context.Context, primary database.Peer, standby bool) error {
 	return re.db.withSession(ctx, func(c *session) error {
 		if err := re.followAsIs(ctx, c, primary, standby); !mysqlbase.Is(err, errReplicaFiles) {
-			return err
+			return re.explainRefusal(ctx, c, primary, err)
 		}
 		if err := c.Exec(ctx, "RESET SLAVE ALL"); err != nil {
 			return err
@@ -265,6 +264,9 @@ func (c *session) receives(ctx context.Context, fileSuffices bool) error {
 			return true, err
 		}
 		text := r["last_io_error"]
+		if r["last_io_errno"] == errSourceLog {
+			return true, positionRefused{text}
+		}
 		if why, known := fatalIOErrors[r["last_io_errno"]]; known {
 			return true, fmt.Errorf("%s (the server reports: %s)", why, text)
 		}

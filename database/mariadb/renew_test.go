@@ -5,6 +5,7 @@ package mariadb
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -13,8 +14,8 @@ import (
 	"github.com/solevip/solevip/test/tier"
 )
 
-// TestRenew: a third member applied commits that the next writer never got. They are kept, and the
-// rest of its old data is not.
+// TestRenew: a third member applied commits that the next writer never got. They are saved by
+// themselves, beside the old data.
 func TestRenew(t *testing.T) {
 	tier.Lab(t)
 	need.Programs(t, "mariadb-backup")
@@ -45,10 +46,11 @@ func TestRenew(t *testing.T) {
 	must(t, b.Send(b.ctx(), &stream))
 	must(t, third.Renew(third.ctx(), &stream, *extra, state.Position))
 	must(t, third.Follow(third.ctx(), b.peer, false))
+	old := third.look().Problems
 	if kept := third.takeKept(); !strings.Contains(kept, "'first'") || !strings.Contains(kept, "'second'") || strings.Contains(kept, "'both'") {
 		t.Errorf("kept: %.2000s", kept)
 	}
-	if status := text(third.look()); strings.Contains(status, "old data") {
+	if status := fmt.Sprint(old); !strings.Contains(status, "old data") {
 		t.Error(status)
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/db/failpoint"
@@ -150,7 +151,9 @@ func (se *seeder) beginExchange(ctx context.Context) local.Exchange {
 	} else {
 		se.data.recordIndex(se.probe.lastSettings())
 	}
-	return se.data.exchange()
+	swap := se.data.exchange()
+	swap.Automatic = runner.AutomaticToken(ctx)
+	return swap
 }
 
 var errNoBackupProgram = errors.New("mariadb-backup isn't installed: install the package mariadb-backup")
@@ -249,12 +252,10 @@ func tailBegins(errant database.Extra, fork string) (first position) {
 }
 
 func (se *seeder) renew(ctx context.Context, server database.Server, from io.Reader, errant database.Extra, fork string) error {
-	return se.replace(ctx, server, from, func(ctx context.Context) bool {
-		first := tailBegins(errant, fork)
-		return first != nil && !slices.ContainsFunc(first, func(g gtid) bool {
-			return !se.host.KeepTail(ctx, "STOP SLAVE", func(t logfile.Transaction) bool { return gtidOf(t) == g })
-		})
-	})
+	for _, first := range tailBegins(errant, fork) {
+		se.host.KeepTail(ctx, "STOP SLAVE", func(t logfile.Transaction) bool { return gtidOf(t) == first })
+	}
+	return se.replace(ctx, server, from, se.host.IsEmpty)
 }
 
 func (se *seeder) describe(ctx context.Context) (any, error) {
@@ -302,7 +303,7 @@ func (se *seeder) compareBackup(ctx context.Context, o mysqlbase.Origin) error {
 		return err
 	case !at.reaches(purged):
 		return mysqlbase.ErrPurged
-	case len(at.beyond(has)) > 0 || f.replica["last_io_errno"] == "1236":
+	case len(at.beyond(has)) > 0 || f.replica["last_io_errno"] == errSourceLog:
 		return database.ErrNoAncestor
 	}
 	return nil

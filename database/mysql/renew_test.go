@@ -15,8 +15,8 @@ import (
 	"github.com/solevip/solevip/test/tier"
 )
 
-// A third member applied a commit that the next primary never got. That is kept, and the rest of its
-// old data is not.
+// A third member applied a commit that the next primary never got. That is saved by itself, beside the
+// old data.
 func TestRenew(t *testing.T) {
 	tier.Lab(t)
 	a, b, l := newPair(t, "")
@@ -46,7 +46,7 @@ func TestRenew(t *testing.T) {
 	if err != nil || !strings.Contains(string(out), "@1=424242") || strings.Contains(string(out), "@1=111111") {
 		t.Errorf("kept in %v: %v\n%s", saved, err, out)
 	}
-	if status := fmt.Sprint(third.look().Problems); !strings.Contains(status, ".binlog") || strings.Contains(status, "old data") {
+	if status := fmt.Sprint(third.look().Problems); !strings.Contains(status, ".binlog") || !strings.Contains(status, "old data") {
 		t.Error(status)
 	}
 }
