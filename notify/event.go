@@ -32,6 +32,7 @@ const (
 	Maintenance Kind = "maintenance" // shots are held back, or no longer
 	QuorumLost  Kind = "quorum-lost" // this node doesn't reach a majority of the ledger
 	QuorumBack  Kind = "quorum"      //
+	Rebuild     Kind = "rebuild"     // an automatic rebuild of this node's replica has started, is done, or has failed
 
 	Down       Kind = "down"        // the verdict on a group is that it is down, and that has lasted
 	NoFailover Kind = "no-failover" // or that it is up, and no other member can take over
@@ -114,6 +115,8 @@ func (e Event) Grave() bool {
 		return true
 	case RoleChanged:
 		return e.Role == Fault
+	case Rebuild:
+		return e.Outcome == "failed"
 	case Fenced:
 		return !slices.Contains([]string{"off", "lifted", "on"}, e.Outcome)
 	}

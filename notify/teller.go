@@ -178,6 +178,11 @@ func (t *Teller) Alarm(at time.Time, group, text string) Event {
 	return t.event(at, Event{Kind: Alarm, Group: group, Text: text})
 }
 
+// Rebuild returns the event of an automatic rebuild. The outcome is started, done or failed.
+func (t *Teller) Rebuild(at time.Time, group, outcome, text string) Event {
+	return t.event(at, Event{Kind: Rebuild, Group: group, Outcome: outcome, Text: text})
+}
+
 // Maintenance tells that shots are held back, or no longer.
 func (t *Teller) Maintenance(at time.Time, on bool, operator, reason string, length time.Duration) Event {
 	e := Event{Kind: Maintenance, On: on, Operator: operator, Reason: reason}

@@ -19,7 +19,12 @@ func (builtIn) String() string { return "solevip" }
 func (builtIn) settings(e engine) string { return e.promise() }
 
 func (builtIn) options(lo *lab.Options, e engine, o options) {
-	lo.Group = append(lo.Group, fmt.Sprintf("database: {%s, control: %s/server, alone_after: %s}", e.mapping(), private, cmp.Or(o.alone, "5s")))
+	keys := fmt.Sprintf("%s, control: %s/server, alone_after: %s", e.mapping(), private, cmp.Or(o.alone, "5s"))
+	if o.rebuilds {
+		keys += ", rebuild_on_missing_log: true"
+		lo.Notify = noteRebuilds
+	}
+	lo.Group = append(lo.Group, "database: {"+keys+"}")
 	lo.Init = nil // it starts the server itself, as only the ledger knows what it will be
 }
 

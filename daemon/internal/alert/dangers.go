@@ -36,7 +36,7 @@ func (l *DangerLog) Update(cl *snapshot.Cluster, groups iter.Seq[*snapshot.Group
 	}).report(l.open, log, n)
 }
 
-// passNotice sends a keeper's news of an automatic rebuild as an alarm, once.
+// passNotice sends a keeper's news of an automatic rebuild, once.
 func (l *DangerLog) passNotice(g *snapshot.Group, n *Notifier) {
 	if g.Server == nil || g.Server.Report.Notice.Number == l.notices[g.Name] {
 		return
@@ -46,7 +46,9 @@ func (l *DangerLog) passNotice(g *snapshot.Group, n *Notifier) {
 	}
 	notice := g.Server.Report.Notice
 	l.notices[g.Name] = notice.Number
-	n.Alarm(g.Name, "group "+g.Name+": "+notice.Text)
+	if n != nil {
+		n.send(n.events.Rebuild(time.Now(), g.Name, string(notice.Outcome), notice.Text))
+	}
 }
 
 // unprotected returns why a group was unprotected at the last update, in the order of the nodes.

@@ -32,7 +32,7 @@ type deadEnd string
 
 const (
 	rewindInterrupted deadEnd = "a rewind was interrupted"
-	aheadOfPrimary    deadEnd = "it has commits of a previous primary that were never acknowledged"
+	aheadOfPrimary    deadEnd = "a previous primary sent it commits that were never acknowledged"
 	logMissing        deadEnd = "the primary no longer has the log that it needs"
 )
 
@@ -110,11 +110,11 @@ func (m *Machine) whyKeepData(copyID string) string {
 	case g.Data.IsDetached():
 		return "the database is detached"
 	case m.mayBeOnlyCopy():
-		return "it may have the only complete copy"
+		return "the replica may have the only complete copy"
 	case !g.Data.Trusts(g.Self, copyID) || m.server.Recovery != "":
-		return "its data were restored, or are not known to be complete"
+		return "the data were restored, or are not known to be complete"
 	case g.isStandby():
-		return "it is the synchronous standby"
+		return "the replica is the synchronous standby"
 	case m.server.stop.Ordered:
 		return "an operator has stopped the server"
 	case g.Maintenance:
@@ -199,31 +199,32 @@ func (m *Machine) rebuildMayBegin() bool {
 // beginRebuild notifies only of the first attempt, and noteStepForRebuild only of the first failure.
 func (m *Machine) beginRebuild() {
 	if m.rebuild.running = true; m.rebuild.pause == 0 {
-		g := m.ledger
-		m.notify(g.Self + " is being rebuilt automatically from " + g.Data.Writer + ", because " + string(m.deadEnd()))
+		from := m.ledger.Data.Writer
+		m.notify(dbstate.RebuildStarted, "is being rebuilt automatically from "+from+", because "+string(m.deadEnd()))
 	}
 }
 
 func (m *Machine) noteStepForRebuild(now time.Duration, e StepEnded) {
-	r, self := &m.rebuild, m.ledger.Self
+	r := &m.rebuild
 	switch e.Step {
 	case Follow:
 		causes := map[Cause]deadEnd{UnacknowledgedTail: aheadOfPrimary, LogMissing: logMissing}
 		r.refusal = refusal{causes[e.Cause], m.steps.primary, m.server.copyID}
 	case Rebuild:
 		if e.Err == nil {
-			m.notify(self + " was rebuilt automatically; no further automatic rebuild begins there until you delete " +
-				"its old data, which solevip db status " + m.Group + " lists on " + self)
+			m.notify(dbstate.RebuildDone, "was rebuilt automatically; no further automatic rebuild begins there "+
+				"until you delete the old data, which solevip db status "+m.Group+" lists on that node")
 		} else if r.pause == 0 && e.Cause != Cancelled {
-			m.notify("the automatic rebuild of " + self + " failed, and will be tried again: " + e.Err.Error())
+			m.notify(dbstate.RebuildFailed, "could not be rebuilt automatically, and solevip will try again: "+e.Err.Error())
 		}
 		r.pause = min(max(2*r.pause, firstRebuildPause), lastRebuildPause)
 		r.next, r.claimed, r.running = now+r.pause, false, false
 	}
 }
 
-func (m *Machine) notify(text string) {
-	m.rebuild.notice = dbstate.Notice{Number: m.rebuild.notice.Number + 1, Text: text}
+func (m *Machine) notify(outcome dbstate.RebuildOutcome, predicate string) {
+	text := "the replica of " + m.Group + " on " + m.ledger.Self + " " + predicate
+	m.rebuild.notice = dbstate.Notice{Number: m.rebuild.notice.Number + 1, Outcome: outcome, Text: text}
 	m.emit(Notify{})
 }
 

@@ -21,6 +21,17 @@ func (e LogMissing) Error() string { return string(e) }
 // Notice is the latest news of an automatic rebuild, for a notification. Number counts the notices of
 // one process.
 type Notice struct {
-	Number uint64
-	Text   string
+	Number  uint64
+	Outcome RebuildOutcome
+	Text    string
 }
+
+// RebuildOutcome is how an automatic rebuild stands. Its values appear in notifications.
+type RebuildOutcome string
+
+// The outcomes.
+const (
+	RebuildStarted RebuildOutcome = "started"
+	RebuildDone    RebuildOutcome = "done"
+	RebuildFailed  RebuildOutcome = "failed"
+)
