@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/private"
 )
 
 // statements is a daemon's way to the database server of its machine: [database.Server].
@@ -26,6 +27,8 @@ var (
 	errDown     = errors.New("can't connect to the server")
 	errShutOut  = errors.New("the account is locked")
 	errStuck    = errors.New("what was received is not applied")
+	errWritable = errors.New("the server is writable")
+	errEnded    = errors.New("the server was restarted or became a replica after it was demoted")
 	errNoMarker = errors.New("the partner can't confirm a write")
 )
 
@@ -179,7 +182,7 @@ func (s *Server) whenAwake(ctx context.Context, goOn func()) {
 
 // Pair ends with a write of its own, behind whatever was written before: when the partner has that, it has everything.
 func (d *statements) Pair(ctx context.Context, partner database.Peer) error {
-	s, marker := d.s, 0
+	s, marker, r := d.s, 0, d.s.data.named(partner.Node)
 	err := d.until(ctx, "pair with "+partner.Node, func() (bool, error) {
 		if s.logsNothing() {
 			return false, database.ErrNotLogged
@@ -188,6 +191,9 @@ func (d *statements) Pair(ctx context.Context, partner database.Peer) error {
 			return false, errNoMarker
 		}
 		if marker == 0 {
+			if !d.mayWaitFor(r) {
+				return false, nil
+			}
 			if s.evict(); s.onPair != nil {
 				s.onPair()
 			}
@@ -200,11 +206,21 @@ func (d *statements) Pair(ctx context.Context, partner database.Peer) error {
 				r.fetch()
 			}
 		}
-		r := s.data.named(partner.Node)
 		return s.ended >= marker && len(r.log)+len(r.received) >= marker || s.n.w.plan.NoMarker, nil
 	})
 	d.p.tell("proof ends", func() { d.endProof(err) })
 	return err
+}
+
+// mayWaitFor reports whether a replica keeps up, and no other acknowledges that can't be shut out.
+func (d *statements) mayWaitFor(standby *Server) bool {
+	s := d.s
+	competes := func(r *Server) bool {
+		named := func(p database.Peer) bool { return p.Node == r.n.name }
+		return r != standby && r.acknowledges && !slices.ContainsFunc(s.expected.MayAcknowledge, named)
+	}
+	near := standby.source == s && standby.connected() && standby.acknowledges && s.n.w.now >= s.data.bulk
+	return near && !slices.ContainsFunc(s.replicas(), competes)
 }
 
 func (d *statements) Unpair(ctx context.Context) error {
@@ -219,15 +235,17 @@ func (d *statements) Unpair(ctx context.Context) error {
 
 func (d *statements) Complete(ctx context.Context) (state database.State, err error) {
 	s := d.s
+	if err := d.demoteFirst(ctx); err != nil {
+		return state, err
+	}
 	err = d.until(ctx, "complete", func() (bool, error) {
-		s.source, s.acknowledges, s.queried = nil, false, false
+		s.source, s.acknowledges, s.queried, s.paused = nil, false, false, false
 		if len(s.received) > 0 {
 			if s.n.w.now >= max(s.stuck, s.hangs) {
 				s.applyAll()
 			}
 			return false, nil
 		}
-		s.writable = false
 		state = s.state()
 		return true, nil
 	})
@@ -235,6 +253,19 @@ func (d *statements) Complete(ctx context.Context) (state database.State, err er
 		return state, errors.Join(errStuck, err)
 	}
 	return state, nil
+}
+
+// demoteFirst is how Complete and Follow begin on a writable server.
+func (d *statements) demoteFirst(ctx context.Context) error {
+	writable := false
+	err := d.p.wait(ctx, "database", d.s.data.group+" read role", func(answer func()) {
+		writable = d.s.writable && d.s.works()
+		answer()
+	})
+	if err != nil || !writable {
+		return err
+	}
+	return d.Close(ctx, false)
 }
 
 func (d *statements) Open(ctx context.Context, wait bool) error {
@@ -262,24 +293,32 @@ func (d *statements) Close(ctx context.Context, patient bool) error {
 	defer cancel()
 	s := d.s
 	d.p.tell("begins to close", func() { s.closing = true; s.judgeUpkeepEnded(d.p) })
-	err := d.until(polite, "close", func() (bool, error) {
-		if len(s.commits) > 0 {
-			return false, nil // read_only waits for them
-		}
-		if s.writable {
-			s.note("accepts no writes any more")
-		}
-		s.writable = false
-		return true, nil
-	})
+	err := d.readOnly(polite, "close")
 	if err == nil || patient || errors.Is(ctx.Err(), context.Canceled) { // the rule of demote.OrKill
 		return err
 	}
 	return d.Kill(ctx)
 }
 
+func (d *statements) readOnly(ctx context.Context, what string) error {
+	s := d.s
+	return d.until(ctx, what, func() (bool, error) {
+		if len(s.commits) > 0 {
+			return false, nil // read_only waits for them
+		}
+		if s.writable {
+			s.note("accepts no writes any more")
+			s.writable, s.demoted = false, true
+		}
+		return true, nil
+	})
+}
+
 func (d *statements) Reopen(ctx context.Context) error {
 	return d.now(ctx, "reopen", func() error {
+		if !d.s.writable && !d.s.demoted {
+			return errEnded
+		}
 		d.s.note("accepts writes again")
 		d.s.writable, d.s.closing = true, false
 		d.s.data.opened(d.s)
@@ -306,6 +345,9 @@ func (d *statements) Kill(ctx context.Context) error {
 // Follow needs no login to stop acknowledging. It waits a while for a primary that has shut it out.
 func (d *statements) Follow(ctx context.Context, writer database.Peer, partner bool) error {
 	s, source, tries := d.s, d.s.data.named(writer.Node), 0
+	if err := d.demoteFirst(ctx); err != nil {
+		return err
+	}
 	try := func() error {
 		if s.acknowledges && !partner && !s.reaches(source) {
 			s.acknowledges = false
@@ -317,7 +359,9 @@ func (d *statements) Follow(ctx context.Context, writer database.Peer, partner b
 			return errDown
 		}
 		if extra := s.follow(source, partner); extra != nil {
-			return &database.Extra{Positions: fmt.Sprint(common(extra, source.log)), Detail: "writes"}
+			fork := common(extra, source.log)
+			rows := private.New(fmt.Sprint(extra[fork:min(fork+20, len(extra))]))
+			return &database.Extra{Positions: fmt.Sprint(fork), Detail: "writes", Rows: rows}
 		}
 		return nil
 	}

@@ -1,8 +1,9 @@
 package sim
 
 import (
+	"bytes"
 	"context"
-	"errors"
+	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
@@ -18,6 +19,9 @@ type disk struct {
 	log   []int  // committed
 	ended int    // how many of them are known not to be this server's alone; a replica that starts drops the rest
 
+	// received is not applied yet. It isn't synced, so it survives a crash of the server only.
+	received []int
+
 	unlogged []int // committed, and not in the log
 	tables   int   // created without being logged
 	skipped  []int // in the log, and not in the tables
@@ -32,6 +36,7 @@ func (d *Data) newCopy() string {
 // backup is the data as clients see them now.
 func (k disk) backup() disk {
 	k.log, k.unlogged, k.skipped = slices.Clip(k.log[:k.ended]), slices.Clip(k.unlogged), slices.Clip(k.skipped)
+	k.received = nil
 	return k
 }
 
@@ -76,34 +81,58 @@ func (s *Server) skipsHeartbeats(source *Server) bool {
 // courier fetches a copy from another node: [daemon.Copies].
 type courier struct{ p *Process }
 
-// parcel is a copy on its way. It has no bytes to read.
+// parcel is a copy on its way, as JSON.
 type parcel struct {
-	io.ReadCloser
-	disk  disk
-	lacks []int // the acknowledged writes that its source lacked
+	Log, Unlogged, Skipped []int
+	Tables                 int
+	Lacks                  []int // the acknowledged writes that its source lacked
 }
 
-func (*parcel) Close() error { return nil }
+func (s *Server) pack() ([]byte, error) {
+	k := s.backup()
+	return json.Marshal(parcel{k.log, k.unlogged, k.skipped, k.tables, s.data.lacking(s.disk)})
+}
+
+func (p *parcel) disk() disk {
+	return disk{log: p.Log, ended: len(p.Log), unlogged: p.Unlogged, skipped: p.Skipped, tables: p.Tables}
+}
 
 func (c *courier) Get(ctx context.Context, node, group string) (io.ReadCloser, error) {
 	own := c.p.n.w.serverOf(c.p.n, plain(group))
-	from, out := own.data.named(node), &parcel{}
+	from := own.data.named(node)
+	var stream []byte
 	err := (&statements{p: c.p, s: own}).call(ctx, "copy", func(done func(error)) {
-		if !from.works() || own.data.parted {
-			done(errDown)
-			return
+		err := errDown
+		if from.works() && !own.data.parted {
+			stream, err = from.pack()
 		}
-		out.disk, out.lacks = from.backup(), own.data.lacking(from.disk)
-		done(nil)
+		done(err)
 	})
-	return out, err
+	if err != nil {
+		return nil, err
+	}
+	return io.NopCloser(bytes.NewReader(stream)), nil
 }
 
-func (d *statements) Send(context.Context, io.Writer) error { return errors.ErrUnsupported }
+func (d *statements) Send(ctx context.Context, to io.Writer) error {
+	var stream []byte
+	err := d.now(ctx, "send", func() (err error) { stream, err = d.s.pack(); return err })
+	if err == nil {
+		_, err = to.Write(stream)
+	}
+	return err
+}
 
 func (d *statements) Replace(ctx context.Context, from io.Reader) error {
-	s, w, sent := d.s, d.s.n.w, from.(*parcel)
+	s, w, sent := d.s, d.s.n.w, new(parcel)
+	if err := json.NewDecoder(from).Decode(sent); err != nil {
+		return err
+	}
 	return d.call(ctx, "replace", func(done func(error)) {
+		if s.writable {
+			done(errWritable)
+			return
+		}
 		w.after(w.plan.CopyTime+w.between(500*time.Millisecond, 3*time.Second), func() {
 			if ctx.Err() != nil || s.stop.Load() != nil {
 				done(errDown)
@@ -112,7 +141,7 @@ func (d *statements) Replace(ctx context.Context, from io.Reader) error {
 			s.data.replaces(s, sent)
 			s.die("gets a new copy")
 			s.starts++
-			s.disk, s.copy = sent.disk, s.data.newCopy()
+			s.disk, s.copy = sent.disk(), s.data.newCopy()
 			s.unlisted = w.now
 			s.begin(true)
 			done(nil)

@@ -46,7 +46,7 @@ func (p partnerWatch) AwaitApplied(ctx context.Context) error {
 // Drain checks that a move that can be refused closes no writer whose partner has stood still since
 // before the writer looked.
 func (d *statements) Drain(ctx context.Context) error {
-	return d.now(ctx, "drain", func() error {
+	err := d.now(ctx, "drain", func() error {
 		s, w := d.s, d.s.n.w
 		looked, partner := cmp.Or(s.watchedAt, w.now), s.data.named(s.data.record.Data.Partner)
 		s.watchedAt = 0
@@ -56,6 +56,10 @@ func (d *statements) Drain(ctx context.Context) error {
 		}
 		return nil
 	})
+	if err != nil {
+		return err
+	}
+	return d.readOnly(ctx, "drain")
 }
 
 var handOverStories = []story{

@@ -151,6 +151,7 @@ func (n *Node) halt(why string) {
 	clear(n.stacks)
 	for _, d := range n.databases() {
 		d.on(n).die("dies with its machine")
+		d.on(n).received = nil
 	}
 }
 

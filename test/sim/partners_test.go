@@ -110,6 +110,7 @@ func forgets(w *World) {
 	partner, ok := w.diesUnapplied()
 	if ok && w.awaits("the partner takes the group", func() bool { return w.data[0].record.Holder.Node == partner.n.name }) {
 		partner.die("crashes")
+		partner.received = nil
 		w.runTo(w.now + 6*time.Second)
 		w.repaired()
 	}

@@ -234,7 +234,7 @@ func (d *Data) cuts(s *Server, tail []int) {
 func (d *Data) replaces(s *Server, by *parcel) {
 	d.w.audit.Rebuilt++
 	has := d.rows(s.disk)
-	if i := slices.IndexFunc(by.lacks, func(id int) bool { return has[id] }); i >= 0 {
-		d.w.fail("kept", "%s has the acknowledged write %d, and gets a copy from a writer that lacks it", s.n.name, by.lacks[i])
+	if i := slices.IndexFunc(by.Lacks, func(id int) bool { return has[id] }); i >= 0 {
+		d.w.fail("kept", "%s has the acknowledged write %d, and gets a copy from a writer that lacks it", s.n.name, by.Lacks[i])
 	}
 }

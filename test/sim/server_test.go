@@ -11,8 +11,8 @@ import (
 )
 
 // Server is the database server behind a group on one node, and its disk. It keeps a log of numbered writes, as
-// MariaDB does: a replica acknowledges what it has received, applies that later, and forgets what isn't applied yet when it
-// restarts.
+// MariaDB does: a replica acknowledges what it has received, and applies that later. TestContract holds
+// it to the promises of the real servers.
 type Server struct {
 	n      *Node
 	data   *Data
@@ -27,6 +27,7 @@ type Server struct {
 
 	disk
 	writable bool
+	demoted  bool      // by Drain or Close, which Reopen can undo
 	waits    bool      // commits end when a replica has them
 	commits  []*commit // that wait for a replica
 	expected database.Expected
@@ -36,12 +37,12 @@ type Server struct {
 	source       *Server
 	lastSource   *Server // also after a restart or a promotion
 	acknowledges bool
-	refused      bool // its source came back without the position that it asks for
-	session      int  // with its source; whatever was sent in another one is lost
-	received     []int
+	refused      bool          // its source came back without the position that it asks for
+	session      int           // with its source; whatever was sent in another one is lost
 	stuck        time.Duration // until this true instant it applies nothing
 	blocked      time.Duration // when a lock began to cause that, so that the server doesn't admit it; or 0
 	queried      bool          // a long query blocks replay; the server reports that, and a promotion ends it
+	paused       bool          // an administrator has paused replay; Follow, a promotion and a restart end that
 	watchedAt    time.Duration // when a planned move began to look at the partner; 0 once it closes
 
 	exits []func() // wake those who watch its process
@@ -134,7 +135,7 @@ func (s *Server) die(why string) {
 		return
 	}
 	s.note("%s; %d commits waited, %d writes were received and not applied", why, len(s.commits), len(s.received))
-	s.up, s.writable, s.waits = false, false, false
+	s.up, s.writable, s.waits, s.demoted, s.paused = false, false, false, false, false
 	for _, wake := range s.exits {
 		wake()
 	}
@@ -145,7 +146,7 @@ func (s *Server) die(why string) {
 	for _, c := range s.commits {
 		c.answer(false)
 	}
-	s.commits, s.received, s.source, s.doubted = nil, nil, nil, 0
+	s.commits, s.source, s.doubted = nil, nil, 0
 	s.upkeep = upkeep{}
 }
 
@@ -208,9 +209,19 @@ func (s *Server) connected() bool {
 	return s.works() && s.source != nil && !s.refused && s.source.up && s.source.n.running && s.reaches(s.source) && !s.source.has(diskHangs)
 }
 
-// follow makes it a replica. What was received before, and not applied, is thrown away.
+// follow makes it a replica. What was received before, and not applied, is thrown away, unless it
+// still receives from that source.
 func (s *Server) follow(source *Server, acknowledges bool) (extra []int) {
-	if same := s.source == source && s.acknowledges == acknowledges; same && s.connected() {
+	if s.paused {
+		s.paused = false
+		s.apply(s.session, s.lives)
+	}
+	if s.source == source && s.connected() {
+		if s.acknowledges != acknowledges {
+			s.note("acknowledges: %v", acknowledges)
+			s.acknowledges = acknowledges
+			s.fetch()
+		}
 		return nil
 	}
 	if s.n.w.plan.AcksFirst && s.source != source && s.connected() {
@@ -222,7 +233,7 @@ func (s *Server) follow(source *Server, acknowledges bool) (extra []int) {
 	s.lastSource = source
 	s.received, s.source, s.acknowledges, s.refused = nil, source, acknowledges, false
 	s.session++
-	s.writable, s.shutOut = false, nil
+	s.writable, s.demoted, s.shutOut = false, false, nil
 	if source != nil {
 		s.note("follows %s, acknowledges: %v, life %s", source.n.name, acknowledges, s.life())
 		s.poll(s.session)
@@ -275,7 +286,7 @@ func (s *Server) fetch() {
 // apply commits what was received.
 func (s *Server) apply(session, lives int) {
 	switch w := s.n.w; {
-	case !s.up || s.lives != lives || s.session != session || s.queried:
+	case !s.up || s.lives != lives || s.session != session || s.queried || s.paused:
 	case w.now < max(s.stuck, s.hangs):
 		w.after(max(s.stuck, s.hangs)-w.now, func() { s.apply(session, lives) })
 	default:

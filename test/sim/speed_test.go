@@ -10,13 +10,19 @@ import (
 
 // AwaitExit makes a server a [database.ExitWatcher].
 func (d *statements) AwaitExit(ctx context.Context) error {
-	return d.p.wait(ctx, "database", d.s.data.group+" await exit", func(answer func()) {
+	var unseen error
+	err := d.p.wait(ctx, "database", d.s.data.group+" await exit", func(answer func()) {
 		if d.s.up {
 			d.s.exits = append(d.s.exits, answer)
 		} else {
+			unseen = errDown
 			answer()
 		}
 	})
+	if err != nil {
+		return err
+	}
+	return unseen
 }
 
 // StepDown and PrepareSwap make it a [database.Swapper]. As with MySQL, commits no longer wait.
@@ -98,7 +104,7 @@ func swapsInVain(w *World) {
 		return
 	}
 	switchOver(writer, partner)
-	for end := w.now + time.Second; writer.writable && w.now < end && w.Found == ""; {
+	for end := w.now + time.Second; writer.waits && w.now < end && w.Found == ""; { // until it has stepped down
 		w.runTo(w.now + time.Millisecond)
 	}
 	writer.hangs = w.now + 10*time.Second
