@@ -89,6 +89,7 @@ var generalArea = area{
 		"test/nspawn":     {may: []string{"test/bmc"}, why: "its machines know nothing of what is installed on them"},
 		"test/aged":       {why: leaf},
 		"test/fleet":      {may: []string{"arbiter", "arbiter/remote", "arbiter/wire", "cert", "claim", "test/ports"}, why: "its nodes are the real client of remote arbiters"},
+		"test/contract":   {may: []string{"database", "database/local", "test/tier"}, why: "one suite for every driver knows none"},
 		"test/deaddisk":   {why: leaf},
 		"test/unsynced":   {why: leaf},
 		"test/ocf":        {why: leaf},

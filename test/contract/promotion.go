@@ -1,0 +1,147 @@
+package contract
+
+import (
+	"context"
+
+	"github.com/solevip/solevip/database"
+)
+
+// The promises about Complete and Open, and about the return of the former primary.
+
+// openWaits begins with Complete on a writable server, which must demote it.
+func openWaits(c *cluster) {
+	c.cutStandby()
+	c.unpair()
+	c.promote(c.primary, true)
+	c.open(c.primary, true)
+	_, commits := c.waitingWrites(2)
+	c.rejoin()
+	c.succeed(commits)
+}
+
+func switchover(c *cluster) {
+	m, next := c.primary, c.standby
+	clients := c.load(m)
+	watch, err := m.WatchPartner(c.ctx(), next.Peer())
+	c.must(m, "WatchPartner", err)
+	defer watch.Close()
+	c.must(next, "a pause of replay", next.PauseReplay(c.ctx()))
+	row := c.write(m)
+	applied := c.begin(watch.AwaitApplied)
+	c.keepsWaiting("AwaitApplied for a standby that applies nothing", applied)
+	c.follow(next, true)
+	c.must(m, "AwaitApplied", c.result(applied, "AwaitApplied"))
+	c.require(c.hasRow(next, row), "AwaitApplied returns before the standby has applied an earlier commit")
+
+	c.must(m, "Drain", m.Drain(c.ctx()))
+	c.must(m, "AwaitApplied", watch.AwaitApplied(c.ctx()))
+	c.must(m, "a patient Close", m.Close(c.ctx(), true))
+	clients.stop()
+	if swapper, can := m.Driver.(database.Swapper); can {
+		swapper.StepDown(c.ctx())
+	}
+	s := c.complete(next)
+	if swapper, can := next.Driver.(database.Swapper); can {
+		c.must(next, "PrepareSwap", swapper.PrepareSwap(c.ctx()))
+	}
+	c.open(next, true)
+	c.swap(s.Position)
+}
+
+// receiveOnly has the standby acknowledge rows that it doesn't apply, and then crashes the primary.
+func (c *cluster) receiveOnly() {
+	c.must(c.standby, "a pause of replay", c.standby.PauseReplay(c.ctx()))
+	before := len(c.rows(c.standby))
+	clients := c.load(c.primary)
+	clients.more(40)
+	c.crash(c.primary)
+	clients.stop()
+	c.require(len(c.rows(c.standby)) == before, "the standby applies rows although its replay is paused")
+}
+
+func completeApplies(c *cluster) {
+	life := c.look(c.standby).Life
+	c.receiveOnly()
+	s := c.complete(c.standby)
+	c.require(s.Life == life, "Complete has changed the incarnation from %s to %s", life, s.Life)
+	keeps := c.has(CompleteKeepsSource)
+	c.require(s.Source.IsValid() == keeps && (s.Applying || !keeps), "Complete returns %+v", s)
+	again := c.failOver()
+	c.require(again.Position == s.Position, "Complete ends at %s, and then at %s", s.Position, again.Position)
+}
+
+// completeAfterRestart is the case of db accept-loss: the standby has the only copy that can start.
+func completeAfterRestart(c *cluster) {
+	life := c.look(c.standby).Life
+	c.receiveOnly()
+	c.restart(c.standby, database.Replica)
+	s := c.failOver()
+	c.require((s.Life == life) == c.has(SyncsReceivedLog), "the incarnation was %s, and is %s after a restart", life, s.Life)
+}
+
+// completeDetaches leaves the primary running, as a failover without a power fence does.
+func completeDetaches(c *cluster) {
+	clients := c.load(c.primary)
+	c.complete(c.standby)
+	_, commits := c.waitingWrites(1)
+	c.restart(c.standby, database.Replica)
+	c.require(!c.look(c.standby).Acknowledges, "after Complete and a restart the standby acknowledges")
+	c.keepsWaiting("after Complete and a restart of the standby, a commit", commits...)
+
+	former := c.primary
+	c.failOver()
+	c.restart(c.primary, database.Writer)
+	source := c.look(c.primary).Source
+	c.require(!source.IsValid(), "after a restart the new primary replicates from %s", source)
+	c.keepsWaiting("after a restart of its successor, a commit on the former primary", commits...)
+	c.promote(c.primary, false)
+	c.stopWrites(former)
+	c.fail(commits)
+	clients.stop()
+}
+
+func failovers(c *cluster) {
+	for range 3 {
+		clients := c.load(c.primary)
+		clients.more(90)
+		c.must(c.primary, "Kill", c.primary.Kill(c.ctx()))
+		c.failOver()
+		clients.stop()
+
+		clients = c.load(c.primary)
+		c.awaitGone(c.standby)
+		c.rejoin()
+		clients.stop()
+	}
+}
+
+// interruptedRejoin crashes a primary whose last commit has reached the standby, but not its own
+// tables. A server that takes such a commit back at its start must fetch it again.
+func interruptedRejoin(c *cluster) {
+	for _, acknowledges := range []bool{false, true} {
+		c.write(c.primary)
+		c.follow(c.standby, false)
+		rows, commits := c.waitingWrites(1)
+		c.awaitRow(c.standby, rows[0])
+		c.crash(c.primary)
+		c.fail(commits)
+		c.failOver()
+		c.write(c.primary)
+
+		m := c.standby
+		c.start(m, database.Replica)
+		c.must(m, "a block of replay", m.BlockReplay(c.life))
+		ctx, giveUp := context.WithCancel(c.ctx())
+		source := c.route(m)
+		follow := c.begin(func(context.Context) error { return m.Follow(ctx, source, acknowledges) })
+		c.await(m.name+" connects", func() (bool, any) { return follow.ended() || m.Look(c.life).Connected, nil })
+		c.crash(m)
+		giveUp()
+		_ = c.result(follow, "the interrupted Follow")
+
+		c.start(m, database.Replica)
+		c.follow(m, false)
+		c.catchesUp(m)
+		c.protect()
+	}
+}

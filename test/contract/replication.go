@@ -1,0 +1,152 @@
+package contract
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/solevip/solevip/database"
+)
+
+// The promises about replication between running servers.
+
+// followIsRepeatable also requires the same incarnation, because the ledger's standby is named by it.
+func followIsRepeatable(c *cluster) {
+	life := c.look(c.standby).Life
+	c.unpair()
+	for _, acknowledges := range []bool{false, false, true, true} {
+		s := c.follow(c.standby, acknowledges)
+		c.require(s.Life == life, "Follow has changed the incarnation from %s to %s", life, s.Life)
+		c.catchesUp(c.standby)
+		c.must(c.standby, "a pause of replay", c.standby.PauseReplay(c.ctx()))
+		c.write(c.primary)
+	}
+}
+
+func pairWaits(c *cluster) {
+	c.pair()
+	c.cutStandby()
+	_, commits := c.waitingWrites(2)
+	c.rejoin()
+	c.succeed(commits)
+
+	c.follow(c.standby, false)
+	rows, commits := c.waitingWrites(1)
+	c.awaitRow(c.standby, rows[0])
+	c.keepsWaiting("a commit that only an asynchronous replica has", commits...)
+	c.rejoin()
+	c.succeed(commits)
+}
+
+func pairRefusesLag(c *cluster) {
+	c.unpair()
+	c.follow(c.standby, true)
+	c.standby.SetLink(LinkStalled)
+	clients := c.load(c.primary)
+	err := c.primary.Pair(c.within(2*time.Second), c.standby.Peer())
+	c.require(err != nil, "Pair succeeds although the standby receives nothing")
+	c.require(!c.look(c.primary).Waits, "commits wait for a standby that is far behind")
+	clients.more(10)
+
+	c.standby.SetLink(LinkUp)
+	c.pair()
+	clients.more(10)
+	c.standby.SetLink(LinkStalled) // so that it must have the earlier commits already
+	c.complete(c.standby)
+	c.unpair()
+	clients.stop()
+}
+
+func pairWaitsForOne(c *cluster) {
+	third := c.add()
+	c.start(third, database.Replica)
+	c.replace(third, c.copyOfPrimary())
+	onlyThirdReceives := func() {
+		c.pair()
+		c.cutStandby()
+		rows, commits := c.waitingWrites(1)
+		c.awaitRow(third, rows[0])
+		c.keepsWaiting("a commit that only a third member has", commits...)
+		c.rejoin()
+		c.succeed(commits)
+	}
+	c.follow(third, false)
+	onlyThirdReceives()
+
+	c.unpair()
+	c.follow(third, true)
+	if c.has(WaitsByName) {
+		onlyThirdReceives()
+	} else {
+		err := c.primary.Pair(c.within(2*time.Second), c.standby.Peer())
+		c.require(err != nil, "Pair succeeds although another replica acknowledges commits")
+	}
+	c.follow(third, false)
+	c.crash(third)
+	c.members = c.members[:2]
+}
+
+func unpairReleases(c *cluster) {
+	c.cutStandby()
+	_, commits := c.waitingWrites(4)
+	c.unpair()
+	c.succeed(commits)
+	c.unpair()
+	c.load(c.primary).stop()
+}
+
+func heartbeats(c *cluster) {
+	if c.heartbeats == 0 {
+		c.require(c.lastHeartbeat(c.primary) == database.Heartbeat{}, "there is a heartbeat before the first one")
+	}
+	first := c.nextHeartbeat()
+	for range 2 { // a number may be repeated
+		c.require(c.hasReceived(c.commitHeartbeat(first)), "the standby lacks a heartbeat that has succeeded")
+	}
+	c.require(c.lastHeartbeat(c.primary) == first, "the primary lacks its heartbeat")
+	c.catchesUp(c.standby)
+	c.require(c.lastHeartbeat(c.standby) == first, "the standby has not applied the heartbeat")
+
+	_, err := c.standby.CommitHeartbeat(c.ctx(), c.nextHeartbeat())
+	c.require(err != nil && c.lastHeartbeat(c.standby) == first, "a read-only server commits a heartbeat")
+
+	c.must(c.standby, "a pause of replay", c.standby.PauseReplay(c.ctx()))
+	c.require(c.hasReceived(c.commitHeartbeat(c.nextHeartbeat())), "HasReceived ignores what is not applied yet")
+	c.require(c.lastHeartbeat(c.standby) == first, "LastHeartbeat reports a heartbeat that is not applied yet")
+
+	c.cutStandby()
+	next := c.nextHeartbeat()
+	waiting := c.begin(func(ctx context.Context) error {
+		_, err := c.primary.CommitHeartbeat(ctx, next)
+		return err
+	})
+	c.keepsWaiting("a heartbeat that no standby can acknowledge", waiting)
+	c.unpair()
+	if err := c.result(waiting, "the heartbeat"); !errors.Is(err, database.ErrUnconfirmed) {
+		c.must(c.primary, "a heartbeat that Unpair released", err)
+	}
+	c.require(!c.hasReceived(c.commitHeartbeat(c.nextHeartbeat())), "a disconnected standby reports a new heartbeat")
+}
+
+func (c *cluster) nextHeartbeat() database.Heartbeat {
+	c.heartbeats++
+	return database.Heartbeat{Data: "shop", Number: c.heartbeats}
+}
+
+func (c *cluster) commitHeartbeat(h database.Heartbeat) (position string) {
+	position, err := c.primary.CommitHeartbeat(c.ctx(), h)
+	c.must(c.primary, "CommitHeartbeat", err)
+	return position
+}
+
+func (c *cluster) lastHeartbeat(m *member) database.Heartbeat {
+	h, err := m.LastHeartbeat(c.ctx())
+	c.must(m, "LastHeartbeat", err)
+	return h
+}
+
+func (c *cluster) hasReceived(position string) bool {
+	has, err := c.standby.HasReceived(c.ctx(), position)
+	c.must(c.standby, "HasReceived", err)
+	return has
+}

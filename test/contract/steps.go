@@ -1,0 +1,158 @@
+package contract
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/solevip/solevip/database"
+)
+
+// The keeper's procedures. Each checks what the contract promises of its steps.
+
+func (c *cluster) start(m *member, role database.Role) {
+	if trimmer, can := m.Driver.(database.Trimmer); can && role == database.Replica && c.fork != "" {
+		c.must(m, "Trim", trimmer.Trim(c.ctx(), c.fork))
+	}
+	c.must(m, "Start", m.Start(c.ctx(), role))
+	c.isReadOnly(m, "after Start")
+}
+
+func (c *cluster) crash(m *member) {
+	c.must(m, "a crash", m.Crash(c.ctx()))
+	c.awaitGone(m)
+}
+
+// restart crashes a server and starts it again.
+func (c *cluster) restart(m *member, role database.Role) {
+	c.crash(m)
+	c.start(m, role)
+}
+
+func (c *cluster) complete(m *member) database.State {
+	s, err := m.Complete(c.ctx())
+	c.must(m, "Complete", err)
+	c.require(s.Up && !s.Writable && !s.Connected, "Complete on %s returns %+v", m, s)
+	c.isReadOnly(m, "after Complete")
+	c.hasAcknowledged(m, "after Complete")
+	return s
+}
+
+func (c *cluster) open(m *member, wait bool) {
+	c.must(m, "Open", m.Open(c.ctx(), wait))
+	c.awaitState(m, "is a primary", func(s database.State) bool {
+		return s.Writable && s.Waits == wait && !s.Source.IsValid()
+	})
+}
+
+// promote makes a server writable in its own right, as when the last primary gets the group again.
+func (c *cluster) promote(m *member, wait bool) {
+	c.complete(m)
+	c.open(m, wait)
+}
+
+// failOver promotes the standby. The former primary is the next standby.
+func (c *cluster) failOver() database.State {
+	s := c.complete(c.standby)
+	c.open(c.standby, false)
+	c.swap(s.Position)
+	return s
+}
+
+func (c *cluster) swap(fork string) {
+	c.primary, c.standby, c.fork = c.standby, c.primary, fork
+	c.expect(database.Peer{})
+}
+
+// expect passes on what the ledger would say.
+func (c *cluster) expect(standby database.Peer) {
+	for _, m := range c.members {
+		e := database.Expected{Fork: c.fork}
+		if m == c.primary {
+			e.Partner = standby
+		}
+		for _, other := range c.members {
+			if other != m {
+				e.Members = append(e.Members, other.Peer())
+			}
+		}
+		m.Expect(e)
+	}
+}
+
+// route is the primary as a member reaches it.
+func (c *cluster) route(m *member) database.Peer {
+	source, err := m.Route(c.primary.Peer())
+	c.must(m, "a route to the primary", err)
+	return source
+}
+
+func (c *cluster) follow(m *member, acknowledges bool) database.State {
+	source := c.route(m)
+	c.must(m, "Follow", m.Follow(c.ctx(), source, acknowledges))
+	c.isReadOnly(m, "after Follow")
+	return c.awaitState(m, "replicates as Follow asked", func(s database.State) bool {
+		return s.Source == source.Address && s.Connected && s.Applying && s.Acknowledges == acknowledges
+	})
+}
+
+func (c *cluster) pair() {
+	c.must(c.primary, "Pair", c.primary.Pair(c.ctx(), c.standby.Peer()))
+	c.fork = ""
+	c.expect(c.standby.Peer())
+	c.awaitState(c.primary, "waits for its standby", func(s database.State) bool { return s.Waits })
+}
+
+func (c *cluster) unpair() {
+	c.expect(database.Peer{})
+	c.must(c.primary, "Unpair", c.primary.Unpair(c.ctx()))
+	c.awaitState(c.primary, "waits for nobody", func(s database.State) bool { return !s.Waits })
+}
+
+// rejoin starts the standby if it is down, and makes replication to it synchronous.
+func (c *cluster) rejoin() {
+	c.standby.SetLink(LinkUp)
+	if c.standby.Look(c.life).Process == database.ProcessGone {
+		c.start(c.standby, database.Replica)
+	}
+	c.follow(c.standby, true)
+	c.pair()
+}
+
+// protect is rejoin, and shows that both servers then have the same rows, with all acknowledged ones.
+func (c *cluster) protect() {
+	c.rejoin()
+	c.write(c.primary)
+	c.hasAcknowledged(c.primary, "in the end")
+	c.catchesUp(c.standby)
+}
+
+// cutStandby returns when the standby has lost its connection.
+func (c *cluster) cutStandby() {
+	c.standby.SetLink(LinkCut)
+	c.awaitState(c.standby, "is disconnected", func(s database.State) bool { return !s.Connected })
+}
+
+// stopWrites is a Close that has little time. An error allows the server to run on, so it is repeated.
+func (c *cluster) stopWrites(m *member) {
+	c.await("Close succeeds on "+m.name, func() (bool, any) {
+		err := m.Close(c.within(3*time.Second), false)
+		return err == nil, err
+	})
+}
+
+// copyOfPrimary is the stream that Send writes.
+func (c *cluster) copyOfPrimary() []byte {
+	var stream bytes.Buffer
+	c.must(c.primary, "Send", c.primary.Send(c.ctx(), &stream))
+	return stream.Bytes()
+}
+
+func (c *cluster) replace(m *member, stream []byte) {
+	before := c.look(m)
+	c.must(m, "Replace", m.Replace(c.ctx(), bytes.NewReader(stream)))
+	c.isReadOnly(m, "after Replace")
+	after := c.look(m)
+	c.require(after.Copy != before.Copy && after.Copy != c.look(c.primary).Copy && after.Life != before.Life,
+		"%s was the copy %s with the incarnation %s, and is %s with %s after Replace",
+		m, before.Copy, before.Life, after.Copy, after.Life)
+}

@@ -1,0 +1,222 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/contract"
+)
+
+// flaw is a mistake in one method of the simulated driver. A contract suite that misses one is too kind.
+type flaw struct {
+	name    string
+	promise string // the beginning of the name of the one that must catch it
+	method  string
+	before  func(*Server)
+	after   func(*Server)
+	skips   bool // the method does nothing, and succeeds
+	hides   bool // it drops its error
+}
+
+func (f flaw) isFor(p contract.Promise) bool { return strings.HasPrefix(p.Name, f.promise) }
+
+var flaws = []flaw{
+	{name: "a start is writable", promise: "a start", method: "Start",
+		after: func(s *Server) { s.writable = s.lives > 1 }},
+	{name: "a start changes the copy's id", promise: "a start", method: "Start",
+		after: func(s *Server) { s.copy = s.data.newCopy() }},
+	{name: "a primary's start takes waiting commits back", promise: "a primary that restarts", method: "Start",
+		before: func(s *Server) { s.disk = s.backup() }},
+	{name: "a start discards the relay log", promise: "Complete applies what", method: "Start",
+		before: func(s *Server) { s.received = nil }},
+	{name: "a start acknowledges to the last source", promise: "Complete ends", method: "Start",
+		before: func(s *Server) { s.n.w.plan.Reconnects = true }},
+	{name: "a second crash skips a commit", promise: "a former primary that crashes", method: "Start",
+		after: func(s *Server) {
+			if s.lives == 3 {
+				s.skipped = slices.Clone(s.data.named("b").log[len(s.log):][:1])
+			}
+		}},
+	{name: "a former primary loses a row", promise: "a former primary rejoins", method: "Start",
+		after: func(s *Server) { s.skipped = slices.Clone(s.log[len(s.log)/2:]) }},
+	{name: "Kill does nothing", promise: "Kill", method: "Kill", skips: true},
+	{name: "AwaitExit doesn't wait", promise: "Kill", method: "AwaitExit", skips: true},
+	{name: "AwaitExit succeeds without a server", promise: "Kill", method: "AwaitExit", hides: true},
+	{name: "Look waits for a frozen server", promise: "a frozen", method: "Look"},
+	{name: "Follow discards the relay log", promise: "Follow", method: "Follow",
+		before: func(s *Server) { s.source = nil }},
+	{name: "Follow always acknowledges", promise: "Follow", method: "Follow",
+		after: func(s *Server) { s.acknowledges = true }},
+	{name: "Follow hides errant transactions", promise: "errant", method: "Follow", hides: true},
+	{name: "Follow removes errant transactions", promise: "errant", method: "Follow",
+		after: func(s *Server) {
+			if s.source == nil {
+				s.skipped = slices.Clone(s.log[len(s.log)-1:])
+			}
+		}},
+	{name: "commits wait with a timeout", promise: "Pair makes", method: "Pair",
+		after: func(s *Server) { s.n.w.after(400*time.Millisecond, s.unwait) }},
+	{name: "Pair makes commits wait before the standby is near", promise: "Pair fails", method: "Pair",
+		before: func(s *Server) { s.waits = true }},
+	{name: "Pair lets every replica acknowledge", promise: "Pair lets", method: "Pair",
+		after: func(s *Server) { s.data.named("c").acknowledges = true }},
+	{name: "Unpair leaves commits waiting", promise: "Unpair", method: "Unpair",
+		before: func(s *Server) { s.commits = nil }},
+	{name: "Complete skips the relay log", promise: "Complete applies all", method: "Complete",
+		before: func(s *Server) { s.received = nil }},
+	{name: "Complete goes on acknowledging", promise: "Complete ends", method: "Complete",
+		after: func(s *Server) {
+			if s.lastSource != nil {
+				s.follow(s.lastSource, true)
+			}
+		}},
+	{name: "Open doesn't wait", promise: "Open", method: "Open", after: (*Server).unwait},
+	{name: "Drain does nothing", promise: "Drain refuses", method: "Drain", skips: true},
+	{name: "Close does nothing", promise: "Reopen", method: "Close", skips: true},
+	{name: "Close spares a frozen server", promise: "a frozen", method: "Close", skips: true},
+	{name: "Close releases waiting commits", promise: "Close acknowledges", method: "Close", before: (*Server).unwait},
+	{name: "every Close kills", promise: "a cancelled", method: "Close",
+		after: func(s *Server) { s.die("is killed") }},
+	{name: "Reopen does nothing", promise: "Reopen", method: "Reopen", skips: true},
+	{name: "Reopen works after a restart", promise: "Kill", method: "Reopen",
+		before: func(s *Server) { s.demoted = true }},
+	{name: "a heartbeat writes nothing", promise: "a heartbeat", method: "CommitHeartbeat",
+		after: func(s *Server) { clear(s.data.heartbeats) }},
+	{name: "a heartbeat doesn't wait", promise: "a heartbeat", method: "CommitHeartbeat", before: (*Server).unwait},
+	{name: "AwaitApplied doesn't wait", promise: "a switchover", method: "AwaitApplied", skips: true},
+	{name: "Replace deletes the old data first", promise: "Replace", method: "Replace",
+		before: func(s *Server) { s.log, s.ended = nil, 0 }},
+	{name: "Replace accepts half a copy", promise: "Replace", method: "Replace", hides: true},
+}
+
+// TestContractCatchesMistakes also requires a mistake for each promise that applies to the simulated server.
+func TestContractCatchesMistakes(t *testing.T) {
+	for _, f := range flaws {
+		if !slices.ContainsFunc(contract.Promises, f.isFor) {
+			t.Errorf("%s: no promise begins with %q", f.name, f.promise)
+		}
+	}
+	for _, p := range contract.Promises {
+		t.Run(p.Name, func(t *testing.T) {
+			p.SkipIfInapplicable(t, simulatedSubject)
+			own := slices.DeleteFunc(slices.Clone(flaws), func(f flaw) bool { return !f.isFor(p) })
+			if len(own) == 0 {
+				t.Error("no mistake shows that it can fail")
+			}
+			for _, f := range own {
+				err := checkPromise(t, p, 1, f)
+				if t.Logf("%s: %.200v", f.name, err); err == nil {
+					t.Errorf("not caught: %s", f.name)
+				}
+			}
+		})
+	}
+}
+
+// flawed is the simulated driver with a member's flaw.
+type flawed struct {
+	*statements
+	m *contractMember
+}
+
+func (f flawed) do(method string, right func() error) (err error) {
+	flaw := f.m.flaw
+	if flaw.method != method {
+		return right()
+	}
+	if flaw.before != nil {
+		err = f.m.change(context.Background(), flaw.before)
+	}
+	if !flaw.skips {
+		err = errors.Join(err, right())
+	}
+	if flaw.after != nil {
+		err = errors.Join(err, f.m.change(context.Background(), flaw.after))
+	}
+	if flaw.hides {
+		return nil
+	}
+	return err
+}
+
+func (f flawed) Look(ctx context.Context) database.State {
+	s := f.statements.Look(ctx)
+	if f.m.flaw.method == "Look" && s.Process == database.ProcessRuns {
+		time.Sleep(time.Second)
+	}
+	return s
+}
+
+func (f flawed) Start(ctx context.Context, role database.Role) error {
+	return f.do("Start", func() error { return f.statements.Start(ctx, role) })
+}
+
+func (f flawed) Kill(ctx context.Context) error {
+	return f.do("Kill", func() error { return f.statements.Kill(ctx) })
+}
+
+func (f flawed) AwaitExit(ctx context.Context) error {
+	return f.do("AwaitExit", func() error { return f.statements.AwaitExit(ctx) })
+}
+
+func (f flawed) Follow(ctx context.Context, primary database.Peer, acknowledges bool) error {
+	return f.do("Follow", func() error { return f.statements.Follow(ctx, primary, acknowledges) })
+}
+
+func (f flawed) Pair(ctx context.Context, standby database.Peer) error {
+	return f.do("Pair", func() error { return f.statements.Pair(ctx, standby) })
+}
+
+func (f flawed) Unpair(ctx context.Context) error {
+	return f.do("Unpair", func() error { return f.statements.Unpair(ctx) })
+}
+
+func (f flawed) Complete(ctx context.Context) (s database.State, err error) {
+	err = f.do("Complete", func() (err error) { s, err = f.statements.Complete(ctx); return err })
+	return s, err
+}
+
+func (f flawed) Open(ctx context.Context, wait bool) error {
+	return f.do("Open", func() error { return f.statements.Open(ctx, wait) })
+}
+
+func (f flawed) Drain(ctx context.Context) error {
+	return f.do("Drain", func() error { return f.statements.Drain(ctx) })
+}
+
+func (f flawed) Close(ctx context.Context, patient bool) error {
+	return f.do("Close", func() error { return f.statements.Close(ctx, patient) })
+}
+
+func (f flawed) Reopen(ctx context.Context) error {
+	return f.do("Reopen", func() error { return f.statements.Reopen(ctx) })
+}
+
+func (f flawed) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (at string, err error) {
+	err = f.do("CommitHeartbeat", func() (err error) { at, err = f.statements.CommitHeartbeat(ctx, h); return err })
+	return at, err
+}
+
+func (f flawed) Replace(ctx context.Context, from io.Reader) error {
+	return f.do("Replace", func() error { return f.statements.Replace(ctx, from) })
+}
+
+func (f flawed) WatchPartner(ctx context.Context, standby database.Peer) (database.PartnerWatch, error) {
+	watch, err := f.statements.WatchPartner(ctx, standby)
+	return flawedWatch{watch, f}, err
+}
+
+type flawedWatch struct {
+	database.PartnerWatch
+	f flawed
+}
+
+func (w flawedWatch) AwaitApplied(ctx context.Context) error {
+	return w.f.do("AwaitApplied", func() error { return w.PartnerWatch.AwaitApplied(ctx) })
+}
