@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
@@ -94,6 +95,9 @@ func (in *installer) setup(ctx context.Context, server database.Server, p Plan) 
 	}
 	file := in.optionFile.read()
 	want := wanted(p, f, file)
+	if err := checkOneLine(want); err != nil {
+		return nil, err
+	}
 	writable := f.set["read_only"] == "OFF" && !p.Managed
 	// A writable server gets read_only in its file last, so an aborted init leaves it usable.
 	var last []database.Step
@@ -158,6 +162,17 @@ func wanted(p Plan, f facts, file settingsText) []setting {
 		out = append(out, setting{name: "bind_address", value: cmp.Or(now, written), once: true})
 	}
 	return out
+}
+
+// checkOneLine refuses a value of the server's that would add lines to the file. Programs that root
+// runs read that file too.
+func checkOneLine(want []setting) error {
+	for _, set := range want {
+		if strings.ContainsFunc(set.value, unicode.IsControl) {
+			return fmt.Errorf("the server's %s contains a control character; change it", set.name)
+		}
+	}
+	return nil
 }
 
 // usable refuses a server that can't fail over without loss.

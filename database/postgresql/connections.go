@@ -259,7 +259,7 @@ const (
 func (cs *connections) login(ctx context.Context, password string, peer database.Peer) (there *session, err error) {
 	refused := func(err error) bool { return pgsql.HasCode(err, errNoRule) || pgsql.HasCode(err, errBadPassword) }
 	err = cs.accounts.LogIn(ctx, peer, password, refused, func(password string) error {
-		conn, err := pgsql.ConnectPeer(ctx, pgrole.Name, password, peer.Address, cs.tlsParameters())
+		conn, err := cs.pg.endpoint().ConnectPeer(ctx, pgrole.Name, password, peer.Address, cs.tlsParameters())
 		if err == nil {
 			there = &session{Session: pgsql.Remote(conn)}
 		}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/host/systemctl"
@@ -79,9 +80,10 @@ func (u Unit) Load(ctx context.Context) error {
 }
 
 // Literal refuses the user's texts in a drop-in that systemd or the shell would not take literally.
+// The server's user chooses some of them, and for systemd a carriage return also ends a line.
 func (u Unit) Literal(p database.Plan, more ...string) error {
 	for _, word := range append(more, u.Name, p.Program, p.Group, p.RunDir, p.File, p.Node) {
-		if strings.ContainsAny(word, "'\"\\%$`;&|<>()*?[#~ \t\n") {
+		if strings.ContainsAny(word, "'\"\\%$`;&|<>()*?[#~ ") || strings.ContainsFunc(word, unicode.IsControl) {
 			return fmt.Errorf("%q can't be written into a unit: use a name without spaces and special characters", word)
 		}
 	}

@@ -2,8 +2,10 @@ package confine
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 
@@ -47,6 +49,16 @@ func ReadConfig(path string) (text []byte, err error) {
 		return err
 	})
 	return text, err
+}
+
+// Dial connects to a unix socket whose server's user isn't known. It is only for a check that
+// something listens.
+func Dial(ctx context.Context, socket string) (conn net.Conn, err error) {
+	err = follow(socket, func(end string) error {
+		conn, err = new(net.Dialer).DialContext(ctx, "unix", end)
+		return err
+	})
+	return conn, err
 }
 
 // WriteConfig replaces a file durably, and creates its directory if that is missing. The function

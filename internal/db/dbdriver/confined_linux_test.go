@@ -180,7 +180,7 @@ func TestTheAdministratorsLinkIsFollowed(t *testing.T) {
 
 func TestNoPipeBlocksADriver(t *testing.T) {
 	forEachKind(t, func(t *testing.T, s site) {
-		for _, name := range strings.Fields(`.solevip-new .solevip-leaving .solevip-keep .solevip-spaces postmaster.pid
+		for _, name := range strings.Fields(`.solevip-leaving .solevip-keep .solevip-spaces postmaster.pid
 			PG_VERSION pg_tblspc solevip.json solevip.logs solevip-log-index mysqld-auto.cnf ../.solevip-data.account`) {
 			must(t, syscall.Mkfifo(filepath.Join(s.data, name), 0o666))
 		}

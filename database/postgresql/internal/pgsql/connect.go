@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"syscall"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/locate"
 	"github.com/solevip/solevip/internal/network/rawio"
 )
@@ -114,17 +114,23 @@ func (e Endpoint) Dial(ctx context.Context, name string, as func(context.Context
 
 // Listens reports whether a process listens on a unix socket.
 func Listens(socket string) bool {
-	conn, err := dialAs(context.Background(), os.Geteuid(), socket)
+	conn, err := confine.Dial(context.Background(), socket)
 	if err == nil {
 		conn.Close()
 	}
 	return err == nil || errors.Is(err, syscall.EAGAIN) // the queue of a busy server is full
 }
 
-// ConnectPeer logs in to another node's server. The text tls ends the connection string.
-func ConnectPeer(ctx context.Context, user, password string, at netip.AddrPort, tls string) (*kept.Conn, error) {
+// ConnectPeer logs in to another node's server. The text tls ends the connection string. Its files
+// are read with the rights of this server's user, who needs them too, and may own their directory.
+func (e Endpoint) ConnectPeer(ctx context.Context, user, password string, at netip.AddrPort, tls string) (*kept.Conn, error) {
 	// The login doesn't send the password itself, with or without TLS.
-	config, err := pgconn.ParseConfig(fmt.Sprintf("host=%s port=%d user=%s dbname=postgres sslmode=prefer", at.Addr(), at.Port(), user) + tls)
+	text := fmt.Sprintf("host=%s port=%d user=%s dbname=postgres sslmode=prefer", at.Addr(), at.Port(), user) + tls
+	var config *pgconn.Config
+	err := confine.To(string(e.Processes)).Do(func() (err error) {
+		config, err = pgconn.ParseConfig(text)
+		return err
+	})
 	if err != nil {
 		return nil, fmt.Errorf("the server's address or a file of replication_tls can't be used: %w", err)
 	}

@@ -7,17 +7,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
-
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
+	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // Row maps column names to their values as text. NULL is "".
@@ -185,7 +184,7 @@ const greetTime = 100 * time.Millisecond
 // greets reports whether the server answers a new connection in time. It asks for TLS. On its unix
 // socket the server declines that before the costly part of a login, and logs nothing.
 func (c *Session) greets(ctx context.Context) bool {
-	conn, err := dialAs(ctx, os.Geteuid(), c.socket)
+	conn, err := confine.Dial(ctx, c.socket)
 	if err != nil {
 		return false
 	}
