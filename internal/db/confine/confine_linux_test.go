@@ -124,11 +124,13 @@ func TestWhereRootWritesBesideTheData(t *testing.T) {
 
 func TestATreeReachesNoFileOfRoots(t *testing.T) {
 	top := build(t, "server data/", "root roots/", "root roots/secret", "root data/kept/", "root data/kept/secret",
-		"server data/.solevip-link > roots", "server data/note > roots/secret", "server data-extra-link > roots")
+		"server data/.solevip-link > roots", "server data/note > roots/secret", "server data-extra-link > roots",
+		"root solevip/", "root solevip/secret", "root lost+found/")
 	u := To(top + "/data")
 	for path, tree := range map[string]Tree{
 		"data/.solevip-link/secret": u.Inside(), "data/kept/secret": u.Inside(), "data/../roots/secret": u.Inside(),
 		"data-extra-link/secret": u.Beside(), "roots/secret": u.Beside(), "./roots/secret": u.In(top + "/roots"),
+		"data-extra-1/../solevip/secret": u.Beside(),
 	} {
 		path = top + "/" + path
 		_, read := tree.ReadFile(path)
@@ -142,7 +144,8 @@ func TestATreeReachesNoFileOfRoots(t *testing.T) {
 	if text, err := ReadNote(top + "/data/note"); err == nil {
 		t.Errorf("a link reads %q", text)
 	}
-	if u.Beside().RemoveAll(top+"/roots") == nil || u.Mkdir(top+"/roots/solevip-copy") == nil {
+	if u.Beside().RemoveAll(top+"/roots") == nil || u.Mkdir(top+"/roots/solevip-copy") == nil ||
+		u.Beside().GiveEmpty(top+"/lost+found") == nil {
 		t.Error("root's folder was changed")
 	}
 	must(t, u.Inside().GiveAll(top+"/data/.solevip-link"), WriteNote(top+"/data/note", nil))
@@ -153,8 +156,9 @@ func TestATreeReachesNoFileOfRoots(t *testing.T) {
 
 func TestRootsFilesAmongTheDataStayUsable(t *testing.T) {
 	top := build(t, "server data/", "root data/note", "root data/server.key", "root data/.solevip-new/",
-		"root data/.solevip-new/base/", "root data/.solevip-new/base/table", "root data-extra-1.binlog")
+		"root data/.solevip-new/base/", "root data/.solevip-new/base/table", "root data-extra-1.binlog", "root data/lost+found/")
 	u := To(top + "/data")
+	must(t, u.Inside().GiveEmpty(top+"/data/lost+found"), u.WriteFile(top+"/data/lost+found/file", nil))
 	_, err := ReadNote(top + "/data/note")
 	must(t, err, u.Beside().Mkdir(top+"/data-solevip-rewind"), u.Mkdir(top+"/solevip-copy"), u.RemoveAll(top+"/solevip-copy"),
 		u.Inside().Copy(top+"/data/server.key", u.Beside(), top+"/data-solevip-rewind/server.key"),

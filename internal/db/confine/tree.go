@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 )
@@ -33,10 +34,11 @@ func (u User) Inside() Tree { return u.In(u.data) }
 // Beside returns the tree of the directory that holds the data directory, or the link to it.
 func (u User) Beside() Tree { return u.In(filepath.Dir(u.data)) }
 
-// isOwnName reports whether an entry is one that solevip creates, or a file system's.
-func isOwnName(name string) bool {
-	return strings.Contains(name, "solevip") || strings.Contains(name, "-extra-") || name == "lost+found"
-}
+// ownName matches the entries that solevip creates for a database. Its state directory may also lie
+// beside the data, and doesn't match.
+var ownName = regexp.MustCompile(`^\.solevip-|^solevip-copy|-solevip-|-extra-`)
+
+const lostAndFound = "lost+found"
 
 // folder is an open directory of a tree.
 type folder struct {
@@ -52,7 +54,7 @@ func (f folder) at(name string) string { return pathOf(f.file) + "/" + name }
 
 // allows reports whether an entry may be used.
 func (f folder) allows(name string) bool {
-	return !f.id.confined() || f.users || f.own || isOwnName(name)
+	return !f.id.confined() || f.users || f.own || ownName.MatchString(name)
 }
 
 func (t Tree) openTop() (f folder, err error) {
@@ -136,7 +138,7 @@ func (t Tree) open(dir string) (folder, error) {
 }
 
 func (f folder) enter(name string) (folder, error) {
-	next := folder{path: filepath.Join(f.path, name), id: f.id, own: f.own || isOwnName(name)}
+	next := folder{path: filepath.Join(f.path, name), id: f.id, own: f.own || ownName.MatchString(name)}
 	file, info, err := handle(f.at(name))
 	if err != nil {
 		return next, named(err, pathOf(f.file), f.path)
@@ -147,7 +149,7 @@ func (f folder) enter(name string) (folder, error) {
 		err = errLink(next.path)
 	case !info.IsDir():
 		err = &fs.PathError{Op: "open", Path: next.path, Err: syscall.ENOTDIR}
-	case !f.allows(name) || f.id.confined() && !next.users && !next.own:
+	case !f.allows(name) || f.id.confined() && !next.users && !next.own && name != lostAndFound:
 		err = refusal("%s doesn't belong to the server's user %s", next.path, nameOf(f.id.uid))
 	default:
 		return next, nil
