@@ -184,7 +184,7 @@ func TestRuined(t *testing.T) {
 	if err := a.Start(a.ctx(), database.Replica); !errors.Is(err, errRuined) {
 		t.Errorf("it starts with %v", err)
 	}
-	if state := a.Look(a.ctx()); state.Up || !strings.Contains(state.Problems[0].Text, "rebuild") {
+	if state := a.Look(a.ctx()); state.Up || !strings.Contains(state.Problems[0].Text, "rebuild") || !state.Rebuild.RewindInterrupted {
 		t.Errorf("%+v", state)
 	}
 	if err := b.copyTo(a, 100); err == nil || !a.pg.data().RewindUnfinished() {

@@ -1,0 +1,71 @@
+//go:build linux
+
+package postgresql
+
+import (
+	"errors"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/test/tier"
+)
+
+func TestThePrimaryKnowsOfARewind(t *testing.T) {
+	tier.Lab(t)
+	a, b, _, waiting := lonely(t)
+	must(t, a.Kill(a.ctx()))
+	waiting.stop()
+	b.takeOver()
+	must(t, a.Start(a.ctx(), database.Replica))
+	feeds := func() bool {
+		is, err := b.FeedsRewind(b.ctx())
+		must(t, err)
+		return is
+	}
+	if feeds() {
+		t.Fatal("a rewind is reported before it has begun")
+	}
+	done, seen := make(chan error, 1), false
+	go func() { done <- a.Follow(a.ctx(), b.peer, true) }()
+	for rewinds := &a.replication.rewinder.lifecycle.rewinds; len(done) == 0; time.Sleep(5 * time.Millisecond) {
+		before, is, interrupted := rewinds.Load(), feeds(), a.Look(a.ctx()).Rebuild.RewindInterrupted
+		if seen = seen || is; before && !is && rewinds.Load() || interrupted {
+			t.Fatalf("during the rewind, the primary knows of it: %v; it counts as interrupted: %v", is, interrupted)
+		}
+	}
+	if must(t, <-done); !seen {
+		t.Error("the primary never knew of the rewind")
+	}
+	b.await("the rewind's session has ended", func() bool { return !feeds() })
+}
+
+// A former primary that is too old for a rewind may be rebuilt without an operator only if its errant
+// transactions were never acknowledged, and are saved.
+func TestErrantTransactionsAreJudgedWithoutThePrimarysWAL(t *testing.T) {
+	tier.Lab(t)
+	for name, acknowledged := range map[string]bool{"they waited in vain": false, "they were acknowledged": true} {
+		t.Run(name, func(t *testing.T) {
+			a, b, _, waiting := lonely(t)
+			if acknowledged {
+				must(t, a.Unpair(a.ctx()))
+				waiting.more(1)
+			}
+			must(t, a.Kill(a.ctx()))
+			waiting.stop()
+			b.takeOver()
+			b.do("ALTER SYSTEM SET max_slot_wal_keep_size = 0", "SELECT pg_reload_conf()")
+			b.writeOn(4)
+			must(t, a.Start(a.ctx(), database.Replica))
+			err := a.Follow(a.ctx(), b.peer, true)
+			_, missing := errors.AsType[dbstate.LogMissing](err)
+			_, errant := errors.AsType[*database.Extra](err)
+			saved, _ := filepath.Glob(a.pg.o.Data + "-extra-*/rows.txt")
+			if errant != acknowledged || missing == acknowledged || missing && len(saved) != 1 {
+				t.Errorf("it follows with %v, and has saved %v", err, saved)
+			}
+		})
+	}
+}
