@@ -86,6 +86,7 @@ func (s *Server) unanswered() database.State {
 	if s.up {
 		out.Process = database.ProcessRuns
 	}
+	s.showDeadEnd(&out)
 	return out
 }
 

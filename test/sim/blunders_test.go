@@ -156,6 +156,7 @@ var strangerAddress = netip.AddrFrom4([4]byte{10, 0, 9, 9})
 // showBlunders adds what a look at the server shows of them.
 func (s *Server) showBlunders(state *database.State) {
 	s.showSkippedCommit(state)
+	s.showDeadEnd(state)
 	for _, b := range s.blunders {
 		p := database.Problem{Text: b.kind.String()}
 		switch b.kind {

@@ -358,6 +358,9 @@ func (d *statements) Follow(ctx context.Context, writer database.Peer, partner b
 		case !source.up || !s.reaches(source):
 			return errDown
 		}
+		if s.lacksLogOf(source) {
+			return errLogMissing
+		}
 		if extra := s.follow(source, partner); extra != nil {
 			fork := common(extra, source.log)
 			rows := private.New(fmt.Sprint(extra[fork:min(fork+20, len(extra))]))

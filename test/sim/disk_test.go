@@ -104,6 +104,7 @@ func (c *courier) Get(ctx context.Context, node, group string) (io.ReadCloser, e
 	err := (&statements{p: c.p, s: own}).call(ctx, "copy", func(done func(error)) {
 		err := errDown
 		if from.works() && !own.data.parted {
+			own.judgeRebuild()
 			stream, err = from.pack()
 		}
 		done(err)
@@ -134,7 +135,7 @@ func (d *statements) Replace(ctx context.Context, from io.Reader) error {
 			return
 		}
 		w.after(w.plan.CopyTime+w.between(500*time.Millisecond, 3*time.Second), func() {
-			if ctx.Err() != nil || s.stop.Load() != nil {
+			if s.copying = false; ctx.Err() != nil || s.stop.Load() != nil {
 				done(errDown)
 				return
 			}
@@ -143,6 +144,7 @@ func (d *statements) Replace(ctx context.Context, from io.Reader) error {
 			s.starts++
 			s.disk, s.copy = sent.disk(), s.data.newCopy()
 			s.unlisted = w.now
+			s.noteRebuilt()
 			s.begin(true)
 			done(nil)
 		})

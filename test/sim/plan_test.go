@@ -96,6 +96,8 @@ type Plan struct {
 	Toggles  bool // a node's file may turn that off, after each start
 	Absences int  // how often the ledger is away for long, for all nodes or for some
 	Newcomer bool // the last member is in no file at first; it is added, and may be removed again
+
+	RebuildsOnMissingLog bool
 }
 
 // PlanOf is the plan of a seed.

@@ -59,6 +59,7 @@ type Server struct {
 	ailing
 	rivalry
 	deposal
+	deadEnds
 }
 
 // commit is a write that a client waits for.
@@ -80,7 +81,7 @@ func (s *Server) life() string { return fmt.Sprintf("%d.%d", s.lives, s.session)
 
 // begin starts the server: closed, and as a replica without what no other server has.
 func (s *Server) begin(replica bool) {
-	if s.up || !s.n.running || s.stop.Load() != nil {
+	if s.up || !s.n.running || s.stop.Load() != nil || s.unrewound {
 		return
 	}
 	s.up, s.writable, s.waits, s.hangs, s.source, s.acknowledges = true, false, false, s.n.resumesAt, nil, false
@@ -206,7 +207,7 @@ func (s *Server) replicas() (out []*Server) {
 }
 
 func (s *Server) connected() bool {
-	return s.works() && s.source != nil && !s.refused && s.source.up && s.source.n.running && s.reaches(s.source) && !s.source.has(diskHangs)
+	return s.works() && s.source != nil && !s.refused && !s.lacksLogOf(s.source) && s.source.up && s.source.n.running && s.reaches(s.source) && !s.source.has(diskHangs)
 }
 
 // follow makes it a replica. What was received before, and not applied, is thrown away, unless it

@@ -240,7 +240,7 @@ func (m *Machine) explainDeadEnd(problems []dbstate.Problem) []dbstate.Problem {
 	case m.rebuild.running || why == "" && m.rebuild.pause == 0:
 		p.Remedy = "wait: solevip rebuilds it automatically"
 	case why == "":
-		p.Remedy, p.Verb = "the automatic rebuild failed, and is tried again after a pause; to rebuild it now", "rebuild"
+		p.Remedy, p.Verb = "solevip tries another automatic rebuild after a pause; to rebuild it now", "rebuild"
 	default:
 		p.Remedy, p.Verb = "no automatic rebuild begins, because "+why+"; to rebuild it now", "rebuild"
 	}
