@@ -117,6 +117,11 @@ func (in *installer) setup(ctx context.Context, p database.Plan) ([]database.Ste
 	if err != nil {
 		return nil, err
 	}
+	// An interrupted restart can leave the server a standby of nobody, where no account can be created.
+	if len(account) > 0 && !p.Managed && f.Standby() && f.Settings["primary_conninfo"] == "" && !in.pg.data().Recovering() {
+		promote := database.Step{Text: "promote the server, which is a standby without a primary", Do: in.startAsPrimary}
+		account = slices.Insert(account, 0, promote)
+	}
 	if p.Managed || f.Standby() {
 		return slices.Concat(setup.Lasting(dropIn), access, in.settingSteps(ctx, p, f), account), nil
 	}
