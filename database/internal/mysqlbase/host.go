@@ -96,7 +96,7 @@ func New(kind Kind, o *Options) (*Host, error) {
 		return nil, err
 	}
 	h := &Host{kind: kind, o: o, accounts: account.Open(o.Account, o.Data), own: map[string]local.Process{}}
-	h.kept, h.lanes, h.remotes.parked = newKept(h.logIn), newLanes(), map[string]*link{}
+	h.kept, h.lanes, h.remotes.parked = newKept(h.logIn, h.exited), newLanes(), map[string]*link{}
 	return h, nil
 }
 

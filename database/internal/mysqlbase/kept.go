@@ -45,6 +45,8 @@ func urgentLane() *lane { return &lane{turns: make(chan struct{}, 1), urgent: tr
 // server that is full or slow may give no other.
 type kept struct {
 	logIn func(ctx context.Context, widen bool) (*link, error)
+	// exited reports whether the server of the last connection has ended.
+	exited func() bool
 
 	life  context.Context // of all logins and statements; it ends with [kept.close]
 	end   context.CancelFunc
@@ -62,10 +64,13 @@ type kept struct {
 	ended   int         // counts logins
 	refused int         // in a row
 	slowAt  time.Time   // when a slow login last ended
+	// orphaned says that the server had ended at the last login. No busy connection is worth waiting
+	// for then, and it may be the waiting caller's own.
+	orphaned bool
 }
 
-func newKept(logIn func(context.Context, bool) (*link, error)) *kept {
-	k := &kept{logIn: logIn, changed: make(chan struct{})}
+func newKept(logIn func(context.Context, bool) (*link, error), exited func() bool) *kept {
+	k := &kept{logIn: logIn, exited: exited, changed: make(chan struct{})}
 	k.life, k.end = context.WithCancel(context.Background())
 	return k
 }
@@ -90,7 +95,7 @@ func (k *kept) take(ctx context.Context, l *lane) (*link, error) {
 			return nil, context.Cause(ctx)
 		case len(k.idle) > 1 || len(k.idle) == 1 && (l.urgent || k.urgent > 0):
 			return k.lend(l), nil
-		case k.ended != before && k.failed != nil && !IsFull(k.failed) && k.busy == 0:
+		case k.ended != before && k.failed != nil && !IsFull(k.failed) && (k.busy == 0 || k.orphaned):
 			return nil, k.failed
 		}
 		k.fill(k.waiting + 1)
@@ -195,9 +200,10 @@ func (k *kept) add(began time.Time, widen bool) {
 	ctx, cancel := Soon(k.life, loginTime)
 	defer cancel()
 	c, err := k.logIn(ctx, widen)
-	slow := time.Since(began) > slowLogin
+	slow, orphaned := time.Since(began) > slowLogin, err != nil && k.exited()
 	k.mu.Lock()
-	if k.failed = err; err != nil && (IsFull(err) || k.busy > 0) { // callers wait on, and would try again at once
+	k.failed, k.orphaned = err, orphaned
+	if err != nil && (IsFull(err) || k.busy > 0 && !orphaned) { // callers wait on, and would try again at once
 		pause := refusalPause
 		if k.refused++; k.refused < eagerLogins && !widen {
 			pause /= 10

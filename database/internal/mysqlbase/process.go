@@ -93,6 +93,15 @@ func (h *Host) listens() bool {
 	return true
 }
 
+// exited reports whether the last server that was met has ended. Unlike [Host.Gone], it searches no
+// processes.
+func (h *Host) exited() bool {
+	h.mu.Lock()
+	p := h.known
+	h.mu.Unlock()
+	return p != (local.Process{}) && !p.Runs()
+}
+
 // Gone reports whether the server certainly doesn't run.
 func (h *Host) Gone() bool { return h.Find() == (local.Process{}) && !h.listens() }
 
