@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/failpoint"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // swapTime is how long clients wait for the previous primary to become the standby.
@@ -34,6 +35,9 @@ func (k *Keeper) Promote(ctx context.Context, epoch uint64) error {
 		k.check(ctx) // or it would count as down once it is the primary, and the group be given up
 	}
 	if err := k.makeWritable(ctx, epoch); err != nil {
+		if ctx.Err() == nil && !k.check(ctx).Up { // that is a problem of its own, for as long as it lasts
+			err = problem.Interrupted{Err: err}
+		}
 		return k.keepQuote(err)
 	}
 	failpoint.Reach("keeper.promote.writable")
@@ -69,6 +73,9 @@ func (k *Keeper) makeWritable(ctx context.Context, epoch uint64) error {
 	}
 	open := arbiter.Open{Group: k.o.Group, Boot: k.o.Boot, Epoch: epoch, Life: s.Life, Position: s.Position}
 	if err := k.o.Agree(ctx, open); err != nil {
+		if arbiter.RefusedAs(err) == "" { // as during an election
+			err = problem.Interrupted{Err: err}
+		}
 		return fmt.Errorf("the ledger did not confirm the promotion: %w", err)
 	}
 	failpoint.Reach("keeper.promote.recorded")

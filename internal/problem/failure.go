@@ -42,6 +42,14 @@ type Failure struct {
 	Detail string
 }
 
+// Interrupted marks the error of a start that was cut short, as by a crash of the database server. It
+// says nothing about the next start, so it is not shown as a lasting [Failure].
+type Interrupted struct{ Err error }
+
+func (e Interrupted) Error() string { return e.Err.Error() }
+
+func (e Interrupted) Unwrap() error { return e.Err }
+
 // IsZero reports whether nothing failed.
 func (f Failure) IsZero() bool { return f == Failure{} }
 

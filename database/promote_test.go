@@ -1,0 +1,41 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// crashingServer ends during its promotion.
+type crashingServer struct{ *server }
+
+func (s crashingServer) Open(ctx context.Context, _ bool) error {
+	return errors.Join(errors.New("connection lost"), s.Kill(ctx))
+}
+
+func TestWhichFailedPromotionsWereOnlyInterrupted(t *testing.T) {
+	for name, c := range map[string]struct {
+		fault       func(*bench)
+		interrupted bool
+	}{
+		"the server crashes":        {func(b *bench) { b.o.Server = crashingServer{b.server} }, true},
+		"the ledger doesn't answer": {func(b *bench) { b.refuseWith(errors.New("outcome unknown")) }, true},
+		"a running server refuses":  {func(b *bench) { b.server.fail("open", errors.New("denied")) }, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			g := follows
+			g.Epoch, g.Holds = 4, false
+			b := newBench(t, 5*time.Second, replica, g)
+			c.fault(b)
+			b.after(10 * time.Second)
+			err := b.Promote(t.Context(), 4)
+			if _, is := errors.AsType[problem.Interrupted](err); err == nil || is != c.interrupted {
+				t.Errorf("%s: %v; interrupted: %v", name, err, is)
+			}
+		})
+	}
+}
