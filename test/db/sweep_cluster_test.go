@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -63,6 +64,11 @@ func (c *cluster) play(p procedure, r sweepRound) (reached []visit, hit bool) {
 		c.t.FailNow()
 	}
 	c.state = state
+	for _, node := range c.servers {
+		if old, _ := filepath.Glob(c.file(node, "data-extra-*-auto")); len(old) > 0 { // the pattern is valid
+			c.remarks = append(c.remarks, node+" was rebuilt automatically")
+		}
+	}
 	c.deleteKeptFiles()
 	return reached, hit
 }
@@ -164,7 +170,7 @@ func (c *cluster) operate(node string, args ...string) {
 		}
 		return err
 	})
-	c.remarks = append(c.remarks, fmt.Sprintf("%s %s repeated: %d", args[0], args[1], repeats))
+	c.remarks = append(c.remarks, fmt.Sprintf("repeats on %s: %d", node, repeats))
 }
 
 // startUnmanaged starts a server that solevip doesn't manage, as its unit would after a crash.
@@ -174,8 +180,8 @@ func (c *cluster) startUnmanaged(node string) error {
 		start = append(start, "-c", "cluster_name="+node) // with any option, it isn't made a standby
 	}
 	return c.awaited("the server of "+node+" starts", func() bool {
-		_, failed := c.RunOn(c.t.Context(), node, start...)
-		time.Sleep(time.Second) // PostgreSQL exits if a process of the killed server is left
-		return failed == nil && (c.serverPID(node) != 0 || !c.isPostgreSQL())
+		_, err := c.RunOn(c.t.Context(), node, start...)
+		time.Sleep(time.Second) // it exits if anything of the killed server is left
+		return err == nil && c.serverPID(node) != 0
 	})
 }

@@ -32,6 +32,8 @@ func procedures() []procedure {
 		{name: "init-standby", kinds: onAll, roles: roles{theStandby: ""}, prepare: (*cluster).reinstallStandby, run: (*cluster).initStandby},
 		{name: "rebuild", kinds: onAll, roles: roles{theStandby: "", thePrimary: `.*\.send\..*`}, run: (*cluster).rebuildStandby},
 		{name: "replica-ahead", kinds: onAll, roles: roles{theReplica: ""}, run: (*cluster).failOverBehindReplica},
+		// PostgreSQL rebuilds no replica that is ahead, but one whose rewind was interrupted.
+		{name: "rewind-rebuild", kinds: onPostgreSQL, roles: roles{thePrimary: `.*\.(rebuild|exchange)\..*`}, prepare: (*cluster).interruptRewind, run: func(*cluster) {}},
 		{name: "failover", kinds: onAll, roles: roles{theStandby: "", theReplica: ""}, run: (*cluster).failOver, varies: true},
 		{name: "switchover", kinds: onAll, roles: roles{thePrimary: "", theStandby: ""}, run: (*cluster).switchOver},
 		{name: "detach", kinds: onAll, roles: roles{thePrimary: "", theStandby: ""}, run: (*cluster).detachAndAttach},
@@ -61,6 +63,16 @@ func (c *cluster) rejoin() {
 func (c *cluster) rejoinWithTail() {
 	defer c.dropReplication(c.state.standby, c.state.third)()
 	c.rejoin()
+}
+
+// interruptRewind returns when the former primary's daemon is back, and has yet to claim its rebuild.
+func (c *cluster) interruptRewind() {
+	trap := newTrap(c.state, sweepRound{at: place{role: thePrimary, point: "postgresql.rewind.rewound"}, fault: killDaemon})
+	c.trap.Store(trap)
+	if c.rejoinWithTail(); !c.strayed {
+		c.await("the rewind is interrupted", trap.awaitFault)
+	}
+	c.must(trap.failure())
 }
 
 // failOverBehindReplica leaves the third member with commits that the new primary lacks. PostgreSQL
@@ -108,7 +120,10 @@ func (c *cluster) switchOver() {
 }
 
 func (c *cluster) replaceStandby() {
-	c.operate(c.state.third, "node", "standby", c.state.standby, "--reason", "sweep", "--yes")
+	_, err := c.ask(c.state.third, "node", "standby", c.state.standby, "--reason", "sweep", "--yes")
+	if !c.trap.Load().awaitFault() { // otherwise the command has begun the replacement, and only waited
+		c.must(err)
+	}
 	c.await("a member that is in service has replaced the standby", func() bool {
 		d := c.standing(c.state.standby)
 		return mayTakeOver(d, c.state.third) || d.Writer == c.state.third
@@ -163,10 +178,14 @@ func (c *cluster) detachAndAttach() {
 	for _, node := range inOrder {
 		c.operate(node, "db", "detach", group, "--yes")
 	}
-	// A server that was killed after the last step is the same as one that crashes later.
 	_, _, err := c.trap.Load().disarm()
 	c.must(err)
 	c.must(c.up(inOrder...))
+	// With a control program, MariaDB's option file is the operator's. It has read_only, so a crash
+	// after the last step needs the command once more.
+	if _, is := c.engine.(mariaDB); is && c.onlyWritable(c.state.primary) != nil {
+		c.mustAsk(c.state.primary, "db", "detach", group, "--yes")
+	}
 	c.eventually("the detached servers replicate", func() error {
 		if err := c.onlyWritable(c.state.primary); err != nil {
 			return err

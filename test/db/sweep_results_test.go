@@ -108,8 +108,14 @@ var unreachedPoints = map[string]struct {
 	why   string
 }{
 	"keeper.promote.awaiting-standby": {[]string{"postgresql"}, "a former primary needs a restart, so the promotion doesn't wait for it"},
+	"mariadb.replay.position-set":     {[]string{"mariadb"}, onlyAcceptLoss},
+	"mariadb.replay.started":          {[]string{"mariadb"}, onlyAcceptLoss},
+	"mariadb.replay.applied":          {[]string{"mariadb"}, onlyAcceptLoss},
+	"mariadb.replay.position-removed": {[]string{"mariadb"}, "it needs a file that a power cut has torn"},
 	"setup.restart.stopped":           {[]string{"mariadb", "mysql"}, "db init writes no option file for a server that a control program starts"},
 }
+
+const onlyAcceptLoss = "only db accept-loss promotes a standby that has restarted"
 
 var reachCall = regexp.MustCompile(`failpoint\.Reach\((.*)\)`)
 

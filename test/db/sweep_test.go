@@ -38,7 +38,7 @@ func TestSweep(t *testing.T) {
 	}
 	t.Setenv(failpoint.SocketVariable, private+"/"+pointSocket)
 	for _, kind := range eachKind {
-		o := scenario{o: options{third: true, moderate: true}}.with(kind).o
+		o := scenario{o: options{third: true, moderate: true, rebuilds: true}}.with(kind).o
 		t.Run(o.kind(), func(t *testing.T) {
 			skipUnlessChosen(t, o)
 			results := &sweepResults{kind: o.kind(), began: now()}

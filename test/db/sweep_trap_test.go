@@ -215,7 +215,7 @@ func (c *cluster) serverPID(node string) int {
 	pid, _ := strconv.Atoi(first)
 	works, err1 := os.Stat(fmt.Sprintf("/proc/%d/cwd", pid))
 	data, err2 := os.Stat(c.file(node, "data"))
-	if err1 != nil || err2 != nil || !os.SameFile(works, data) {
+	if err1 != nil || err2 != nil || !os.SameFile(works, data) || len(commandLine(pid)) == 0 {
 		return 0
 	}
 	return pid
