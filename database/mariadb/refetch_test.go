@@ -59,7 +59,7 @@ func (n *node) storeSource(primary *node) {
 
 func (n *node) lacksCommits() bool {
 	return slices.ContainsFunc(n.look().Problems, func(p database.Problem) bool {
-		return p.Code == problem.WritesLeftOut && p.Gap && p.Breaks && p.Verb == "rebuild"
+		return p.Code == problem.CommitsMissing && p.Gap && p.Breaks && p.Verb == "rebuild"
 	})
 }
 

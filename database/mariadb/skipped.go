@@ -58,7 +58,7 @@ func (pr *probe) skippedOwn(ctx context.Context, f facts) []database.Problem {
 		return nil
 	}
 	return []database.Problem{{
-		Code:   problem.WritesLeftOut,
+		Code:   problem.CommitsMissing,
 		Text:   "the replica lacks commits that it made as the primary and lost in a crash, up to GTID " + last,
 		Remedy: "rebuild this replica", Verb: "rebuild", Breaks: true, Gap: true,
 	}}

@@ -30,6 +30,7 @@ const (
 	Stranger           Code = "database-stranger"
 	WritesLeftOut      Code = "database-writes-left-out"
 	LogBypassed        Code = "database-log-bypassed"
+	CommitsMissing     Code = "database-commits-missing"
 	OnlyCopy           Code = "database-only-copy"
 	UnsafeSetting      Code = "database-unsafe-setting"
 )

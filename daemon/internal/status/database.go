@@ -191,7 +191,8 @@ func DatabaseWarnings(cl *snapshot.Cluster, g *snapshot.Group, r database.Report
 	if side.Lacks != "" {
 		out = append(out, c.Outdated(side))
 	}
-	if in.Data.Writer != self && side.Life != "" && !side.Trusted && in.Writes() && !side.OnlyCopy && side.BreaksCode != problem.LogBypassed {
+	explained := side.OnlyCopy || side.BreaksCode == problem.LogBypassed || side.BreaksCode == problem.CommitsMissing
+	if in.Data.Writer != self && side.Life != "" && !side.Trusted && in.Writes() && !explained {
 		out = append(out, c.NeedsCopy(self, proof.Untrusted(self)))
 	}
 	if in.Holder == cl.Boot && in.Writes() {
