@@ -82,7 +82,7 @@ func (in *installer) setup(ctx context.Context, server database.Server, p Plan) 
 	if err := setup.CanReceive(p, programs()); err != nil {
 		return nil, err
 	}
-	if err := in.host.FitsCopy(ctx); err != nil && p.Replaced {
+	if err := in.host.Rebuilder.FitsCopy(ctx); err != nil && p.Replaced {
 		return nil, err
 	}
 	account, err := in.accountSteps(ctx, c, p)
@@ -278,7 +278,7 @@ ExecStartPre=+/bin/sh -c 'mkdir -p %[2]s && { mv -f %[5]s %[1]s 2>/dev/null || e
 
 func (in *installer) cautions(ctx context.Context, p database.Plan) ([]database.Problem, error) {
 	tables, err := in.host.MemoryTables(ctx, p)
-	if unfit := in.host.FitsCopy(ctx); unfit != nil {
+	if unfit := in.host.Rebuilder.FitsCopy(ctx); unfit != nil {
 		tables = append(tables, database.Problem{Code: problem.CannotCopy, Text: "this server can't be rebuilt, which may be necessary after a crash: " + unfit.Error()})
 	}
 	return slices.Concat(setup.Missing(programs()), in.unitCautions(ctx), tables, in.host.AccountCautions(ctx, p)), err

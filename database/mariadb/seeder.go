@@ -123,9 +123,9 @@ func optionValue(text string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(text) + `"`
 }
 
-func (se *seeder) replace(ctx context.Context, server database.Server, from io.Reader, needless func(context.Context) bool) error {
+func (se *seeder) replace(ctx context.Context, server database.Server, from io.Reader) error {
 	swap := se.beginExchange(ctx)
-	return se.host.Replace(ctx, server, swap, needless, func() error {
+	return se.host.Rebuilder.Replace(ctx, server, swap, func() error {
 		h, err := receive(ctx, swap, from)
 		if err != nil {
 			return err
@@ -253,9 +253,9 @@ func tailBegins(errant database.Extra, fork string) (first position) {
 
 func (se *seeder) renew(ctx context.Context, server database.Server, from io.Reader, errant database.Extra, fork string) error {
 	for _, first := range tailBegins(errant, fork) {
-		se.host.KeepTail(ctx, "STOP SLAVE", func(t logfile.Transaction) bool { return gtidOf(t) == first })
+		se.host.Rebuilder.KeepTail(ctx, "STOP SLAVE", func(t logfile.Transaction) bool { return gtidOf(t) == first })
 	}
-	return se.replace(ctx, server, from, se.host.IsEmpty)
+	return se.replace(ctx, server, from)
 }
 
 func (se *seeder) describe(ctx context.Context) (any, error) {
@@ -272,7 +272,7 @@ func (se *seeder) describe(ctx context.Context) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return se.host.Describe(ctx, row["state"], oldest["at"])
+	return se.host.Rebuilder.Describe(ctx, row["state"], oldest["at"])
 }
 
 func (se *seeder) restore(ctx context.Context, server database.Server, b database.Backup) error {
@@ -288,7 +288,7 @@ func (se *seeder) restore(ctx context.Context, server database.Server, b databas
 	stop := func(ctx context.Context) error {
 		return se.db.withSession(ctx, func(c *session) error { return c.Do(ctx, "STOP SLAVE", flushEngine) })
 	}
-	return se.host.Restore(ctx, server, swap, b, mysqlbase.Restoring{Ready: ready, Compare: se.compareBackup, Stop: stop})
+	return se.host.Rebuilder.Restore(ctx, server, swap, b, mysqlbase.Restoring{Ready: ready, Compare: se.compareBackup, Stop: stop})
 }
 
 // compareBackup can't detect a transaction that the primary lacks while it has later ones of the

@@ -94,7 +94,7 @@ func TestCopy(t *testing.T) {
 	}
 	// Server.Replace first waits for a session, which would hide the missed look.
 	receive := func() error { return errors.New("it takes a copy") }
-	if err := a.host.Replace(a.ctx(), pausedServer{a.Server, a.hang()}, a.probe.data.exchange(), a.host.IsEmpty, receive); err == nil || !strings.Contains(err.Error(), "is writable") {
+	if err := a.host.Rebuilder.Replace(a.ctx(), pausedServer{a.Server, a.hang()}, a.probe.data.exchange(), receive); err == nil || !strings.Contains(err.Error(), "is writable") {
 		t.Errorf("the data of a writer that misses a look are replaced: %v", err)
 	}
 

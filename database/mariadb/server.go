@@ -182,7 +182,7 @@ func (s *Server) Upkeep(ctx context.Context, task dbstate.Task) error {
 
 // MarkGap implements [database.GapMarker].
 func (s *Server) MarkGap(ctx context.Context, name string) error {
-	return s.host.MarkGap(ctx, name)
+	return s.host.Rebuilder.MarkGap(ctx, name)
 }
 
 // Send implements [database.Server].
@@ -190,11 +190,13 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error { return s.seeder
 
 // Replace implements [database.Server].
 func (s *Server) Replace(ctx context.Context, from io.Reader) error {
-	return s.seeder.replace(ctx, s, from, s.host.IsEmpty)
+	return s.seeder.replace(ctx, s, from)
 }
 
 // CheckReplace implements [database.ReplaceChecker].
-func (s *Server) CheckReplace(ctx context.Context) (string, error) { return s.host.CheckReplace(ctx) }
+func (s *Server) CheckReplace(ctx context.Context) (string, error) {
+	return s.host.Rebuilder.CheckReplace(ctx)
+}
 
 // Received implements [database.Inspector].
 func (s *Server) Received() uint64 { return s.seeder.data.exchange().Received() }

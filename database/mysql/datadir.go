@@ -29,7 +29,7 @@ type dataDir struct {
 // exchange keeps the persisted settings, with server_id and super_read_only. It doesn't keep
 // auto.cnf: with a new UUID, the GTIDs of discarded transactions are never used again.
 func (d dataDir) exchange() local.Exchange {
-	return local.Exchange{Data: d.o.Data, Vital: "mysql.ibd", OnTrial: d.host.OnTrial(), Index: d.index(), Logs: []string{"*.err"}, Own: []string{persistedFile, indexNote, "*.pem", "*.crt", "*.key", "*.flag"}}
+	return local.Exchange{Data: d.o.Data, Vital: "mysql.ibd", OnTrial: d.host.Rebuilder.OnTrial(), Index: d.index(), Logs: []string{"*.err"}, Own: []string{persistedFile, indexNote, "*.pem", "*.crt", "*.key", "*.flag"}}
 }
 
 func (d dataDir) keptPath(name string) string { return local.KeptPath(d.o.Data, name) }
@@ -81,7 +81,7 @@ func (d dataDir) matchLogs() error {
 
 // removeOldData deletes the old data and their logs, once the server runs with a new copy.
 func (d dataDir) removeOldData() error {
-	if d.host.OnTrial() {
+	if d.host.Rebuilder.OnTrial() {
 		return nil
 	}
 	mark, aside := filepath.Join(d.o.Data, freshMark), d.index()+asideSuffix

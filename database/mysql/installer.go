@@ -46,7 +46,7 @@ func (i *installer) setup(ctx context.Context, server database.Server, p databas
 		if err != nil {
 			return err
 		}
-		if err := cmp.Or(in.usable(), c.CheckSource(ctx, p, f.replica, !f.on("read_only")), in.checkGTIDs(p), i.host.FitsCopy(ctx)); err != nil {
+		if err := cmp.Or(in.usable(), c.CheckSource(ctx, p, f.replica, !f.on("read_only")), in.checkGTIDs(p), i.host.Rebuilder.FitsCopy(ctx)); err != nil {
 			return err
 		}
 		account, err1 := i.accountSteps(ctx, c, p)

@@ -147,10 +147,10 @@ func (s *seeder) cloneTo(ctx context.Context, c session, dir string) error {
 	return c.Exec(ctx, "CLONE LOCAL DATA DIRECTORY = ?", dir)
 }
 
-func (s *seeder) replace(ctx context.Context, server database.Server, from io.Reader, needless func(context.Context) bool) error {
+func (s *seeder) replace(ctx context.Context, server database.Server, from io.Reader) error {
 	swap := s.beginExchange(ctx)
 	defer s.probe.tables.Expire()
-	return s.host.Replace(ctx, server, swap, needless, func() error {
+	return s.host.Rebuilder.Replace(ctx, server, swap, func() error {
 		var h header
 		if err := local.ReadHeader(from, &h); err != nil {
 			return err
@@ -182,7 +182,7 @@ func (s *seeder) beginExchange(ctx context.Context) local.Exchange {
 // checkReplace also estimates the room for an automatic rebuild. The exact size is only known when
 // the primary has made its clone, which it shouldn't do again and again in vain.
 func (s *seeder) checkReplace(ctx context.Context) (string, error) {
-	dir, err := s.host.CheckReplace(ctx)
+	dir, err := s.host.Rebuilder.CheckReplace(ctx)
 	if err == nil && runner.AutomaticToken(ctx) != "" {
 		err = mysqlbase.Room(dir, mysqlbase.SizeOf(dir))
 	}
@@ -203,11 +203,11 @@ func (s *seeder) renew(ctx context.Context, server database.Server, from io.Read
 	former, _, _ := strings.Cut(errant.Positions, ":")
 	first, uuid := lastOf(fork, former)+1, strings.ReplaceAll(former, "-", "")
 	if s.isTail(errant, fork) {
-		s.host.KeepTail(ctx, "STOP REPLICA", func(t logfile.Transaction) bool {
+		s.host.Rebuilder.KeepTail(ctx, "STOP REPLICA", func(t logfile.Transaction) bool {
 			return t.Number == first && hex.EncodeToString(t.UUID[:]) == uuid
 		})
 	}
-	return s.replace(ctx, server, from, s.host.IsEmpty)
+	return s.replace(ctx, server, from)
 }
 
 // header comes before the copy, which is a tar archive.
@@ -269,7 +269,7 @@ func (s *seeder) describe(ctx context.Context) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.host.Describe(ctx, "", row["purged"]) // follow finds errant transactions
+	return s.host.Rebuilder.Describe(ctx, "", row["purged"]) // follow finds errant transactions
 }
 
 func (s *seeder) restore(ctx context.Context, server database.Server, b database.Backup) error {
@@ -294,7 +294,7 @@ func (s *seeder) restore(ctx context.Context, server database.Server, b database
 		_, err := mysqlbase.Once(ctx, s.host.Session, "STOP REPLICA")
 		return err
 	}
-	return s.host.Restore(ctx, server, swap, b, mysqlbase.Restoring{Ready: ready, Compare: compare, Stop: stop})
+	return s.host.Rebuilder.Restore(ctx, server, swap, b, mysqlbase.Restoring{Ready: ready, Compare: compare, Stop: stop})
 }
 
 func (c session) compareBackup(ctx context.Context, holds, purged string) error {

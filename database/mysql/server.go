@@ -173,7 +173,7 @@ func (s *Server) Upkeep(ctx context.Context, task dbstate.Task) error {
 
 // MarkGap implements [database.GapMarker].
 func (s *Server) MarkGap(ctx context.Context, name string) error {
-	return s.host.MarkGap(ctx, name)
+	return s.host.Rebuilder.MarkGap(ctx, name)
 }
 
 // Send implements [database.Server].
@@ -181,7 +181,7 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error { return s.seeder
 
 // Replace implements [database.Server].
 func (s *Server) Replace(ctx context.Context, from io.Reader) error {
-	return s.seeder.replace(ctx, s, from, s.host.IsEmpty)
+	return s.seeder.replace(ctx, s, from)
 }
 
 // CheckReplace implements [database.ReplaceChecker].

@@ -8,7 +8,6 @@ import (
 	"context"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/solevip/solevip/database/account"
@@ -59,6 +58,8 @@ type Kind struct {
 // Host is the process of a server on this machine, and the connections to it.
 type Host struct {
 	roster
+	Rebuilder *Rebuilder
+
 	kind    Kind
 	o       *Options
 	kept    *kept
@@ -70,8 +71,6 @@ type Host struct {
 	tables  runner.Cache[tableCount]
 	login   loginCheck
 
-	onTrial   atomic.Bool // see [local.Exchange.OnTrial]
-	unmarked  atomic.Bool // a gap is not recorded yet
 	accounts  *account.Store
 	accepting sync.Mutex // one change of the accounts at a time
 
@@ -97,6 +96,7 @@ func New(kind Kind, o *Options) (*Host, error) {
 	}
 	h := &Host{kind: kind, o: o, accounts: account.Open(o.Account, o.Data), own: map[string]local.Process{}}
 	h.kept, h.lanes, h.remotes.parked = newKept(h.logIn, h.exited), newLanes(), map[string]*link{}
+	h.Rebuilder = &Rebuilder{host: h}
 	return h, nil
 }
 

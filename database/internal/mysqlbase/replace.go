@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/solevip/solevip/database"
@@ -20,24 +21,32 @@ import (
 	"github.com/solevip/solevip/internal/db/locate"
 )
 
+// Rebuilder replaces a server's data with a copy or a backup. On the primary it keeps and describes
+// what a backup must match.
+type Rebuilder struct {
+	host     *Host
+	onTrial  atomic.Bool // see [local.Exchange.OnTrial]
+	unmarked atomic.Bool // a gap is not recorded yet
+}
+
 // Replace does the work of [database.Server.Replace]. Receive prepares and fills the folder for the new
-// data. The old data are kept, unless needless then reports that they have no commit which would be lost.
-func (h *Host) Replace(ctx context.Context, server database.Server, swap local.Exchange, needless func(context.Context) bool, receive func() error) error {
-	return h.replace(ctx, server, swap, needless, receive, nil)
+// data. The old data are kept, unless they have no database of users.
+func (rb *Rebuilder) Replace(ctx context.Context, server database.Server, swap local.Exchange, receive func() error) error {
+	return rb.replace(ctx, server, swap, receive, nil)
 }
 
 // replace has the new data on trial if there is one. It takes the place of the start.
-func (h *Host) replace(ctx context.Context, server database.Server, swap local.Exchange, needless func(context.Context) bool, receive, trial func() error) error {
-	if h.Find() != (local.Process{}) && database.AwaitAnswer(ctx, server).Writable {
+func (rb *Rebuilder) replace(ctx context.Context, server database.Server, swap local.Exchange, receive, trial func() error) error {
+	if rb.host.Find() != (local.Process{}) && database.AwaitAnswer(ctx, server).Writable {
 		return errors.New("the database server is writable; refusing to replace its data")
 	}
-	if err := h.FitsCopy(ctx); err != nil {
+	if err := rb.FitsCopy(ctx); err != nil {
 		return err
 	}
 	if err := swap.Begin(); err != nil {
 		return err
 	}
-	if set, _ := h.places(ctx); set["log_error"] != "" {
+	if set, _ := rb.places(ctx); set["log_error"] != "" {
 		swap.Logs = append(swap.Logs, swap.Relative(set["log_error"]))
 	}
 	if err := receive(); err != nil {
@@ -51,17 +60,17 @@ func (h *Host) replace(ctx context.Context, server database.Server, swap local.E
 	ctx, finished := local.Finishing(ctx)
 	defer finished()
 	gauge.Wait(ctx, "stopping the server and replacing its data directory")
-	keep := !needless(ctx)
-	if h.Find() != (local.Process{}) {
+	keep := !rb.isEmpty(ctx)
+	if rb.host.Find() != (local.Process{}) {
 		if err := runner.AnnounceStop(ctx); err != nil {
 			return errors.Join(err, swap.Discard())
 		}
-		if err := h.Stop(ctx); err != nil {
+		if err := rb.host.Stop(ctx); err != nil {
 			return errors.Join(err, swap.Discard())
 		}
 	}
 	failpoint.Reach("mysqlbase.rebuild.stopped")
-	if err := h.Unit().ForgetStop(); err != nil { // the order for a copy starts a stopped server
+	if err := rb.host.Unit().ForgetStop(); err != nil { // the order for a copy starts a stopped server
 		return errors.Join(err, swap.Discard())
 	}
 	var logs keptLogs
@@ -77,15 +86,15 @@ func (h *Host) replace(ctx context.Context, server database.Server, swap local.E
 	}
 	failpoint.Reach("mysqlbase.rebuild.exchanged")
 	gauge.Work(ctx, "starting the server from the base backup")
-	defer gauge.Watch(ctx, func() uint64 { return gauge.DiskWork(h.Find().ID) })()
+	defer gauge.Watch(ctx, func() uint64 { return gauge.DiskWork(rb.host.Find().ID) })()
 	if trial == nil {
 		if err := server.Start(ctx, database.Replica); err != nil {
-			return errors.Join(fmt.Errorf("the server failed to start from the base backup, so its old data were restored: %w", err), h.takeBack(ctx, server, swap, logs))
+			return errors.Join(fmt.Errorf("the server failed to start from the base backup, so its old data were restored: %w", err), rb.takeBack(ctx, server, swap, logs))
 		}
 		return nil
 	}
 	if err := trial(); err != nil {
-		return errors.Join(err, h.takeBack(ctx, server, swap, logs))
+		return errors.Join(err, rb.takeBack(ctx, server, swap, logs))
 	}
 	if !keep {
 		return swap.KeepNothing(logs.folder)
@@ -95,17 +104,17 @@ func (h *Host) replace(ctx context.Context, server database.Server, swap local.E
 
 // takeBack brings the old data back, also when the time is up. The keeper waits for a start that
 // takes longer.
-func (h *Host) takeBack(ctx context.Context, server database.Server, swap local.Exchange, logs keptLogs) error {
+func (rb *Rebuilder) takeBack(ctx context.Context, server database.Server, swap local.Exchange, logs keptLogs) error {
 	gauge.Wait(ctx, "restoring the old data directory")
 	within := func(step func(context.Context) error) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 		defer cancel()
 		return step(ctx)
 	}
-	if h.o.Control == "" { // systemd would start a killed server again, with half of each data
-		_ = within(h.Stop)
+	if rb.host.o.Control == "" { // systemd would start a killed server again, with half of each data
+		_ = within(rb.host.Stop)
 	}
-	if err := within(h.Kill); err != nil {
+	if err := within(rb.host.Kill); err != nil {
 		return err
 	}
 	if err := swap.Undo(); err != nil {
@@ -137,29 +146,27 @@ func (l keptLogs) restore(swap local.Exchange) error {
 	return swap.RestoreLogs(l.folder, l.paths, others)
 }
 
-// IsEmpty reports whether the server says that it has no database of users. Positions would prove
+// isEmpty reports whether the server says that it has no database of users. Positions would prove
 // less: no position shows a write that bypassed the binary log.
-func (h *Host) IsEmpty(ctx context.Context) bool {
+func (rb *Rebuilder) isEmpty(ctx context.Context) bool {
 	ctx, cancel := Soon(ctx, 10*time.Second)
 	defer cancel()
-	contents, err := h.Contents(ctx)
+	contents, err := rb.host.Contents(ctx)
 	return err == nil && len(contents) == 0
 }
 
-// KeepTail stops replication with a statement, and saves the binary log from one transaction on. It
-// reports whether the disk has all of that.
-func (h *Host) KeepTail(ctx context.Context, stop string, isFirst func(logfile.Transaction) bool) bool {
-	err := h.keepTail(ctx, stop, isFirst)
-	if err != nil {
-		h.o.Log.Warn("could not save the unacknowledged transactions; keeping the whole old data directory instead", "err", err)
+// KeepTail stops replication with a statement, and saves the binary log from one transaction on. That
+// is only a convenience, because the old data are kept as well.
+func (rb *Rebuilder) KeepTail(ctx context.Context, stop string, isFirst func(logfile.Transaction) bool) {
+	if err := rb.keepTail(ctx, stop, isFirst); err != nil {
+		rb.host.o.Log.Warn("could not save the unacknowledged transactions separately; the old data have them", "err", err)
 	}
-	return err == nil
 }
 
-func (h *Host) keepTail(ctx context.Context, stop string, isFirst func(logfile.Transaction) bool) error {
+func (rb *Rebuilder) keepTail(ctx context.Context, stop string, isFirst func(logfile.Transaction) bool) error {
 	ctx, cancel := Soon(ctx, time.Minute)
 	defer cancel()
-	c, err := h.Session(ctx)
+	c, err := rb.host.Session(ctx)
 	if err != nil {
 		return err
 	}
@@ -168,11 +175,11 @@ func (h *Host) keepTail(ctx context.Context, stop string, isFirst func(logfile.T
 	if err := cmp.Or(err, c.Exec(ctx, stop)); err != nil {
 		return err
 	}
-	paths, err := logfile.Index(row["path"], h.o.Data)
+	paths, err := logfile.Index(row["path"], rb.host.o.Data)
 	if err != nil {
 		return err
 	}
-	return logfile.KeepFrom(h.o.Data, paths, isFirst)
+	return logfile.KeepFrom(rb.host.o.Data, paths, isFirst)
 }
 
 // Room fails unless the disk of a directory has room for a copy of so many bytes.
@@ -211,25 +218,25 @@ var enginePlaces = strings.Fields("innodb_data_home_dir innodb_log_group_home_di
 
 // FitsCopy refuses a server that would start with a copy's tables and its own old logs or system
 // tablespace. A server that doesn't answer is judged by its files.
-func (h *Host) FitsCopy(ctx context.Context) error {
-	set, err := h.places(ctx)
-	if err != nil && h.o.Control == "" {
-		if as, err := confine.To(h.o.Data).Runner(); err == nil {
-			set, _ = locate.Options(as, h.kind.Sections, nil)
+func (rb *Rebuilder) FitsCopy(ctx context.Context) error {
+	set, err := rb.places(ctx)
+	if err != nil && rb.host.o.Control == "" {
+		if as, err := confine.To(rb.host.o.Data).Runner(); err == nil {
+			set, _ = locate.Options(as, rb.host.kind.Sections, nil)
 		}
 	}
 	for _, name := range enginePlaces {
-		if dir := set[name]; !h.isData(dir) {
+		if dir := set[name]; !rb.isData(dir) {
 			return fmt.Errorf("%s is %s, but a rebuild only replaces the data directory; move those files into the data directory", name, dir)
 		}
 	}
 	return nil
 }
 
-func (h *Host) places(ctx context.Context) (map[string]string, error) {
+func (rb *Rebuilder) places(ctx context.Context) (map[string]string, error) {
 	ctx, cancel := Soon(ctx, 10*time.Second)
 	defer cancel()
-	rows, err := h.rows(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('log_error', '"+strings.Join(enginePlaces, "', '")+"')")
+	rows, err := rb.host.rows(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('log_error', '"+strings.Join(enginePlaces, "', '")+"')")
 	set := map[string]string{}
 	for _, r := range rows {
 		set[r["variable_name"]] = r["value"]
@@ -238,16 +245,16 @@ func (h *Host) places(ctx context.Context) (map[string]string, error) {
 }
 
 // isData reports whether a path is the data directory. A relative one begins there.
-func (h *Host) isData(dir string) bool {
+func (rb *Rebuilder) isData(dir string) bool {
 	if !filepath.IsAbs(dir) {
 		return filepath.Clean(dir) == "."
 	}
 	place, err1 := filepath.EvalSymlinks(dir)
-	data, err2 := filepath.EvalSymlinks(h.o.Data)
+	data, err2 := filepath.EvalSymlinks(rb.host.o.Data)
 	return err1 == nil && err2 == nil && place == data
 }
 
 // CheckReplace does the work of [database.ReplaceChecker].
-func (h *Host) CheckReplace(ctx context.Context) (string, error) {
-	return h.o.Data, cmp.Or(confine.To(h.o.Data).Check(), h.FitsCopy(ctx))
+func (rb *Rebuilder) CheckReplace(ctx context.Context) (string, error) {
+	return rb.host.o.Data, cmp.Or(confine.To(rb.host.o.Data).Check(), rb.FitsCopy(ctx))
 }

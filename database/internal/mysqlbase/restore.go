@@ -36,13 +36,13 @@ type Gap struct {
 const gapTable = "solevip.gap"
 
 // MarkGap does the work of [database.GapMarker.MarkGap].
-func (h *Host) MarkGap(ctx context.Context, name string) error {
-	h.unmarked.Store(true)
-	beat, err := h.LastHeartbeat(ctx)
+func (rb *Rebuilder) MarkGap(ctx context.Context, name string) error {
+	rb.unmarked.Store(true)
+	beat, err := rb.host.LastHeartbeat(ctx)
 	if err != nil {
 		return err
 	}
-	c, err := h.Session(ctx)
+	c, err := rb.host.Session(ctx)
 	if err != nil {
 		return err
 	}
@@ -55,12 +55,12 @@ func (h *Host) MarkGap(ctx context.Context, name string) error {
 		err = cmp.Or(c.Do(ctx, createSchema, "CREATE TABLE IF NOT EXISTS "+gapTable+` (id TINYINT UNSIGNED PRIMARY KEY,
 			name VARCHAR(32) CHARACTER SET ascii NOT NULL, number BIGINT UNSIGNED NOT NULL) ENGINE = InnoDB`), write())
 	}
-	h.unmarked.Store(err != nil)
+	rb.unmarked.Store(err != nil)
 	return err
 }
 
-func (h *Host) lastGap(ctx context.Context) (g Gap, err error) {
-	rows, err := h.rows(ctx, "SELECT name, number FROM "+gapTable)
+func (rb *Rebuilder) lastGap(ctx context.Context) (g Gap, err error) {
+	rows, err := rb.host.rows(ctx, "SELECT name, number FROM "+gapTable)
 	if len(rows) == 0 {
 		if Missing(err) {
 			err = nil
@@ -73,17 +73,17 @@ func (h *Host) lastGap(ctx context.Context) (g Gap, err error) {
 }
 
 // Describe does the work of [database.Restorer.Describe].
-func (h *Host) Describe(ctx context.Context, has, purged string) (o Origin, err error) {
-	if h.unmarked.Load() {
+func (rb *Rebuilder) Describe(ctx context.Context, has, purged string) (o Origin, err error) {
+	if rb.unmarked.Load() {
 		return o, errors.New("the primary's binary log is missing writes, and solevip has not recorded that gap yet")
 	}
-	o.Gap, err = h.lastGap(ctx)
-	o.Bytes, o.Has, o.Purged = SizeOf(h.o.Data), has, purged
+	o.Gap, err = rb.lastGap(ctx)
+	o.Bytes, o.Has, o.Purged = SizeOf(rb.host.o.Data), has, purged
 	return o, err
 }
 
 // OnTrial reports whether the server runs with a backup that isn't proved yet.
-func (h *Host) OnTrial() bool { return h.onTrial.Load() }
+func (rb *Rebuilder) OnTrial() bool { return rb.onTrial.Load() }
 
 // Restoring is what differs between the two servers in a restore.
 type Restoring struct {
@@ -96,7 +96,7 @@ type Restoring struct {
 }
 
 // Restore does the work of [database.Restorer.Restore].
-func (h *Host) Restore(ctx context.Context, server database.Server, swap local.Exchange, b database.Backup, r Restoring) error {
+func (rb *Rebuilder) Restore(ctx context.Context, server database.Server, swap local.Exchange, b database.Backup, r Restoring) error {
 	receive := func() error {
 		var o Origin
 		if err := b.Describe(ctx, &o); err != nil {
@@ -109,22 +109,22 @@ func (h *Host) Restore(ctx context.Context, server database.Server, swap local.E
 			return err
 		}
 		return swap.InFresh(func(dir *os.Root) error {
-			if err := cmp.Or(backup.Need(dir, swap.Vital, h.kind.Name), NeedWhole(dir)); err != nil {
+			if err := cmp.Or(backup.Need(dir, swap.Vital, rb.host.kind.Name), NeedWhole(dir)); err != nil {
 				return err
 			}
 			return r.Ready(dir, o)
 		})
 	}
-	err := h.replace(ctx, server, swap, h.IsEmpty, receive, func() error {
-		h.onTrial.Store(true)
-		defer h.onTrial.Store(false)
-		if err := h.startBackup(ctx, server); err != nil {
+	err := rb.replace(ctx, server, swap, receive, func() error {
+		rb.onTrial.Store(true)
+		defer rb.onTrial.Store(false)
+		if err := rb.startBackup(ctx, server); err != nil {
 			return err
 		}
-		if err := h.prove(ctx, b, r); err != nil {
+		if err := rb.prove(ctx, b, r); err != nil {
 			return err
 		}
-		if err := h.catchUp(ctx, b, r); err != nil {
+		if err := rb.catchUp(ctx, b, r); err != nil {
 			var o Origin
 			if b.Describe(ctx, &o) == nil { // the writer may have purged logs meanwhile
 				return cmp.Or(r.Compare(ctx, o), err)
@@ -144,8 +144,8 @@ func (h *Host) Restore(ctx context.Context, server database.Server, swap local.E
 // catchUp gives the server another server_id meanwhile. A replica drops each transaction that has
 // its own, and this node may have been the writer since the backup. A restart brings the id back
 // too early, so the backup is then refused.
-func (h *Host) catchUp(ctx context.Context, b database.Backup, r Restoring) error {
-	own, err := Once(ctx, h.Session, "SELECT @@global.server_id AS id")
+func (rb *Rebuilder) catchUp(ctx context.Context, b database.Backup, r Restoring) error {
+	own, err := Once(ctx, rb.host.Session, "SELECT @@global.server_id AS id")
 	if err != nil {
 		return err
 	}
@@ -153,13 +153,13 @@ func (h *Host) catchUp(ctx context.Context, b database.Backup, r Restoring) erro
 		if err := r.Stop(ctx); err != nil {
 			return err
 		}
-		if _, err := Once(ctx, h.Session, "SET GLOBAL server_id = "+id); err != nil {
+		if _, err := Once(ctx, rb.host.Session, "SET GLOBAL server_id = "+id); err != nil {
 			return err
 		}
 		if err := b.CatchUp(ctx); err != nil {
 			return err
 		}
-		if now, err := Once(ctx, h.Session, "SELECT @@global.server_id AS id"); err != nil || now["id"] != id {
+		if now, err := Once(ctx, rb.host.Session, "SELECT @@global.server_id AS id"); err != nil || now["id"] != id {
 			return cmp.Or(err, errors.New("the server restarted while the backup was catching up, and may have skipped transactions"))
 		}
 	}
@@ -167,10 +167,10 @@ func (h *Host) catchUp(ctx context.Context, b database.Backup, r Restoring) erro
 }
 
 // startBackup starts the server with the restored data, and explains a failure.
-func (h *Host) startBackup(ctx context.Context, server database.Server) error {
+func (rb *Rebuilder) startBackup(ctx context.Context, server database.Server) error {
 	switch err := server.Start(ctx, database.Replica); {
 	case Rejected(err):
-		return fmt.Errorf("%w, or has an earlier password: the restored server refuses the account %s", database.ErrOtherDatabase, h.o.User)
+		return fmt.Errorf("%w, or has an earlier password: the restored server refuses the account %s", database.ErrOtherDatabase, rb.host.o.User)
 	case err != nil:
 		return cmp.Or(context.Cause(ctx), fmt.Errorf("the server doesn't start with the backup: %w", err))
 	}
@@ -179,13 +179,13 @@ func (h *Host) startBackup(ctx context.Context, server database.Server) error {
 
 // prove fails unless the running server has an earlier state of the writer's data, from which the
 // writer's log leads to the present. The server doesn't follow yet.
-func (h *Host) prove(ctx context.Context, b database.Backup, r Restoring) error {
+func (rb *Rebuilder) prove(ctx context.Context, b database.Backup, r Restoring) error {
 	if err := b.Identify(ctx); err != nil {
 		return err
 	}
 	var o Origin
-	beat, err1 := h.LastHeartbeat(ctx)
-	gap, err2 := h.lastGap(ctx)
+	beat, err1 := rb.host.LastHeartbeat(ctx)
+	gap, err2 := rb.lastGap(ctx)
 	if err := cmp.Or(err1, err2, b.Describe(ctx, &o)); err != nil {
 		return err
 	}
