@@ -25,6 +25,7 @@ type logs struct {
 	here, there *session
 	own         localwal.Log
 	theirs      wal.History
+	promotions  []string // see [database.Expected]
 }
 
 // sample is how much is compared, in bytes.
@@ -50,7 +51,7 @@ func (rw *rewinder) findLogs(ctx context.Context, here, there *session, f replst
 	if l, err = rw.archive.ownWAL(ctx, here, f); err != nil {
 		return l, err
 	}
-	l.there = there
+	l.there, l.promotions = there, rw.replicas.expected().Promotions
 	r, err := there.Row(ctx, `SELECT id, convert_from(pg_read_binary_file('pg_wal/' || id || '.history', 0, 1 << 24, true), 'UTF8') AS text
 		FROM left(pg_walfile_name(pg_current_wal_lsn()), 8) AS id`)
 	if err != nil {

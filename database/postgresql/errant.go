@@ -205,8 +205,8 @@ func (l logs) describeErrant(ctx context.Context, t *waldump.Tail, why error) er
 	}
 }
 
-// forksFile lists the positions at which a synchronous standby was promoted, newest last. The
-// ledger forgets a position when the old primary is back, and a third member may return after that.
+// forksFile lists the positions at which a synchronous standby was promoted, newest last. A ledger
+// before version 6 forgets a position when the old primary is back, and a third member may return after that.
 const (
 	forksFile = "solevip.forks"
 	mostForks = 32
@@ -243,7 +243,7 @@ func (r *replication) recordPassedFork(ctx context.Context, c *session) {
 // tookOverAt reports whether the primary's WAL forked at a position because the synchronous standby
 // took over. That standby acknowledged no commit after the position.
 func (l logs) tookOverAt(ctx context.Context, at wal.LSN, ledgerFork string) bool {
-	if ledgerFork == at.String() {
+	if ledgerFork == at.String() || slices.Contains(l.promotions, at.String()) {
 		return true
 	}
 	r, _ := l.there.Row(ctx, "SELECT convert_from(pg_read_binary_file('"+forksFile+"', 0, 4096, true), 'UTF8') AS text")

@@ -14,9 +14,13 @@ import (
 	"github.com/solevip/solevip/test/tier"
 )
 
-// noteRebuilds is a receiver that appends the outcome of each event "rebuild" to a file of its node.
-const noteRebuilds = `  - script: {path: /bin/sh, args: [-c, 'echo $SOLEVIP_OUTCOME >>` + private + `/rebuilds']}
-    events: [rebuild]`
+// noteRebuilds returns a receiver that appends the outcome of each event "rebuild" to a file of its node.
+func noteRebuilds() string {
+	script := filepath.Join(workshop, "note-rebuild"+unique())
+	// A script that is missing fails the daemon's check of its configuration.
+	_ = os.WriteFile(script, []byte("#!/bin/sh\necho $SOLEVIP_OUTCOME >>"+private+"/rebuilds\n"), 0o755)
+	return "  - {script: {path: " + script + "}, events: [rebuild]}"
+}
 
 // TestAutomaticRebuilds has replicas that can't continue come back without an operator.
 func TestAutomaticRebuilds(t *testing.T) {
