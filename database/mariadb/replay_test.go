@@ -18,7 +18,9 @@ import (
 )
 
 // createCounter makes a table whose value shows a transaction that was applied twice, or not at all.
-var createCounter = []string{"CREATE TABLE shop.counter (id INT PRIMARY KEY, n INT)", "INSERT INTO shop.counter VALUES (1, 0)"}
+var createCounter = []string{
+	"CREATE TABLE shop.counter (id INT PRIMARY KEY, n INT)", "INSERT INTO shop.counter VALUES (1, 0)",
+}
 
 // count commits so many transactions that each add 1.
 func (n *node) count(times int) {
@@ -139,8 +141,8 @@ func TestInterruptedReplayAppliesEachCommitOnce(t *testing.T) {
 	b.crashAndStart(database.Replica)
 	for i := range 3 { // a prepared transaction blocks the applier, and has no session to end
 		holder := b.client("root")
-		for _, statement := range []string{"SET sql_log_bin = 0", "XA START '#'", "INSERT INTO shop.orders VALUES (#, 'b')",
-			"XA END '#'", "XA PREPARE '#'"} {
+		for _, statement := range []string{"SET sql_log_bin = 0", "XA START '#'",
+			"INSERT INTO shop.orders VALUES (#, 'b')", "XA END '#'", "XA PREPARE '#'"} {
 			_, err := holder.Exec(strings.ReplaceAll(statement, "#", fmt.Sprint(i)))
 			must(t, err)
 		}
@@ -154,7 +156,9 @@ func TestInterruptedReplayAppliesEachCommitOnce(t *testing.T) {
 		ctx, cancel := context.WithCancel(b.ctx())
 		done := make(chan error, 1)
 		go func() { _, err := b.Complete(ctx); done <- err }()
-		b.await("the applier is blocked", func() bool { return b.get("SELECT n FROM shop.counter") == fmt.Sprint(5*i+5) })
+		b.await("the applier is blocked", func() bool {
+			return b.get("SELECT n FROM shop.counter") == fmt.Sprint(5*i+5)
+		})
 		interrupt(cancel)
 		if <-done == nil {
 			t.Fatal("the interrupted replay succeeds")
@@ -176,7 +180,8 @@ func TestReplayAfterPowerCut(t *testing.T) {
 		return []byte(strings.Replace(string(whole), "bin.0", "bin.9", 1))
 	}}
 	for file, fates := range map[string][]unsynced.Fate{
-		relayLogs: unsynced.Fates, positionFile: append([]unsynced.Fate{stale}, unsynced.Fates...), sourceFile: unsynced.Fates,
+		relayLogs: unsynced.Fates, sourceFile: unsynced.Fates,
+		positionFile: append([]unsynced.Fate{stale}, unsynced.Fates...),
 	} {
 		for _, fate := range fates {
 			t.Run(file+" "+fate.Name, func(t *testing.T) {
@@ -189,7 +194,9 @@ func TestReplayAfterPowerCut(t *testing.T) {
 				must(t, b.Start(b.ctx(), database.Replica))
 				least, most := "20", "20"
 				if file == relayLogs {
-					left := map[string][2]string{"its end is missing": {"19", "19"}, "its end is zeros": {"13", "15"}, "it is empty": {"10", "10"}}
+					left := map[string][2]string{
+						"its end is missing": {"19", "19"}, "its end is zeros": {"13", "15"}, "it is empty": {"10", "10"},
+					}
 					least, most = left[fate.Name][0], left[fate.Name][1]
 				}
 				if n := b.promoteAndCount(); len(n) != 2 || n < least || n > most {

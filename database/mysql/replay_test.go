@@ -5,6 +5,7 @@ package mysql
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -53,6 +54,32 @@ func TestReceivedCommitsSurviveRestarts(t *testing.T) {
 			b.has("1,2,3")
 		})
 	}
+}
+
+// A prepared transaction blocks the applier at the second order, and has no session to end.
+func TestInterruptedReplayAppliesEachCommitOnce(t *testing.T) {
+	tier.Long(t)
+	a, b, _ := newPair(t, "")
+	receiveOnly(a, b)
+	must(t, errors.Join(a.Kill(a.ctx), b.Kill(b.ctx)))
+	b.start()
+	unlogged := func(statements ...string) {
+		b.do(slices.Concat([]string{"SET GLOBAL super_read_only = OFF", "SET sql_log_bin = 0"}, statements,
+			[]string{"SET sql_log_bin = 1", "SET GLOBAL super_read_only = ON"})...)
+	}
+	unlogged("XA START 'x'", "INSERT INTO shop.orders (id) VALUES (2)", "XA END 'x'", "XA PREPARE 'x'")
+	done := make(chan error, 1)
+	go func() { _, err := b.Complete(b.ctx); done <- err }()
+	b.await("the first order is applied", func() bool { return b.orders() == "1" })
+	if must(t, b.Kill(b.ctx)); <-done == nil {
+		t.Fatal("the interrupted replay succeeds")
+	}
+	b.start()
+	if b.get("SELECT COUNT(*) FROM information_schema.innodb_trx WHERE trx_rows_modified > 0") != "0" {
+		unlogged("XA ROLLBACK 'x'")
+	}
+	b.takeOver()
+	b.has("1,2,3")
 }
 
 func TestTornRelayLogCostsOnlyItsEnd(t *testing.T) {

@@ -15,13 +15,13 @@ func TestAcceptLossIsNamedLastAndOnlyWithoutAnotherCopy(t *testing.T) {
 		change func(*api.Group)
 		named  bool
 	}{
-		"the only complete copy can't start": {func(*api.Group) {}, true},
-		"its machine is gone":                {func(g *api.Group) { g.Database.NoWrites = gone }, true},
-		"the verdict names it":               {func(g *api.Group) { g.Database.NoWrites, g.Verdict.Cause = gone, gone }, true},
-		"it is only restarting":              {func(g *api.Group) { g.Verdict.Passing = true }, false},
-		"the standby is complete":            {func(g *api.Group) { g.Database.Nodes[1].Complete = true }, false},
-		"an operator stopped it":             {func(g *api.Group) { g.Database.Nodes[0].State = api.DatabaseStopped }, false},
-		"the server runs":                    {func(g *api.Group) { g.Database.Nodes[0].State = api.DatabaseReadOnly }, false},
+		"it can't start":       {func(*api.Group) {}, true},
+		"its machine is gone":  {func(g *api.Group) { g.Database.NoWrites = gone }, true},
+		"the verdict names it": {func(g *api.Group) { g.Database.NoWrites, g.Verdict.Cause = gone, gone }, true},
+		"it only restarts":     {func(g *api.Group) { g.Verdict.Passing = true }, false},
+		"a complete standby":   {func(g *api.Group) { g.Database.Nodes[1].Complete = true }, false},
+		"it was stopped":       {func(g *api.Group) { g.Database.Nodes[0].State = api.DatabaseStopped }, false},
+		"the server runs":      {func(g *api.Group) { g.Database.Nodes[0].State = api.DatabaseReadOnly }, false},
 	} {
 		s := cluster()
 		judge(&s, 0, api.StateDown, promoteFails("a", "db1", "the server exited"))

@@ -43,6 +43,7 @@ func Complete(s api.Status) []api.Problem {
 	slices.SortStableFunc(all, func(a, b api.Problem) int { return cmp.Compare(causes.severity(a), causes.severity(b)) })
 	for _, g := range s.Groups { // after all advice that loses nothing
 		if p := lastResort(g, all); !p.IsZero() {
+			p.What = problem.DatabaseSubject(g.Name) + ": " + p.What
 			all = append(all, p)
 		}
 	}

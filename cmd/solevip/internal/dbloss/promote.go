@@ -147,7 +147,7 @@ func (p *Promotion) estimateLoss(c Cluster) {
 		p.Since = "unknown: the relay log was discarded"
 	case c.restarted(p.Primary) && c.defect(p.Primary) == "":
 		p.Loss = "any writes that the relay log of " + p.Primary + " has lost; it was the synchronous standby"
-		p.Since = "unknown: the relay log survives a restart of the server, but a crash of the machine may cut off its end"
+		p.Since = "unknown: a restart of the server keeps the relay log, but a machine's crash may cut off its end"
 	case has == 0 || newest == 0:
 		p.Since = fmt.Sprintf("unknown: %s can't be compared with the last report from %s", p.Primary, p.Previous)
 	case has >= newest:
