@@ -180,8 +180,14 @@ func (c *cluster) startUnmanaged(node string) error {
 		start = append(start, "-c", "cluster_name="+node) // with any option, it isn't made a standby
 	}
 	return c.awaited("the server of "+node+" starts", func() bool {
-		_, err := c.RunOn(c.t.Context(), node, start...)
-		time.Sleep(time.Second) // it exits if anything of the killed server is left
-		return err == nil && c.serverPID(node) != 0
+		if _, err := c.do(node, "SELECT 1"); err == nil {
+			return true
+		}
+		// It exits if anything of the killed server is left, and writes its pid file late.
+		if all, _ := filepath.Glob("/proc/[0-9]*"); !slices.ContainsFunc(all, func(process string) bool { return c.worksInData(node, process) }) {
+			_, _ = c.RunOn(c.t.Context(), node, start...) // a failure shows as a server that doesn't answer
+		}
+		time.Sleep(time.Second)
+		return false
 	})
 }

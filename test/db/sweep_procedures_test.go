@@ -49,20 +49,27 @@ func (c *cluster) crashPrimary() { c.must(c.killProcess(c.serverPID(c.state.prim
 
 func (c *cluster) failOver() { c.crashPrimary() }
 
-// rejoin holds the former primary back until the third member is the standby. MariaDB must then fetch
-// the commits that its crash recovery has truncated as an asynchronous replica.
+// rejoin crashes the primary with commits that the standby has, and its own engine hasn't. MariaDB
+// truncates those, and must fetch them again. That also befalls acknowledged commits, but not with a
+// redo log in memory.
 func (c *cluster) rejoin() {
+	defer c.dropPackets(fromReplicas, c.state.standby)()
+	c.crashAndHoldPrimary()
+}
+
+// rejoinWithTail crashes the primary with commits that no other member has.
+func (c *cluster) rejoinWithTail() {
+	defer c.dropPackets(toReplicas, c.state.standby, c.state.third)()
+	c.crashAndHoldPrimary()
+}
+
+// crashAndHoldPrimary lets the former primary go on when the third member is the standby.
+func (c *cluster) crashAndHoldPrimary() {
 	defer c.trap.Load().hold(c.state.primary)()
 	c.crashPrimary()
 	if c.awaitFailover() {
 		c.await(c.state.third+" is the standby", func() bool { return c.standing(c.state.standby).Partner == c.state.third })
 	}
-}
-
-// rejoinWithTail leaves the former primary with commits that no other member has.
-func (c *cluster) rejoinWithTail() {
-	defer c.dropReplication(c.state.standby, c.state.third)()
-	c.rejoin()
 }
 
 // interruptRewind returns when the former primary's daemon is back, and has yet to claim its rebuild.
@@ -78,7 +85,7 @@ func (c *cluster) interruptRewind() {
 // failOverBehindReplica leaves the third member with commits that the new primary lacks. PostgreSQL
 // rewinds it, and the others rebuild it automatically.
 func (c *cluster) failOverBehindReplica() {
-	defer c.dropReplication(c.state.standby)()
+	defer c.dropPackets(toReplicas, c.state.standby)()
 	c.crashPrimary()
 	c.awaitFailover()
 }
@@ -93,22 +100,27 @@ func (c *cluster) awaitFailover() bool {
 	return !c.strayed
 }
 
-// dropReplication loses what the primary's server sends to some members. It returns when each client
-// has begun another write, and well before the standby would be replaced.
-func (c *cluster) dropReplication(to ...string) (heal func()) {
+// These match packets on the primary, given the other members' addresses and the server's port.
+const (
+	toReplicas   = "hook postrouting priority 0; ip daddr { %s } tcp sport %s"
+	fromReplicas = "hook prerouting priority 0; ip saddr { %s } tcp dport %s"
+)
+
+// dropPackets makes the primary's commits wait. It returns when each client has begun another write,
+// and well before the standby would be replaced.
+func (c *cluster) dropPackets(match string, members ...string) (heal func()) {
 	var addresses []string
-	for _, node := range to {
+	for _, node := range members {
 		n, _ := lab.NodeNamed(node)
 		addresses = append(addresses, n.Addr.String())
 	}
-	nft := func(rules string) {
-		_, err := c.RunOn(c.t.Context(), c.state.primary, "nft", "add table ip sweep; "+rules)
+	nft := func(commands string) {
+		_, err := c.RunOn(c.t.Context(), c.state.primary, "nft", commands)
 		c.must(err)
 	}
-	nft(fmt.Sprintf("add chain ip sweep out { type filter hook postrouting priority 0; }; add rule ip sweep out ip daddr { %s } tcp sport %s drop",
-		strings.Join(addresses, ", "), c.engine.port()))
+	nft(fmt.Sprintf("table ip sweep { chain c { type filter "+match+" drop; }; }", strings.Join(addresses, ", "), c.engine.port()))
 	time.Sleep(100 * time.Millisecond)
-	return func() { nft("delete table ip sweep") }
+	return func() { nft("add table ip sweep; delete table ip sweep") } // a reboot may have removed it
 }
 
 func (c *cluster) switchOver() {

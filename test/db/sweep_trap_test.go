@@ -213,12 +213,17 @@ func (c *cluster) serverPID(node string) int {
 	text, _ := os.ReadFile(c.file(node, c.engine.pidFile()))
 	first, _, _ := strings.Cut(string(text), "\n")
 	pid, _ := strconv.Atoi(first)
-	works, err1 := os.Stat(fmt.Sprintf("/proc/%d/cwd", pid))
-	data, err2 := os.Stat(c.file(node, "data"))
-	if err1 != nil || err2 != nil || !os.SameFile(works, data) || len(commandLine(pid)) == 0 {
+	if !c.worksInData(node, fmt.Sprint("/proc/", pid)) || len(commandLine(pid)) == 0 {
 		return 0
 	}
 	return pid
+}
+
+// worksInData takes a process as its directory in /proc.
+func (c *cluster) worksInData(node, process string) bool {
+	works, err1 := os.Stat(process + "/cwd")
+	data, err2 := os.Stat(c.file(node, "data"))
+	return err1 == nil && err2 == nil && os.SameFile(works, data)
 }
 
 // commandLine is empty for a process that has ended.
