@@ -7,6 +7,7 @@ import (
 	"os/user"
 	"path/filepath"
 	"strconv"
+	"strings"
 
 	"github.com/solevip/solevip/internal/db/confine"
 )
@@ -33,6 +34,12 @@ func configUser(unit string) int {
 		return confine.Controller(filepath.Join(dir, "postgresql.conf"))
 	}
 	return os.Geteuid()
+}
+
+// usualDataUser is for a configuration of root's. PostgreSQL also reads a file among its data, so this
+// returns the user who has Debian's usual place for those.
+func usualDataUser(config string) int {
+	return confine.Controller(strings.Replace(config, "/etc/", "/var/lib/", 1))
 }
 
 // checkOwner fails if a data directory isn't that of the user who could have named it.

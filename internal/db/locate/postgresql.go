@@ -52,7 +52,7 @@ func cluster(unit, properties string) (p Place, err error) {
 	if dir == "" {
 		return Place{Data: cmp.Or(match(` -D ?(/\S+)`, properties), match(`\bPGDATA=(/\S*[^/\s])`, properties), filepath.Join("/var/lib/pgsql", version, "data"))}, nil
 	}
-	as, err := confine.RunnerOf(configUser(unit))
+	as, err := confine.RunnerOf(cmp.Or(configUser(unit), usualDataUser(dir)))
 	setting := func(name string) (value string) {
 		if err == nil {
 			value, err = ask(as, "/usr/lib/postgresql/"+version+"/bin/postgres", "-C", name, "-D", dir)
