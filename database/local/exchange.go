@@ -128,8 +128,8 @@ func (e Exchange) Discard() error {
 	return errors.Join(e.removeAll(e.Fresh()), e.removeAll(e.order()), e.dropList())
 }
 
-// Claim gives the new data to the owner of the old ones, and has the disks keep them. It is for data
-// that a program of another user has written.
+// Claim gives the new data to the owner of the old ones, and has the disks keep them. It is for
+// data that a program of another user has written.
 func (e Exchange) Claim() error { return cmp.Or(e.eachFresh(confine.Tree.GiveAll), e.Sync()) }
 
 // Sync has the disks keep the new data.
@@ -144,7 +144,8 @@ func (e Exchange) eachFresh(do func(confine.Tree, string) error) error {
 	}))
 }
 
-// Adopt syncs the new data, and copies the files that aren't part of the data, such as certificates.
+// Adopt syncs the new data, and copies the files that aren't part of the data, such as
+// certificates.
 func (e Exchange) Adopt() error {
 	if err := errors.Join(e.keepLink(), e.Sync(), e.noteToken()); err != nil {
 		return err

@@ -29,8 +29,8 @@ func (e Exchange) leadsToData(link string) string {
 }
 
 // copyOwn copies the files that aren't part of the data, with their owners, from a folder to one of
-// another directory. A link stays a link, so a certificate is still renewed. Source may name another
-// file to take the content from.
+// another directory. A link stays a link, so a certificate is still renewed. Source may name
+// another file to take the content from.
 func (e Exchange) copyOwn(from string, into Exchange, to string, source func(string) string) error {
 	entries, err := e.list(from)
 	if err != nil {
@@ -68,7 +68,8 @@ func (e Exchange) SaveOwn(folder string) error {
 func (e Exchange) RestoreOwn(folder string) error {
 	beside := e.parentOf(folder)
 	beside.Own = e.Own
-	return errors.Join(beside.copyOwn(folder, e, e.Data, func(name string) string { return name }), e.returnLogs(folder))
+	return errors.Join(beside.copyOwn(folder, e, e.Data, func(name string) string { return name }),
+		e.returnLogs(folder))
 }
 
 // OwnLinks are the paths of those files that are links.

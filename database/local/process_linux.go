@@ -92,9 +92,10 @@ func programOf(id int) string {
 	return strings.TrimSpace(string(name[:max(n, 0)]))
 }
 
-// WorksIn reports whether the process works in a data directory, and may be its server. The server's
-// user can name any process in a pid file, and can make the directory a link. So the process must be
-// that user's, or a MariaDB or MySQL that root has started in that user's directory.
+// WorksIn reports whether the process works in a data directory, and may be its server. The
+// server's user can name any process in a pid file, and can make the directory a link. So the
+// process must be that user's, or a MariaDB or MySQL that root has started in that user's
+// directory.
 func (p Process) WorksIn(folder string) bool {
 	here, err1 := os.Stat(folder)
 	there, err2 := os.Stat(fmt.Sprintf("/proc/%d/cwd", p.ID))

@@ -156,7 +156,8 @@ func (e Exchange) Prepare(l Layout) error {
 			return err
 		}
 	}
-	err := cmp.Or(e.removeAll(e.SpaceList()), e.mkdir(e.SpaceList()), e.user().WriteFile(filepath.Join(e.SpaceList(), prefixFile), []byte(l.Prefix)))
+	err := cmp.Or(e.removeAll(e.SpaceList()), e.mkdir(e.SpaceList()),
+		e.user().WriteFile(filepath.Join(e.SpaceList(), prefixFile), []byte(l.Prefix)))
 	for dir, name := range dirs {
 		err = errors.Join(err, e.link(filepath.Join(e.SpaceList(), name), e.other(dir).Fresh()))
 	}

@@ -146,7 +146,8 @@ func (st *sqlThread) passed(end position) position {
 }
 
 func (st *sqlThread) notePassed(which position) error {
-	return confine.WriteNote(filepath.Join(st.o.Data, passedNote), []byte(append(st.passed(nil), which...).newest().String()))
+	return confine.WriteNote(filepath.Join(st.o.Data, passedNote),
+		[]byte(append(st.passed(nil), which...).newest().String()))
 }
 
 // mayStepOver reports whether strict mode has stopped the applier, for a reason that may be harmless.

@@ -147,7 +147,9 @@ func (of *optionFile) removeRelaySync() error {
 		return err
 	}
 	text = []byte(strings.Replace(string(text), withRelaySync, withoutRelaySync, 1))
-	return confine.WriteConfig(path, text, func(f *os.File) error { return errors.Join(f.Chown(user, group), f.Chmod(info.Mode().Perm())) })
+	return confine.WriteConfig(path, text, func(f *os.File) error {
+		return errors.Join(f.Chown(user, group), f.Chmod(info.Mode().Perm()))
+	})
 }
 
 const variablesQuery = "SELECT variable_name FROM information_schema.system_variables WHERE "
@@ -175,7 +177,9 @@ func (in *installer) planAdoption(ctx context.Context, wanted []database.Setting
 	written, _ := confine.ReadConfig(path)
 	_, group, err := local.Owner(fmt.Sprint("/proc/", in.host.Find().ID))
 	write := func(text []byte) error { // only the server may read it, because values may be secrets
-		return confine.WriteConfig(path, text, func(f *os.File) error { return errors.Join(f.Chown(-1, group), f.Chmod(0o640)) })
+		return confine.WriteConfig(path, text, func(f *os.File) error {
+			return errors.Join(f.Chown(-1, group), f.Chmod(0o640))
+		})
 	}
 	adopt := in.db.with(func(c *session, ctx context.Context) error {
 		taken, err := c.Adopt(ctx, "GLOBAL", can, manual)

@@ -33,7 +33,9 @@ func (i *installer) detach(ctx context.Context, server database.Server, primary 
 		return err
 	})
 	if path := schedulerFile(i.o); primary && exists(path) { // a replica still needs it
-		steps = append(steps, database.Step{Text: "remove " + path, Do: func(context.Context) error { return confine.RemoveConfig(path) }})
+		steps = append(steps, database.Step{Text: "remove " + path, Do: func(context.Context) error {
+			return confine.RemoveConfig(path)
+		}})
 	}
 	if i.o.Control == "" {
 		steps = append(steps, i.host.Unit().Detach(ctx)...)

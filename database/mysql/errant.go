@@ -215,7 +215,8 @@ func (d dataDir) saveErrant(ctx context.Context, c session, set, path string) er
 				return nil
 			}
 			args := append([]string{"--no-defaults", "--base64-output=decode-rows", "--verbose", "--include-gtids=" + set}, files...)
-			return tool.Run(ctx, proc.Command{Path: program, Args: args, Env: proc.Env(), User: owner, Stdout: out}, nil)
+			command := proc.Command{Path: program, Args: args, Env: proc.Env(), User: owner, Stdout: out}
+			return tool.Run(ctx, command, nil)
 		}
 		if err := cmp.Or(decode(tails), decode(logs)); err != nil {
 			return fmt.Errorf("mysqlbinlog: %w", err)

@@ -67,7 +67,8 @@ func (s *seeder) send(ctx context.Context, to io.Writer) error {
 		if err := s.refuseLoad(ctx, c); err != nil { // one may have begun during the clone
 			return err
 		}
-		if err := confine.To(s.o.Data).Do(func() error { return pack(os.DirFS(dir), mysqlbase.SizeOf(dir), to) }); err != nil {
+		err = confine.To(s.o.Data).Do(func() error { return pack(os.DirFS(dir), mysqlbase.SizeOf(dir), to) })
+		if err != nil {
 			return fmt.Errorf("send the base backup: %w", err)
 		}
 		return nil
@@ -103,7 +104,8 @@ func (db connections) clonePlaces(ctx context.Context) ([]string, error) {
 	return slices.DeleteFunc([]string{filepath.Dir(data), row["files"]}, func(place string) bool { return !filepath.IsAbs(place) }), cmp.Or(err1, err2)
 }
 
-const makeCloneRoom = "mount a volume with room for the data at the directory of secure_file_priv (usually /var/lib/mysql-files) and give it to the server's user, or configure a rebuild_command"
+const makeCloneRoom = "mount a volume with room for the data at the directory of secure_file_priv " +
+	"(usually /var/lib/mysql-files) and give it to the server's user, or configure a rebuild_command"
 
 // cloneRoom reports a server that is known to have no room for its clone.
 func (db connections) cloneRoom(ctx context.Context) []database.Problem {
@@ -128,7 +130,8 @@ func (s *seeder) clone(ctx context.Context, c session) (string, error) {
 		if err == nil {
 			return dir, nil
 		}
-		failures = errors.Join(failures, fmt.Errorf("clone into %s: %w", place, err), confine.To(s.o.Data).RemoveAll(filepath.Dir(dir)))
+		failures = errors.Join(failures, fmt.Errorf("clone into %s: %w", place, err),
+			confine.To(s.o.Data).RemoveAll(filepath.Dir(dir)))
 	}
 	return "", fmt.Errorf("%w; if room is lacking on the primary, %s", failures, makeCloneRoom)
 }

@@ -155,7 +155,9 @@ func (in *installer) signalSteps(primary bool, f replstate.Facts) []database.Ste
 	case !primary && missing:
 		return []database.Step{{Text: "write " + path, Do: func(context.Context) error { return in.pg.data().Write(datadir.StandbyFile, "") }}}
 	case primary && !missing && !f.Standby(): // a promotion removes it
-		return []database.Step{{Text: "remove " + path, Do: func(context.Context) error { return in.pg.data().Remove(datadir.StandbyFile) }}}
+		return []database.Step{{Text: "remove " + path, Do: func(context.Context) error {
+			return in.pg.data().Remove(datadir.StandbyFile)
+		}}}
 	}
 	return nil
 }

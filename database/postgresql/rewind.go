@@ -227,7 +227,9 @@ func (rw *rewinder) dryRun(ctx context.Context, l logs, command proc.Command, pa
 // The archive learns nothing of that timeline.
 func (rw *rewinder) beginTimeline(ctx context.Context, from wal.Timeline) (wal.Timeline, error) {
 	const recoveryFile = datadir.RecoveryFile // standby.signal outranks it, so a crash leaves a standby
-	if err := errors.Join(rw.process.isolateStart(ctx), rw.pg.autoconf().BlockArchive(false), rw.pg.data().Write(recoveryFile, datadir.OwnRecovery), rw.pg.data().Remove(datadir.StandbyFile)); err != nil {
+	if err := errors.Join(rw.process.isolateStart(ctx), rw.pg.autoconf().BlockArchive(false),
+		rw.pg.data().Write(recoveryFile, datadir.OwnRecovery),
+		rw.pg.data().Remove(datadir.StandbyFile)); err != nil {
 		return 0, err
 	}
 	args := append([]string{"--single"}, rw.pg.programs.ServerArgs()...)
@@ -235,7 +237,8 @@ func (rw *rewinder) beginTimeline(ctx context.Context, from wal.Timeline) (wal.T
 		args = append(args, "-c", set)
 	}
 	_, err := rw.pg.programs.Output(ctx, "postgres", append(args, "postgres")...)
-	if err := errors.Join(err, rw.pg.data().Write(datadir.StandbyFile, ""), rw.pg.data().Remove(recoveryFile)); err != nil {
+	if err := errors.Join(err, rw.pg.data().Write(datadir.StandbyFile, ""),
+		rw.pg.data().Remove(recoveryFile)); err != nil {
 		return 0, err
 	}
 	c, err := rw.pg.programs.Control(ctx)

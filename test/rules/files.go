@@ -17,7 +17,8 @@ var plainCalls = map[string]string{
 	module + "/durable": "SyncDir WriteFile WriteFileWith",
 }
 
-// plainAllowed lists the packages, files and functions whose paths the server's user can't influence.
+// plainAllowed lists the packages, files and functions whose paths the server's user can't
+// influence.
 var plainAllowed = map[string]string{
 	"database/internal/drivertest":               "it is test code",
 	"database/internal/unit":                     "its files are in systemd's directories",
@@ -38,8 +39,8 @@ var plainAllowed = map[string]string{
 	"internal/db/locate/process.go":              "it reads the kernel's files",
 }
 
-// plainFiles checks that database code reaches files through package confine. A plain call is allowed
-// for a path below /proc, and inside a function literal that is passed to a user's Do.
+// plainFiles checks that database code reaches files through package confine. A plain call is
+// allowed for a path below /proc, and inside a function literal that is passed to a user's Do.
 func plainFiles(f source) (out []string) {
 	if f.test || !usesServerFiles(f.dir) || plainAllowed[f.dir] != "" || plainAllowed[f.dir+"/"+f.name] != "" {
 		return nil
@@ -56,7 +57,8 @@ func plainFiles(f source) (out []string) {
 			return !hasUsersRights(n) && (len(n.Args) == 0 || !inProc(n.Args[0]))
 		case *ast.SelectorExpr:
 			if x, is := n.X.(*ast.Ident); is && slices.Contains(banned[x.Name], n.Sel.Name) {
-				out = append(out, f.says(n.Pos(), "%s.%s would act as root where the server's user may put a link: use %s",
+				out = append(out, f.says(n.Pos(),
+					"%s.%s would act as root where the server's user may put a link: use %s",
 					x.Name, n.Sel.Name, confinement))
 			}
 		}

@@ -84,8 +84,9 @@ func KeepFrom(data string, paths []string, isFirst func(Transaction) bool) error
 	return err
 }
 
-// Save writes a log's head and its end to a file beside the data, and returns once the disk has it. The
-// daemon and the server's unit may both be here, so a file that is there only gives way to a longer one.
+// Save writes a log's head and its end to a file beside the data, and returns once the disk has it.
+// The daemon and the server's unit may both be here, so a file that is there only gives way to a
+// longer one.
 func Save(data string, log io.ReaderAt, head, from int64, path string) error {
 	beside, partial := confine.To(data).Beside(), filepath.Join(filepath.Dir(path), ".solevip-partial-"+rand.Text())
 	out, err := beside.Create(partial)

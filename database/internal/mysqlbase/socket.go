@@ -20,8 +20,8 @@ func (s socket) user() confine.User { return confine.To(s.o.Data) }
 // dial never waits. Nothing may be sent before [socket.check] has accepted the listener.
 func (s socket) dial(ctx context.Context) (net.Conn, error) { return s.user().Dial(ctx, s.o.Socket) }
 
-// check refuses a listener that the server's user may not signal, unless it is the server. A process
-// that has ended, or can't be seen from here, gets no signal anyway.
+// check refuses a listener that the server's user may not signal, unless it is the server. A
+// process that has ended, or can't be seen from here, gets no signal anyway.
 func (s socket) check(p local.Process) error {
 	uid, _, err := s.user().IDs()
 	switch {

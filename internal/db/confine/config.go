@@ -13,7 +13,8 @@ import (
 )
 
 // The administrator chooses the paths of option files and certificates, but may have given their
-// directories to the server's user. Behind a link in such a directory, solevip has that user's rights.
+// directories to the server's user. Behind a link in such a directory, solevip has that user's
+// rights.
 
 // follow runs an operation on the end of a path, by a path that nobody can redirect.
 func follow(path string, operation func(end string) error) error {

@@ -156,11 +156,13 @@ func TestATreeReachesNoFileOfRoots(t *testing.T) {
 
 func TestRootsFilesAmongTheDataStayUsable(t *testing.T) {
 	top := build(t, "server data/", "root data/note", "root data/server.key", "root data/.solevip-new/",
-		"root data/.solevip-new/base/", "root data/.solevip-new/base/table", "root data-extra-1.binlog", "root data/lost+found/")
+		"root data/.solevip-new/base/", "root data/.solevip-new/base/table",
+		"root data-extra-1.binlog", "root data/lost+found/")
 	u := To(top + "/data")
 	must(t, u.Inside().GiveEmpty(top+"/data/lost+found"), u.WriteFile(top+"/data/lost+found/file", nil))
 	_, err := ReadNote(top + "/data/note")
-	must(t, err, u.Beside().Mkdir(top+"/data-solevip-rewind"), u.Mkdir(top+"/solevip-copy"), u.RemoveAll(top+"/solevip-copy"),
+	must(t, err, u.Beside().Mkdir(top+"/data-solevip-rewind"), u.Mkdir(top+"/solevip-copy"),
+		u.RemoveAll(top+"/solevip-copy"),
 		u.Inside().Copy(top+"/data/server.key", u.Beside(), top+"/data-solevip-rewind/server.key"),
 		u.Inside().GiveAll(top+"/data/.solevip-new"))
 	if info, err := os.Stat(top + "/data-solevip-rewind/server.key"); err != nil || ownerOf(info) != 0 {
@@ -177,7 +179,8 @@ func TestRootsFilesAmongTheDataStayUsable(t *testing.T) {
 }
 
 func TestOptionFilesInADirectoryOfTheUsers(t *testing.T) {
-	top := build(t, "root roots/", "root roots/secret", "root roots/alias > roots/secret", "server etc/", "root etc/own",
+	top := build(t, "root roots/", "root roots/secret", "root roots/alias > roots/secret",
+		"server etc/", "root etc/own",
 		"server etc/file > roots/secret", "root etc/renamed > roots/secret", "server etc/conf.d > roots")
 	must(t, syscall.Mkfifo(top+"/etc/pipe", 0o666))
 	for path, want := range map[string]bool{

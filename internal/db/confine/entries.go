@@ -211,8 +211,8 @@ func (t Tree) each(path string, visit func(identity, *os.File, fs.FileInfo) erro
 	return t.entry(path, func(f folder, at string) error { return below(f.id, at) })
 }
 
-// Copy copies a file, a link or a whole directory into another tree, durably. A file keeps its owner
-// and mode, so nobody gets to read more than before.
+// Copy copies a file, a link or a whole directory into another tree, durably. A file keeps its
+// owner and mode, so nobody gets to read more than before.
 func (t Tree) Copy(from string, into Tree, to string) error {
 	var kind fs.FileMode
 	var target string
@@ -275,7 +275,8 @@ func (t Tree) copyFile(from string, into Tree, to string) error {
 		return err
 	}
 	_, err = io.Copy(out, in)
-	return errors.Join(err, out.Chown(ownerOf(info), groupOf(info)), out.Chmod(info.Mode().Perm()), out.Sync(), out.Close())
+	return errors.Join(err, out.Chown(ownerOf(info), groupOf(info)), out.Chmod(info.Mode().Perm()),
+		out.Sync(), out.Close())
 }
 
 // Lend copies files to where a program of the user's can read them, until end is called.

@@ -48,9 +48,9 @@ func (u User) WriteFile(path string, text []byte) error {
 	return u.Do(func() error { return durable.WriteFile(path, text) })
 }
 
-// Replace replaces a file that the server reads, and gives it the mode of another. A link stays one.
-// With orRoot, root replaces a file that the user may not, if only root can change where the path
-// leads. The caller must then know that the file is the server's.
+// Replace replaces a file that the server reads, and gives it the mode of another. A link stays
+// one. With orRoot, root replaces a file that the user may not, if only root can change where the
+// path leads. The caller must then know that the file is the server's.
 func (u User) Replace(path string, text []byte, like string, orRoot bool) error {
 	write := func() error {
 		info, err := os.Stat(like)
@@ -78,7 +78,8 @@ func (u User) Remove(path string) error {
 	return unlessMissing(u.Do(func() error { return os.Remove(path) }))
 }
 
-// Mkdir creates a directory for the user. That may be beside the data, even if only root may write there.
+// Mkdir creates a directory for the user. That may be beside the data, even if only root may write
+// there.
 func (u User) Mkdir(path string) error {
 	err := u.Do(func() error { return os.Mkdir(path, 0o700) })
 	if errors.Is(err, fs.ErrPermission) {
@@ -107,7 +108,8 @@ func (u User) Dial(ctx context.Context, socket string) (net.Conn, error) {
 	return as(u, func() (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "unix", socket) })
 }
 
-// ReadIn reads a regular file below a directory. Unlike [os.Root.ReadFile], it doesn't wait for a pipe.
+// ReadIn reads a regular file below a directory. Unlike [os.Root.ReadFile], it doesn't wait for a
+// pipe.
 func ReadIn(dir *os.Root, name string) ([]byte, error) {
 	return readAll(regular(dir.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)))
 }

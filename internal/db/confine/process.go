@@ -17,7 +17,8 @@ func UserOfProcess(pid int) (uid int, err error) {
 	return uid, err
 }
 
-// Runs reports whether a process is the user's. All are if the user is root, or if this process isn't.
+// Runs reports whether a process is the user's. All are if the user is root, or if this process
+// isn't.
 func (u User) Runs(pid int) bool {
 	id, err := u.identity()
 	if err != nil || !id.confined() {

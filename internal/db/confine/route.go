@@ -19,8 +19,8 @@ type route struct {
 	exposed string // the first entry that a user other than root can replace, or ""
 	link    string // the first link that such a user has made, or ""
 	linker  int    // that user
-	// mover is the owner of the first directory, other than root's, in which the path has a link. That
-	// user can rename a link of root's.
+	// mover is the owner of the first directory, other than root's, in which the path has a link.
+	// That user can rename a link of root's.
 	mover  int
 	holder int // the owner of the last directory on the way that is not root's
 }
@@ -28,8 +28,8 @@ type route struct {
 // maxLinks is the kernel's limit: see path_resolution(7).
 const maxLinks = 40
 
-// walk follows a path one entry at a time, each from the handle of the last. So its findings hold for
-// the handle that it returns, whatever is renamed meanwhile. The caller closes the route.
+// walk follows a path one entry at a time, each from the handle of the last. So its findings hold
+// for the handle that it returns, whatever is renamed meanwhile. The caller closes the route.
 func walk(path string) (r route, err error) {
 	if path, err = filepath.Abs(path); err != nil {
 		return r, err
@@ -131,7 +131,8 @@ func cause(err error) error {
 	return err
 }
 
-// isRoot also holds for the owner of files from outside a container, if nobody inside can be that user.
+// isRoot also holds for the owner of files from outside a container, if nobody inside can be that
+// user.
 func isRoot(uid int) bool { return uid == 0 || uid == outsider() }
 
 // outsider is the number that stands for all users outside of this user namespace, or 0 if a user

@@ -17,8 +17,8 @@ const (
 	noTerminal = unix.O_NOCTTY
 )
 
-// actAs changes for one thread the ids by which the kernel checks access to files. That drops root's
-// capabilities over files, and no others: see setfsuid(2).
+// actAs changes for one thread the ids by which the kernel checks access to files. That drops
+// root's capabilities over files, and no others: see setfsuid(2).
 func actAs(uid, gid int, operations func() error) error {
 	groups := append([]int{gid}, GroupsOf(uid)...)
 	done := make(chan error)

@@ -1,6 +1,6 @@
 // Package confine keeps root from acting on what a database's system user controls. That user can
-// put a link, a pipe or another directory in the place of anything in its directories, at any moment.
-// It also chooses every path and process number that the server reports.
+// put a link, a pipe or another directory in the place of anything in its directories, at any
+// moment. It also chooses every path and process number that the server reports.
 //
 // The drivers have three ways to reach a file, and test/rules forbids the others:
 //   - [User] has the user's rights. A link works, and reaches no more than the server does.
@@ -141,8 +141,9 @@ func (u User) Check() error {
 			return nil
 		}
 		return problem.Problem{
-			Code:   problem.PathExposed,
-			What:   fmt.Sprintf("the data directory %s belongs to %s now, not to %s", u.data, nameOf(now.uid), nameOf(id.uid)),
+			Code: problem.PathExposed,
+			What: fmt.Sprintf("the data directory %s belongs to %s now, not to %s",
+				u.data, nameOf(now.uid), nameOf(id.uid)),
 			Remedy: "give it back; if the server's system user has changed, restart solevip",
 		}
 	}

@@ -181,7 +181,8 @@ func TestTheAdministratorsLinkIsFollowed(t *testing.T) {
 func TestNoPipeBlocksADriver(t *testing.T) {
 	forEachKind(t, func(t *testing.T, s site) {
 		for _, name := range strings.Fields(`.solevip-leaving .solevip-keep .solevip-spaces postmaster.pid
-			PG_VERSION pg_tblspc solevip.json solevip.logs solevip-log-index mysqld-auto.cnf ../.solevip-data.account`) {
+			PG_VERSION pg_tblspc solevip.json solevip.logs solevip-log-index mysqld-auto.cnf
+			../.solevip-data.account`) {
 			must(t, syscall.Mkfifo(filepath.Join(s.data, name), 0o666))
 		}
 		d, done := s.driver(), make(chan error, 1)
@@ -211,7 +212,8 @@ func TestListen(t *testing.T) {
 	}
 }
 
-// TestRootsProcessGetsNoSignal names such a process in the pid file, and links the socket to its own.
+// TestRootsProcessGetsNoSignal names such a process in the pid file, and links the socket to its
+// own.
 func TestRootsProcessGetsNoSignal(t *testing.T) {
 	forEachKind(t, func(t *testing.T, s site) {
 		self, err1 := os.Executable()
@@ -220,7 +222,8 @@ func TestRootsProcessGetsNoSignal(t *testing.T) {
 		ready, err2 := other.StdoutPipe()
 		must(t, err1, err2, other.Start())
 		_, err := ready.Read(make([]byte, 1))
-		if err = errors.Join(err, os.WriteFile(s.data+"/postmaster.pid", fmt.Appendln(nil, other.Process.Pid), 0o644)); err != nil {
+		pid := fmt.Appendln(nil, other.Process.Pid)
+		if err = errors.Join(err, os.WriteFile(s.data+"/postmaster.pid", pid, 0o644)); err != nil {
 			t.Error(err)
 		}
 		s.link(s.roots+"/socket", s.home+"/socket")

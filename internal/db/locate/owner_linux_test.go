@@ -31,10 +31,13 @@ func TestAServerCannotNameADirectoryOfRoots(t *testing.T) {
 	if err := os.Chown(root+"etc/postgresql/15/main", nobody, nobody); err != nil {
 		t.Fatal(err)
 	}
-	for unit, properties := range map[string]string{"mariadb.service": "User=nobody\n", "postgresql@15-main.service": "User=\n"} {
+	for unit, properties := range map[string]string{
+		"mariadb.service": "User=nobody\n", "postgresql@15-main.service": "User=\n",
+	} {
 		data := t.TempDir()
 		k := Kind{configured: func(_, _ string) (Place, error) { return Place{Data: data}, nil }}
-		if f, err := k.inspect(Place{Unit: unit}, Found{}, properties); f.Data != "" || err == nil || !strings.Contains(err.Error(), data) {
+		f, err := k.inspect(Place{Unit: unit}, Found{}, properties)
+		if f.Data != "" || err == nil || !strings.Contains(err.Error(), data) {
 			t.Errorf("%s has the data directory %q: %v", unit, f.Data, err)
 		}
 		if err := os.Chown(data, nobody, nobody); err != nil {

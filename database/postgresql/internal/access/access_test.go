@@ -50,7 +50,9 @@ func TestRootReplacesOnlyFilesOfRules(t *testing.T) {
 		os.Chown(string(data), 65534, 65534)); err != nil {
 		t.Fatal(err)
 	}
-	for name, want := range map[string]string{"pg_hba.conf": "new", "shop-ident.conf": "new", "passwd": "old", "ld.so.conf": "old"} {
+	for name, want := range map[string]string{
+		"pg_hba.conf": "new", "shop-ident.conf": "new", "passwd": "old", "ld.so.conf": "old",
+	} {
 		f := File{filepath.Join(top, name), "new"}
 		err := errors.Join(os.WriteFile(f.Path, []byte("old"), 0o644), f.write(data.Owner(), f.Path))
 		if got, _ := os.ReadFile(f.Path); string(got) != want {

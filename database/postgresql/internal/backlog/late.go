@@ -160,7 +160,8 @@ func (l Late) discard(path string) error {
 	if err := beside.Remove(path); err != nil {
 		return err
 	}
-	if left, err := beside.ReadDir(filepath.Dir(path)); err != nil || len(left) > 1 || len(left) == 1 && left[0].Name() != Readme {
+	left, err := beside.ReadDir(filepath.Dir(path))
+	if err != nil || len(left) > 1 || len(left) == 1 && left[0].Name() != Readme {
 		return err
 	}
 	return beside.RemoveAll(filepath.Dir(path))

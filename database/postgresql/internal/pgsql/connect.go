@@ -123,7 +123,8 @@ func Listens(socket string) bool {
 
 // ConnectPeer logs in to another node's server. The text tls ends the connection string. Its files
 // are read with the rights of this server's user, who needs them too, and may own their directory.
-func (e Endpoint) ConnectPeer(ctx context.Context, user, password string, at netip.AddrPort, tls string) (*kept.Conn, error) {
+func (e Endpoint) ConnectPeer(ctx context.Context, user, password string, at netip.AddrPort,
+	tls string) (*kept.Conn, error) {
 	// The login doesn't send the password itself, with or without TLS.
 	text := fmt.Sprintf("host=%s port=%d user=%s dbname=postgres sslmode=prefer", at.Addr(), at.Port(), user) + tls
 	var config *pgconn.Config
