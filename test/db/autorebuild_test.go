@@ -97,7 +97,9 @@ func thirdMissesFailover(back bool) befall {
 		b.takenBy(standby)
 		b.rejoins(primary, standby)
 		if primary, standby = standby, primary; back {
-			b.switchover(standby)
+			eased := b.easeOff(0) // a busy standby is refused
+			b.succeeds(primary, "switchover", group, "--to", standby)
+			eased()
 			b.takenBy(standby)
 			b.rejoins(primary, standby)
 			primary = standby
