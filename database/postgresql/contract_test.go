@@ -23,11 +23,20 @@ func TestContract(t *testing.T) {
 	_, err := programs()
 	need.Available(t, err)
 	t.Parallel()
-	contract.Run(t, contract.Subject{New: newContractMember, Traits: map[contract.Trait]string{
-		contract.CloseShutsDown:   "a primary can't become a standby while it runs",
-		contract.SyncsReceivedLog: "a standby acknowledges WAL only after it has flushed it",
-		contract.WaitsByName:      "synchronous_standby_names has one name",
-	}})
+	contract.Run(t, contract.Subject{
+		New: newContractMember,
+		Traits: map[contract.Trait]string{
+			contract.CloseShutsDown:   "a primary can't become a standby while it runs",
+			contract.SyncsReceivedLog: "a standby acknowledges WAL only after it has flushed it",
+			contract.WaitsByName:      "synchronous_standby_names has one name",
+		},
+		Lab: []string{
+			"Open can make commits wait for a replica",
+			"Complete applies what was received before a restart",
+			"a former primary rejoins with every acknowledged row",
+			"Detach leaves a primary and an asynchronous replica",
+		},
+	})
 }
 
 // contractMember is a node for the contract suite.

@@ -7,6 +7,7 @@ package contract
 
 import (
 	"context"
+	"slices"
 	"testing"
 
 	"github.com/solevip/solevip/database"
@@ -65,7 +66,9 @@ const (
 	CompleteKeepsSource Trait = "Complete keeps the source"
 	// SyncsReceivedLog means that [database.State.Life] stays through a restart.
 	SyncsReceivedLog Trait = "the received log is synced"
-	// WaitsByName means that Pair needn't refuse while another replica acknowledges.
+	// PairEvicts means that Pair disconnects another replica that acknowledges, instead of refusing.
+	PairEvicts Trait = "Pair evicts other replicas"
+	// WaitsByName means that Pair needs to do neither.
 	WaitsByName Trait = "commits wait for one standby by name"
 	// NoTransactions means that [Session.Exec] is never called.
 	NoTransactions Trait = "clients have no transactions"
@@ -82,13 +85,18 @@ type Subject struct {
 	Traits map[Trait]string
 	// Virtual says that time is virtual, so that time limits hold exactly.
 	Virtual bool
-	// SlowStart says that a start takes many seconds, so that the lab tier restarts no server.
-	SlowStart bool
+	// Lab names the promises that the lab tier has the time for. "make test-all" checks all of them.
+	Lab []string
 }
 
 // Run checks all promises on real servers. To save starts, they share one cluster, which each leaves
 // protected. A promise that fails leaves a new cluster to the next one.
 func Run(t *testing.T, s Subject) {
+	for _, name := range s.Lab {
+		if !slices.ContainsFunc(Promises, func(p Promise) bool { return p.Name == name }) {
+			t.Errorf("there is no promise %q", name)
+		}
+	}
 	shared := newCluster(t, s)
 	for _, p := range Promises {
 		if shared.spoiled {
@@ -96,7 +104,7 @@ func Run(t *testing.T, s Subject) {
 			shared = newCluster(t, s)
 		}
 		t.Run(p.Name, func(t *testing.T) {
-			if p.cost == long || p.cost == restarts && s.SlowStart {
+			if !slices.Contains(s.Lab, p.Name) {
 				tier.Long(t)
 			}
 			p.SkipIfInapplicable(t, s)

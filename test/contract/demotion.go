@@ -124,9 +124,9 @@ func reopenUndoesClose(c *cluster) {
 func closeAcknowledgesNothing(c *cluster) {
 	c.cutStandby()
 	rows, commits := c.waitingWrites(4)
-	c.stopWrites(c.primary)
-	c.awaitGone(c.primary)
+	c.must(c.primary, "Close", c.primary.Close(c.within(time.Minute), false))
 	c.fail(commits)
+	c.awaitGone(c.primary)
 	c.failOver()
 	c.write(c.primary)
 	c.protect()

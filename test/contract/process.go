@@ -64,6 +64,7 @@ func frozenPrimary(c *cluster) {
 	c.complete(c.standby)
 	c.stopWrites(m)
 	c.awaitGone(m)
+	c.must(m, "Kill of a dead server", m.Kill(c.ctx()))
 	clients.stop()
 	c.failOver()
 }
@@ -72,7 +73,9 @@ func frozenPrimary(c *cluster) {
 // A replica may have the latter, so the primary must not take them back.
 func primaryKeepsCommits(c *cluster) {
 	c.cutStandby()
+	_, released := c.waitingWrites(4)
 	c.unpair()
+	c.succeed(released)
 	c.load(c.primary).stop()
 	c.open(c.primary, true)
 	rows, commits := c.waitingWrites(4)

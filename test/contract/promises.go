@@ -5,18 +5,8 @@ package contract
 type Promise struct {
 	Name   string
 	check  func(*cluster)
-	cost   cost
 	unless Trait // with which it doesn't apply
 }
-
-// cost decides in which tier real servers check a promise.
-type cost int
-
-const (
-	cheap    cost = iota
-	restarts      // servers are started again
-	long          // it needs a third server, a copy or many starts
-)
 
 // Promises is the whole suite.
 var Promises = []Promise{
@@ -24,7 +14,7 @@ var Promises = []Promise{
 	{Name: "Follow replicates, and may be repeated", check: followIsRepeatable},
 	{Name: "Pair makes commits wait for the standby", check: pairWaits},
 	{Name: "Pair fails while the standby is far behind", check: pairRefusesLag},
-	{Name: "Pair lets no other replica end a commit", check: pairWaitsForOne, cost: long},
+	{Name: "Pair lets no other replica end a commit", check: pairWaitsForOne},
 	{Name: "Unpair releases the waiting commits", check: unpairReleases},
 	{Name: "Drain refuses new writes until Reopen", check: drainRefusesWrites},
 	{Name: "Drain waits for transactions that have written", check: drainWaits, unless: NoTransactions},
@@ -35,17 +25,17 @@ var Promises = []Promise{
 	{Name: "Open can make commits wait for a replica", check: openWaits},
 	{Name: "a switchover loses nothing", check: switchover},
 
-	{Name: "a start is read-only in every role", check: startIsReadOnly, cost: long},
-	{Name: "Kill ends the server, and AwaitExit and Look report it", check: killAndExit, cost: restarts},
-	{Name: "a frozen primary blocks neither Look, Complete nor Close", check: frozenPrimary, cost: restarts},
-	{Name: "Close acknowledges no waiting commit", check: closeAcknowledgesNothing, cost: restarts},
-	{Name: "a primary that restarts keeps its commits", check: primaryKeepsCommits, cost: restarts},
-	{Name: "Complete applies all that was received", check: completeApplies, cost: restarts},
-	{Name: "Complete applies what was received before a restart", check: completeAfterRestart, cost: restarts},
-	{Name: "Complete ends acknowledgements, also after a restart", check: completeDetaches, cost: long},
-	{Name: "a former primary rejoins with every acknowledged row", check: failovers, cost: restarts},
-	{Name: "a former primary that crashes while it rejoins loses nothing", check: interruptedRejoin, cost: long},
-	{Name: "errant transactions are kept and reported", check: errantTransactions, cost: long},
-	{Name: "Replace installs a whole copy, or keeps the old data", check: replace, cost: long},
+	{Name: "a start is read-only in every role", check: startIsReadOnly},
+	{Name: "Kill ends the server, and AwaitExit and Look report it", check: killAndExit},
+	{Name: "a frozen primary blocks neither Look, Complete nor Close", check: frozenPrimary},
+	{Name: "Close acknowledges no waiting commit", check: closeAcknowledgesNothing},
+	{Name: "a primary that restarts keeps its commits", check: primaryKeepsCommits},
+	{Name: "Complete applies all that was received", check: completeApplies},
+	{Name: "Complete applies what was received before a restart", check: completeAfterRestart},
+	{Name: "Complete ends acknowledgements, also after a restart", check: completeDetaches},
+	{Name: "a former primary rejoins with every acknowledged row", check: failovers},
+	{Name: "a former primary that crashes while it rejoins loses nothing", check: interruptedRejoin},
+	{Name: "errant transactions are kept and reported", check: errantTransactions},
+	{Name: "Replace installs a whole copy, or keeps the old data", check: replace},
 	{Name: "Detach leaves a primary and an asynchronous replica", check: detach, unless: NoInstaller},
 }

@@ -2,6 +2,7 @@ package contract
 
 import (
 	"context"
+	"time"
 
 	"github.com/solevip/solevip/database"
 )
@@ -134,7 +135,9 @@ func interruptedRejoin(c *cluster) {
 		ctx, giveUp := context.WithCancel(c.ctx())
 		source := c.route(m)
 		follow := c.begin(func(context.Context) error { return m.Follow(ctx, source, acknowledges) })
-		c.await(m.name+" connects", func() (bool, any) { return follow.ended() || m.Look(c.life).Connected, nil })
+		for limit := c.within(3 * time.Second); limit.Err() == nil && !follow.ended(); {
+			time.Sleep(pause) // Follow may wait for the replay
+		}
 		c.crash(m)
 		giveUp()
 		_ = c.result(follow, "the interrupted Follow")

@@ -60,7 +60,6 @@ func pairRefusesLag(c *cluster) {
 func pairWaitsForOne(c *cluster) {
 	third := c.add()
 	c.start(third, database.Replica)
-	c.replace(third, c.copyOfPrimary())
 	onlyThirdReceives := func() {
 		c.pair()
 		c.cutStandby()
@@ -73,17 +72,34 @@ func pairWaitsForOne(c *cluster) {
 	c.follow(third, false)
 	onlyThirdReceives()
 
-	c.unpair()
 	c.follow(third, true)
 	if c.has(WaitsByName) {
 		onlyThirdReceives()
 	} else {
-		err := c.primary.Pair(c.within(2*time.Second), c.standby.Peer())
-		c.require(err != nil, "Pair succeeds although another replica acknowledges commits")
+		c.pairBesideAnother()
 	}
 	c.follow(third, false)
 	c.crash(third)
 	c.members = c.members[:2]
+}
+
+// pairBesideAnother is for a kind on which any replica's acknowledgement ends a commit.
+func (c *cluster) pairBesideAnother() {
+	c.cutStandby()
+	c.write(c.primary) // so the other replica is connected, and acknowledges
+	c.standby.SetLink(LinkUp)
+	c.follow(c.standby, true)
+	c.catchesUp(c.standby)
+	if !c.has(PairEvicts) {
+		err := c.primary.Pair(c.within(2*time.Second), c.standby.Peer())
+		c.require(err != nil, "Pair succeeds although another replica acknowledges commits")
+		return
+	}
+	c.pair()
+	c.cutStandby()
+	_, commits := c.waitingWrites(1)
+	c.rejoin()
+	c.succeed(commits)
 }
 
 func unpairReleases(c *cluster) {

@@ -3,7 +3,7 @@
 //
 // To add a kind, implement [Driver] in a package below database, add its row to dbkind, and add its
 // constructor to drivers.go. The compiler, this package's tests and TestEveryKindPlaysTheScenarios
-// in test/db then name what is missing.
+// in test/db then name what is missing. Package test/contract checks the promises below.
 //
 // Released names say writer for the primary, and partner for its synchronous standby.
 package dbdriver
@@ -84,10 +84,11 @@ type Process interface {
 // WatchPartner, which is no step, then Drain, and then Close with patient.
 // CommitHeartbeat may run beside any step except Complete, Drain, Close and Replace.
 type Role interface {
-	// Complete stops receiving and applies all of the log that was received. It fails rather than
-	// skip a transaction. It first demotes a writable server. Afterwards the server is up and
-	// read-only, and the result is its state at that moment. It acknowledges nothing until the next
-	// Follow, even after a restart. A source that still writes, or hangs, must not keep it waiting.
+	// Complete stops receiving and applies all of the log that was received, also before a restart
+	// of the server. It fails rather than skip a transaction. It first demotes a writable server.
+	// Afterwards the server is up and read-only, and the result is its state at that moment. It
+	// acknowledges nothing until the next Follow, even after a restart. A source that still writes,
+	// or hangs, must not keep it waiting.
 	Complete(ctx context.Context) (database.State, error)
 	// Open promotes the server. With wait, a commit ends only when a replica has it.
 	Open(ctx context.Context, wait bool) error
@@ -123,6 +124,7 @@ type Replication interface {
 	// primary lacks only if they provably waited in vain for the standby, and must save them first.
 	// With any other errant transaction it keeps the data, and returns a [*database.Extra].
 	// Only if none is left, or all are saved, does it return [dbstate.LogMissing].
+	// A crash of the server during Follow must not make it skip a commit that the primary has.
 	Follow(ctx context.Context, writer database.Peer, partner bool) error
 	// Pair makes replication to one standby synchronous, without a timeout. It returns when that
 	// standby has all earlier commits. While the standby is far behind, Pair fails and no commit

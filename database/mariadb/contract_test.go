@@ -1,0 +1,68 @@
+//go:build linux
+
+package mariadb
+
+import (
+	"context"
+	"testing"
+
+	"github.com/go-sql-driver/mysql"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/contract"
+	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
+)
+
+func TestContract(t *testing.T) {
+	tier.Lab(t)
+	need.Programs(t, "mariadbd", "mariadb-install-db", "mariadb-backup")
+	need.OtherUsers(t)
+	t.Parallel()
+	contract.Run(t, contract.Subject{
+		New: newContractMember,
+		Traits: map[contract.Trait]string{
+			contract.CompleteKeepsSource: "the server discards its relay log if both replication threads stop",
+		},
+		Lab: []string{
+			"Follow replicates, and may be repeated",
+			"Pair fails while the standby is far behind",
+			"Reopen undoes Close",
+			"a frozen primary blocks neither Look, Complete nor Close",
+			"Close acknowledges no waiting commit",
+			"a primary that restarts keeps its commits",
+			"Complete applies all that was received",
+			"Complete applies what was received before a restart",
+			"a former primary rejoins with every acknowledged row",
+			"Detach leaves a primary and an asynchronous replica",
+		},
+	})
+}
+
+// contractMember is a node for the contract suite.
+type contractMember struct {
+	contract.SQLClient
+	*contract.Link
+	n *node
+}
+
+func newContractMember(t *testing.T, index int) contract.Member {
+	n := newNode(t, string(rune('a'+index)), index+1)
+	c := mysql.NewConfig()
+	c.User, c.Net, c.Addr, c.Logger = "app", "unix", n.o.Socket, &mysql.NopLogger{}
+	connector, err := mysql.NewConnector(c)
+	must(t, err)
+	return contractMember{contract.SQLClient{Connector: connector, Table: "shop.orders"}, contract.NewLink(t), n}
+}
+
+func (m contractMember) Driver() contract.Driver { return m.n.Server }
+func (m contractMember) Peer() database.Peer     { return m.n.peer }
+
+func (m contractMember) Crash(ctx context.Context) error { return contract.Crash(ctx, m.n.host.Find()) }
+func (m contractMember) Freeze(ctx context.Context) error {
+	return contract.Freeze(ctx, m.n.host.Find())
+}
+
+func (m contractMember) PauseReplay(ctx context.Context) error {
+	return m.n.probe.db.withSession(ctx, func(c *session) error { return c.Exec(ctx, "STOP SLAVE SQL_THREAD") })
+}
