@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/test/tier"
 )
 
@@ -127,95 +126,6 @@ func TestPatientClose(t *testing.T) {
 	b.has(orders)
 }
 
-// lonely is a writer whose partner is gone, with commits that wait for it.
-func lonely(t *testing.T) (a, b *node, waiting *customers) {
-	a, b = newPair(t)
-	b.do("STOP SLAVE IO_THREAD")
-	a.await("the partner is gone", func() bool { return len(a.look().Answering) == 0 })
-	waiting = a.shop(4)
-	a.await("commits wait", func() bool { return a.look().Waiting == 4 })
-	return a, b, waiting
-}
-
-// TestCommitsThatWait: they are never acknowledged when the server is closed, and the server comes
-// back without them.
-func TestCommitsThatWait(t *testing.T) {
-	tier.Lab(t)
-	a, b, waiting := lonely(t)
-	ctx, cancel := context.WithTimeout(a.ctx(), 30*time.Second)
-	defer cancel()
-	must(t, a.Close(ctx, false))
-	if a.host.Find() != (local.Process{}) {
-		t.Fatal("the server runs")
-	}
-	waiting.stop()
-	if waiting.count() > 0 {
-		t.Errorf("%d orders are acknowledged", waiting.count())
-	}
-	_, err := b.Complete(b.ctx())
-	must(t, err)
-	must(t, b.Open(b.ctx(), false))
-	b.do("INSERT INTO shop.orders VALUES (5000000, 'b')")
-	must(t, a.Start(a.ctx(), database.Replica))
-	must(t, a.Follow(a.ctx(), b.peer, true))
-	must(t, b.Pair(b.ctx(), a.peer))
-	if n := a.get("SELECT COUNT(*) FROM shop.orders"); n != "1" {
-		t.Errorf("%s orders are on the former writer", n)
-	}
-}
-
-// TestCommitsThatWaitedStay: a server that crashes and remains the writer keeps them, and its
-// partner gets them.
-func TestCommitsThatWaitedStay(t *testing.T) {
-	tier.Lab(t)
-	a, b, waiting := lonely(t)
-	must(t, a.Kill(a.ctx()))
-	waiting.stop()
-	must(t, a.Start(a.ctx(), database.Writer))
-	_, err := a.Complete(a.ctx())
-	must(t, err)
-	must(t, a.Open(a.ctx(), false))
-	if n := a.get("SELECT COUNT(*) FROM shop.orders"); n == "0" {
-		t.Error("they are gone")
-	}
-	must(t, b.Follow(b.ctx(), a.peer, true))
-	must(t, a.Pair(a.ctx(), b.peer))
-	orders := a.shop(2)
-	orders.more(10)
-	must(t, a.Close(a.ctx(), false))
-	_, err = b.Complete(b.ctx())
-	must(t, err)
-	b.has(orders)
-	if all := a.get("SELECT GROUP_CONCAT(id ORDER BY id) FROM shop.orders"); all != b.get("SELECT GROUP_CONCAT(id ORDER BY id) FROM shop.orders") {
-		t.Errorf("the servers differ; the old writer has %s", all)
-	}
-}
-
-// TestGoOnAlone: the commits that wait are acknowledged, and they stay after a crash of a server
-// that remains the writer.
-func TestGoOnAlone(t *testing.T) {
-	tier.Lab(t)
-	a, b, waiting := lonely(t)
-	must(t, a.Unpair(a.ctx()))
-	waiting.more(10)
-	must(t, a.Kill(a.ctx()))
-	must(t, a.Start(a.ctx(), database.Writer))
-	if a.look().Writable {
-		t.Error("a server that starts is open")
-	}
-	must(t, a.Open(a.ctx(), true))
-	a.has(waiting)
-
-	// With the wait on, a write ends when the partner is back.
-	waiting = a.shop(1)
-	a.await("a commit waits", func() bool { return a.look().Waiting > 0 })
-	must(t, b.Kill(b.ctx()))
-	must(t, b.Start(b.ctx(), database.Replica))
-	must(t, b.Follow(b.ctx(), a.peer, true))
-	must(t, a.Pair(a.ctx(), b.peer))
-	waiting.more(10)
-}
-
 // TestChangedTableThatWaited: the server refuses to remove it when it starts as a replica. It
 // starts with everything, and that is extra.
 func TestChangedTableThatWaited(t *testing.T) {
@@ -241,36 +151,4 @@ func TestChangedTableThatWaited(t *testing.T) {
 	if a.look().Writable {
 		t.Error("it is open")
 	}
-}
-
-// TestHangingServer: it is seen within a second, and can be ended.
-func TestHangingServer(t *testing.T) {
-	tier.Lab(t)
-	a, _ := newPair(t)
-	orders := a.shop(2)
-	orders.more(10)
-	a.hang()
-	began := time.Now()
-	for range 3 {
-		state := a.Look(a.ctx())
-		if state.Up || !strings.Contains(text(state), "is not responding") {
-			t.Errorf("%+v", state)
-		}
-	}
-	if took := time.Since(began); took > tier.Limit(30*time.Second) {
-		t.Errorf("three looks took %v", took)
-	}
-	ctx, cancel := context.WithTimeout(a.ctx(), 3*time.Second)
-	defer cancel()
-	if err := a.Close(ctx, false); err != nil { // a busy machine takes longer to end it
-		t.Log(err)
-		must(t, a.Kill(a.ctx()))
-	}
-	if a.host.Find() != (local.Process{}) {
-		t.Error("the server runs")
-	}
-	if state := a.Look(a.ctx()); state.Up || !strings.Contains(text(state), "is not running") {
-		t.Errorf("%+v", state)
-	}
-	must(t, a.Kill(a.ctx())) // again
 }

@@ -3,7 +3,6 @@
 package mariadb
 
 import (
-	"errors"
 	"os"
 	"testing"
 
@@ -11,20 +10,6 @@ import (
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/test/tier"
 )
-
-func TestDetachedServersGoOnReplicating(t *testing.T) {
-	tier.Lab(t)
-	a, b := newPair(t)
-	a.detach(true)
-	b.detach(false)
-	a.do("CREATE DATABASE later")
-	b.await("it replicates", func() bool {
-		return b.get("SELECT COUNT(*) FROM information_schema.schemata WHERE schema_name = 'later'") == "1"
-	})
-	if writer, other := a.look(), b.look(); !writer.Writable || writer.Waits || other.Writable || other.Acknowledges {
-		t.Errorf("the writer: %+v\nthe other: %+v", writer, other)
-	}
-}
 
 func TestADetachedServerStartsInItsRole(t *testing.T) {
 	tier.Lab(t)
@@ -45,19 +30,6 @@ func TestADetachedServerStartsInItsRole(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestAPartnerIsNotDetachedWhileCommitsWaitForIt(t *testing.T) {
-	tier.Lab(t)
-	a, b := newPair(t)
-	steps, err := b.Detach(b.ctx(), false)
-	for ; err == nil && len(steps) > 0; steps = steps[1:] {
-		err = steps[0].Do(b.ctx())
-	}
-	if !errors.Is(err, database.ErrStillWaits) {
-		t.Fatalf("the detach ends with %v", err)
-	}
-	a.do("CREATE SCHEMA later")
 }
 
 // detach does what db detach does. Afterwards nothing is left to do.

@@ -7,6 +7,8 @@ import (
 	"os"
 	"runtime"
 	"strconv"
+	"strings"
+	"syscall"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -19,7 +21,11 @@ import (
 func TestAServerThatIsSlowToExit(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
-	p := a.host.Find()
+	p := a.hang()
+	if s := a.Look(a.ctx()); !strings.Contains(text(s), "is not responding") {
+		t.Errorf("while it hangs: %+v", s)
+	}
+	must(t, p.Signal(syscall.SIGCONT))
 	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", p.ID))
 	must(t, err)
 	runtime.LockOSThread() // a tracer is a thread
@@ -44,7 +50,7 @@ func TestAServerThatIsSlowToExit(t *testing.T) {
 		unix.PtraceDetach(id)
 	}
 	a.await("its socket closes", a.host.Gone)
-	if s := a.Look(a.ctx()); s.Exiting || s.Process != database.ProcessGone {
+	if s := a.Look(a.ctx()); s.Exiting || s.Process != database.ProcessGone || !strings.Contains(text(s), "is not running") {
 		t.Errorf("in the end: %+v", s)
 	}
 }

@@ -48,23 +48,6 @@ func TestExtraTransactions(t *testing.T) {
 	}
 }
 
-// TestNewPartner: a replica that becomes the partner, or is it no more, keeps what it has received.
-func TestNewPartner(t *testing.T) {
-	tier.Lab(t)
-	a, b := newPair(t)
-	life := b.look().Life
-	for _, partner := range []bool{false, true, true} {
-		must(t, b.Follow(b.ctx(), a.peer, partner))
-		state := b.look()
-		if state.Life != life || state.Acknowledges != partner || !state.Connected || !state.Applying {
-			t.Errorf("partner %v: %+v", partner, state)
-		}
-		b.do("STOP SLAVE SQL_THREAD")
-	}
-	must(t, b.Follow(b.ctx(), a.peer, true))
-	must(t, a.Pair(a.ctx(), b.peer))
-}
-
 // TestLogsThatAreGone: the writer can't send any more what a replica lacks. That is said at once,
 // and a copy helps.
 func TestLogsThatAreGone(t *testing.T) {

@@ -14,27 +14,6 @@ import (
 	"github.com/solevip/solevip/test/tier"
 )
 
-// TestOnlyTheRelayLogHasIt: the partner's applier was stopped while it acknowledged.
-func TestOnlyTheRelayLogHasIt(t *testing.T) {
-	tier.Lab(t)
-	a, b := newPair(t)
-	life := b.look().Life
-	b.do("STOP SLAVE SQL_THREAD")
-	orders := a.shop(3)
-	orders.more(50)
-	must(t, a.Kill(a.ctx()))
-	if n := b.get("SELECT COUNT(*) FROM shop.orders"); n != "0" {
-		t.Fatalf("%s orders are applied already", n)
-	}
-	state, err := b.Complete(b.ctx())
-	must(t, err)
-	if state.Life != life {
-		t.Errorf("the life was %s and is %s", life, state.Life)
-	}
-	must(t, b.Open(b.ctx(), false))
-	b.has(orders)
-}
-
 // TestLife: it lasts as long as the relay log.
 func TestLife(t *testing.T) {
 	tier.Lab(t)

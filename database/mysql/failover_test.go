@@ -311,19 +311,3 @@ func TestRebuild(t *testing.T) {
 		}
 	}
 }
-
-// Only the standby may acknowledge. Other replicas do no harm.
-func TestThirdReplica(t *testing.T) {
-	tier.Lab(t)
-	a, b, _ := newPair(t, "")
-	third := newServer(t, "")
-	must(t, third.Follow(third.ctx, a.peer, false))
-	must(t, a.Pair(a.ctx, b.peer))
-	must(t, third.Follow(third.ctx, a.peer, true))
-	a.await("it is noticed", func() bool { return strings.Contains(fmt.Sprint(a.look().Problems), "several semi-sync replicas") })
-	brief, cancel := context.WithTimeout(a.ctx, time.Second)
-	defer cancel()
-	if a.Pair(brief, b.peer) == nil {
-		t.Error("paired, though another replica acknowledges")
-	}
-}

@@ -5,6 +5,7 @@ package mysql
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -198,15 +199,25 @@ func TestFaultsShowAtOnce(t *testing.T) {
 func TestForeignReplicas(t *testing.T) {
 	tier.Lab(t)
 	a, b, l := newPair(t, "")
-	a.expect(b, l)
 	foreign := newServer(t, "")
 	join := func(acknowledges bool) { must(t, foreign.Follow(foreign.ctx, a.peer, acknowledges)) }
 	stopped := func() bool {
 		return foreign.get("SELECT service_state FROM performance_schema.replication_connection_status") == "OFF"
 	}
 
+	t.Log("a second replica that acknowledges is reported")
+	join(true)
+	a.await("it is noticed", func() bool { return strings.Contains(fmt.Sprint(a.look().Problems), "several semi-sync") })
+	brief, cancel := context.WithTimeout(a.ctx, time.Second)
+	defer cancel()
+	if a.Pair(brief, b.peer) == nil {
+		t.Error("Pair succeeds, although it can't know yet which of the two is foreign")
+	}
+
 	t.Log("a further replica changes nothing")
 	join(false)
+	a.await("it no longer acknowledges", func() bool { return len(a.look().Answering) == 1 })
+	a.expect(b, l)
 	if must(t, <-a.beat()); !a.well() || len(a.look().Answering) != 1 {
 		t.Errorf("%+v", a.look())
 	}

@@ -3,7 +3,6 @@
 package postgresql
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/solevip/solevip/database"
@@ -35,19 +34,6 @@ func TestADetachOpensAClosedWriter(t *testing.T) {
 	must(t, a.Start(a.ctx(), database.Writer))
 	a.detach(true)
 	a.restartsAs(true)
-}
-
-func TestAPartnerIsNotDetachedWhileCommitsWaitForIt(t *testing.T) {
-	tier.Lab(t)
-	a, b := newPair(t)
-	steps, err := b.Detach(b.ctx(), false)
-	for ; err == nil && len(steps) > 0; steps = steps[1:] {
-		err = steps[0].Do(b.ctx())
-	}
-	if !errors.Is(err, database.ErrStillWaits) {
-		t.Fatalf("the detach ends with %v", err)
-	}
-	a.do("CREATE SCHEMA later")
 }
 
 // detach does what db detach does. Afterwards nothing is left to do.

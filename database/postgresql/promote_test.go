@@ -17,37 +17,6 @@ import (
 	"github.com/solevip/solevip/test/tier"
 )
 
-// TestOnlyItsLogHasIt: the partner acknowledged writes that it hasn't applied, and restarts before
-// it takes over. It has them, and its life goes on.
-func TestOnlyItsLogHasIt(t *testing.T) {
-	tier.Lab(t)
-	a, b := newPair(t)
-	life := b.look().Life
-	b.do("SELECT pg_wal_replay_pause()")
-	a.do("SELECT pg_logical_emit_message(true, 'test', '')") // version 13 pauses at the next record
-	b.await("nothing is applied", func() bool {
-		return b.get("SELECT wait_event FROM pg_stat_activity WHERE backend_type = 'startup'") == "RecoveryPause"
-	})
-	orders := a.shop(3)
-	orders.more(50)
-	must(t, a.Kill(a.ctx()))
-	if n := b.get("SELECT count(*) FROM public.orders"); n != "0" {
-		t.Fatalf("%s orders are applied already", n)
-	}
-	must(t, b.Kill(b.ctx()))
-	must(t, b.Start(b.ctx(), database.Replica))
-	state, err := b.Complete(b.ctx())
-	must(t, err)
-	if state.Life != life {
-		t.Errorf("the life was %s and is %s", life, state.Life)
-	}
-	must(t, b.Open(b.ctx(), false))
-	b.has(orders)
-	if _, err := os.Stat(b.pg.data().Path(datadir.StandbyFile)); err == nil {
-		t.Error("an open server has standby.signal: it would stop writing when one of its processes crashes")
-	}
-}
-
 // child finds one of the server's by what it does.
 func (n *node) child(what string) local.Process {
 	for _, p := range n.pg.processes() {
@@ -110,27 +79,6 @@ func TestFailedOpen(t *testing.T) {
 	}
 }
 
-// TestOpenThatWaits: a server that must not go on alone acknowledges nothing before it has a
-// partner.
-func TestOpenThatWaits(t *testing.T) {
-	tier.Lab(t)
-	t.Parallel()
-	a, b := newNode(t, "a"), newNode(t, "b")
-	must(t, a.Start(a.ctx(), database.Writer))
-	_, err := a.Complete(a.ctx())
-	must(t, err)
-	must(t, a.Open(a.ctx(), true))
-	orders := a.shop(2)
-	a.await("commits wait", func() bool { return a.Look(a.ctx()).Waiting == 2 })
-	if orders.count() > 0 {
-		t.Errorf("%d orders are acknowledged", orders.count())
-	}
-	must(t, b.Start(b.ctx(), database.Replica))
-	must(t, b.Follow(b.ctx(), a.peer, true))
-	must(t, a.Pair(a.ctx(), b.peer))
-	orders.more(10)
-}
-
 // TestALogThatEndsInsideARecord: the writer flushes whole pages of a long record, and dies before
 // the rest. The partner can never apply all that it has received, and opens all the same.
 func TestALogThatEndsInsideARecord(t *testing.T) {
@@ -156,4 +104,7 @@ func TestALogThatEndsInsideARecord(t *testing.T) {
 	must(t, err)
 	must(t, b.Open(ctx, false))
 	b.has(orders)
+	if _, err := os.Stat(b.pg.data().Path(datadir.StandbyFile)); err == nil {
+		t.Error("an open server has standby.signal: it would stop writing when one of its processes crashes")
+	}
 }

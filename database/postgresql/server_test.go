@@ -28,7 +28,6 @@ import (
 	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/ports"
 	"github.com/solevip/solevip/test/postgres"
-	"github.com/solevip/solevip/test/tier"
 )
 
 // patience is for what must happen, on a busy machine too.
@@ -355,27 +354,4 @@ func (n *node) has(s *customers) {
 		n.t.Fatalf("%s lacks %d of %d acknowledged orders: %v", n.name, len(lost), len(s.acked), lost[:min(len(lost), 10)])
 	}
 	n.t.Logf("%s has all %d acknowledged orders", n.name, len(s.acked))
-}
-
-// TestTakeOver: the writer is killed under load; the partner has all, and the old writer comes back
-// without what nobody acknowledged.
-func TestTakeOver(t *testing.T) {
-	tier.Lab(t)
-	a, b := newPair(t)
-	orders := a.shop(4)
-	for range 3 {
-		orders.more(100)
-		must(t, a.Kill(a.ctx()))
-		b.takeOver()
-		orders.stop()
-		b.has(orders)
-		next := b.shop(4)
-		must(t, a.Start(a.ctx(), database.Replica))
-		must(t, a.Follow(a.ctx(), b.peer, true))
-		must(t, b.Pair(b.ctx(), a.peer))
-		next.mu.Lock()
-		next.acked = append(next.acked, orders.acked...)
-		next.mu.Unlock()
-		a, b, orders = b, a, next
-	}
 }

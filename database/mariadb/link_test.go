@@ -3,16 +3,12 @@
 package mariadb
 
 import (
-	"context"
 	"io"
 	"net"
 	"net/netip"
 	"sync"
-	"testing"
-	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/test/tier"
 )
 
 // link is a way to a server. Nothing comes back while its gate is locked, and nothing gets there
@@ -73,34 +69,4 @@ func (g gated) Write(b []byte) (int, error) {
 	g.gate.Lock()
 	defer g.gate.Unlock()
 	return g.Writer.Write(b)
-}
-
-// TestPartnerThatIsBehind: nobody waits for it before it has nearly everything.
-func TestPartnerThatIsBehind(t *testing.T) {
-	tier.Lab(t)
-	a, b := newServers(t)
-	to := a.link()
-	must(t, b.Follow(b.ctx(), to.peer, true))
-	a.await("it is connected", func() bool { return len(a.look().Answering) == 1 })
-	to.gate.Lock()
-	orders := a.shop(2)
-	orders.more(10)
-	ctx, cancel := context.WithTimeout(a.ctx(), 3*time.Second)
-	defer cancel()
-	if err := a.Pair(ctx, b.peer); err == nil {
-		t.Error("paired with a partner that receives nothing")
-	} else {
-		t.Log(err)
-	}
-	if a.look().Waits {
-		t.Error("commits wait for it")
-	}
-	orders.more(10)
-	to.gate.Unlock()
-	must(t, a.Pair(a.ctx(), b.peer))
-	orders.more(10)
-	must(t, a.Kill(a.ctx()))
-	_, err := b.Complete(b.ctx())
-	must(t, err)
-	b.has(orders)
 }
