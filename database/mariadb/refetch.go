@@ -73,7 +73,8 @@ func (c *session) ownPending(ctx context.Context, there *session) (position, err
 // source is past them. If the primary doesn't answer, the probe finds a skip later.
 func (c *session) wouldDropOwn(ctx context.Context, f facts, primary database.Peer) bool {
 	applied, _ := parsePosition(f.set["gtid_slave_pos"])
-	if slices.ContainsFunc(applied, func(g gtid) bool { return fmt.Sprint(g.server) == f.replica["master_server_id"] }) {
+	source := f.replica["master_server_id"]
+	if slices.ContainsFunc(applied, func(g gtid) bool { return fmt.Sprint(g.server) == source }) {
 		return false
 	}
 	brief, cancel := mysqlbase.Soon(ctx, stateTime)
@@ -112,7 +113,7 @@ func (re *replication) refetch(ctx context.Context, c, there *session, start fun
 		return err
 	}
 	failpoint.Reach("mariadb.refetch.source-file-removed")
-	err = c.Do(ctx, fmt.Sprint("SET GLOBAL server_id = ", r.BorrowedID), fmt.Sprint("SET SESSION server_id = ", r.OwnID))
+	err = c.setServerID(ctx, r.BorrowedID, r.OwnID)
 	if err == nil {
 		failpoint.Reach("mariadb.refetch.id-borrowed")
 		err = start()
@@ -126,6 +127,10 @@ func (re *replication) refetch(ctx context.Context, c, there *session, start fun
 	return re.finishRefetch(ctx, c, r)
 }
 
+func (c *session) setServerID(ctx context.Context, global, own uint32) error {
+	return c.Do(ctx, fmt.Sprint("SET GLOBAL server_id = ", global), fmt.Sprint("SET SESSION server_id = ", own))
+}
+
 // keepSourceInMemory has the server open a source file without a host, and removes the file's name.
 // The server writes to the open file until the next RESET SLAVE ALL.
 func (re *replication) keepSourceInMemory(ctx context.Context, c *session) error {
@@ -134,7 +139,7 @@ func (re *replication) keepSourceInMemory(ctx context.Context, c *session) error
 	}
 	path := filepath.Join(re.o.Data, sourceFile)
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
-		re.o.Log.Warn("master_info_file is not the default; until the fetch has ended, only solevip may restart this server")
+		re.o.Log.Warn("master_info_file is not the default; don't start this server by hand until the fetch ends")
 		return nil
 	}
 	return confine.RemoveNote(path)
@@ -187,7 +192,7 @@ func (d *dataDir) endRefetch(ctx context.Context, c *session, r refetch) error {
 		return err
 	}
 	failpoint.Reach("mariadb.refetch.stopped")
-	if err := c.Do(ctx, fmt.Sprint("SET GLOBAL server_id = ", r.OwnID), fmt.Sprint("SET SESSION server_id = ", r.OwnID)); err != nil {
+	if err := c.setServerID(ctx, r.OwnID, r.OwnID); err != nil {
 		return err
 	}
 	newer, err := c.Rows(ctx, fmt.Sprint(`SELECT id FROM information_schema.processlist

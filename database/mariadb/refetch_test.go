@@ -52,9 +52,11 @@ func (n *node) followUntilBlocked(primary *node, standby bool) {
 
 // storeSource sets the source as release 0.4.0 left it when a refetch was interrupted.
 func (n *node) storeSource(primary *node) {
-	n.do("SET GLOBAL gtid_slave_pos = @@gtid_binlog_pos", fmt.Sprintf(`CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_PORT = %d,
+	n.do("SET GLOBAL gtid_slave_pos = @@gtid_binlog_pos",
+		fmt.Sprintf(`CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_PORT = %d,
 		MASTER_USER = 'copy', MASTER_PASSWORD = 'copy', MASTER_USE_GTID = slave_pos`, primary.peer.Address.Port()))
-	primary.do("SET STATEMENT sql_log_bin = 0 FOR GRANT REPLICATION SLAVE ON *.* TO copy@'127.0.0.1' IDENTIFIED BY 'copy'")
+	primary.do("SET STATEMENT sql_log_bin = 0 FOR " +
+		"GRANT REPLICATION SLAVE ON *.* TO copy@'127.0.0.1' IDENTIFIED BY 'copy'")
 }
 
 func (n *node) lacksCommits() bool {
@@ -65,7 +67,8 @@ func (n *node) lacksCommits() bool {
 
 func (n *node) awaitOrder(id int) {
 	n.t.Helper()
-	n.await("it has caught up", func() bool { return n.get(fmt.Sprint("SELECT COUNT(*) FROM shop.orders WHERE id = ", id)) == "1" })
+	count := fmt.Sprint("SELECT COUNT(*) FROM shop.orders WHERE id = ", id)
+	n.await("it has caught up", func() bool { return n.get(count) == "1" })
 }
 
 func TestAnInterruptedRefetchLosesNothing(t *testing.T) {

@@ -45,9 +45,8 @@ func (pr *probe) skippedOwn(ctx context.Context, f facts) []database.Problem {
 		return nil
 	}
 	if pr.skips.begin(f) {
-		job, _ := pr.reads.Start(context.Background(), "own transactions", pr.background(func(ctx context.Context) error {
-			return pr.compareOwn(ctx, f)
-		}))
+		compare := pr.background(func(ctx context.Context) error { return pr.compareOwn(ctx, f) })
+		job, _ := pr.reads.Start(context.Background(), "own transactions", compare)
 		awaitBriefly(ctx, job)
 	}
 	noted, _ := local.ReadNote(filepath.Join(pr.o.Data, skippedNote))
@@ -74,7 +73,8 @@ func (s *skipCheck) begin(f facts) bool {
 	wrote := slices.ContainsFunc(logged, func(g gtid) bool { return fmt.Sprint(g.server) == f.set["server_id"] })
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !wrote || f.replica["slave_io_running"] != "Yes" || s.applier == f.applierIdentity() && (s.done || time.Now().Before(s.next)) {
+	compared := s.applier == f.applierIdentity() && (s.done || time.Now().Before(s.next))
+	if !wrote || compared || f.replica["slave_io_running"] != "Yes" {
 		return false
 	}
 	s.applier, s.next, s.done = f.applierIdentity(), time.Now().Add(skipCheckPause), false
@@ -93,7 +93,7 @@ func (pr *probe) compareOwn(ctx context.Context, f facts) error {
 	}
 	var skipped, pending position
 	err = pr.db.withSession(ctx, func(c *session) (err error) {
-		skipped, pending, err = c.ownMissing(ctx, theirs, c.lastLogged)
+		skipped, pending, err = c.ownMissing(ctx, theirs, true)
 		return err
 	})
 	if err != nil || copyID != pr.data.copyID() {
@@ -122,9 +122,9 @@ func (pr *probe) forgetSkipped() error {
 
 // ownMissing takes this server's last transaction, in each domain, from the state of a primary's log.
 // It returns those that the replica went past without logging them, and those that it has yet to
-// reach. A later local transaction hides the answer from the log's state, so search is asked then,
-// unless it is nil. A log without any earlier transaction of this server proves nothing.
-func (c *session) ownMissing(ctx context.Context, theirs position, search func(context.Context, gtid) (uint64, error)) (skipped, pending position, err error) {
+// reach. A later local transaction hides the answer from the log's state, so only a search of the
+// files finds it then. A log without any earlier transaction of this server proves nothing.
+func (c *session) ownMissing(ctx context.Context, theirs position, search bool) (skipped, pending position, err error) {
 	// The position comes first, because a transaction is logged before it counts as applied.
 	applied, err1 := c.gtids(ctx, "@@global.gtid_slave_pos")
 	own, err2 := c.Row(ctx, "SELECT @@global.server_id AS id, @@global.gtid_binlog_state AS state")
@@ -140,8 +140,8 @@ func (c *session) ownMissing(ctx context.Context, theirs position, search func(c
 		case !applied.reaches(position{g}):
 			pending = append(pending, g)
 			continue
-		case last > g.number && search != nil:
-			if last, err = search(ctx, g); err != nil {
+		case last > g.number && search:
+			if last, err = c.lastLogged(ctx, g); err != nil {
 				return nil, nil, err
 			}
 		}
@@ -173,7 +173,8 @@ func (c *session) lastLogged(ctx context.Context, g gtid) (uint64, error) {
 		} else if last > g.number {
 			continue
 		}
-		log, err := logfile.Read(c.db.o.Data, filepath.Join(filepath.Dir(base["path"]), file["log_name"]), func(_ logfile.Log, t logfile.Transaction) {
+		path := filepath.Join(filepath.Dir(base["path"]), file["log_name"])
+		log, err := logfile.Read(c.db.o.Data, path, func(_ logfile.Log, t logfile.Transaction) {
 			if t.Domain == g.domain && t.Server == g.server && t.Number <= g.number {
 				last = max(last, t.Number)
 			}
@@ -194,9 +195,10 @@ func (c *session) awaitOwn(ctx context.Context, there *session, standby database
 		return err
 	}
 	return mysqlbase.Until(ctx, func() (bool, error) {
-		switch skipped, pending, err := there.ownMissing(ctx, theirs, nil); {
+		switch skipped, pending, err := there.ownMissing(ctx, theirs, false); {
 		case len(skipped) > 0:
-			return true, fmt.Errorf("standby %s lost its own transactions up to %s in a crash; run solevip db rebuild there", standby.Node, skipped)
+			return true, fmt.Errorf("standby %s lost its own transactions up to %s in a crash; run solevip db rebuild there",
+				standby.Node, skipped)
 		case len(pending) > 0:
 			return false, fmt.Errorf("standby %s hasn't applied %s yet", standby.Node, pending)
 		default:
