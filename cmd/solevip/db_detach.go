@@ -148,7 +148,7 @@ func (f *client) planDetach(ctx context.Context, s api.Status, p *detachPlan) er
 	p.stop = server.Stop
 	ctx, cancel := context.WithTimeout(ctx, detachStepTime)
 	defer cancel()
-	state := server.Look(ctx)
+	state := database.AwaitAnswer(ctx, server)
 	writer := d.Writer == s.Node || !recorded && state.Writable
 	switch {
 	case !state.Up:

@@ -11,7 +11,7 @@ import (
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
-// detach removes the drop-in last: while that is there, the package can't be removed.
+// detach removes the drop-in after the settings: while it exists, the package can't be removed.
 func (i *installer) detach(ctx context.Context, server database.Server, primary bool) (steps []database.Step, err error) {
 	f, err := i.db.variables(ctx)
 	if err != nil {
@@ -23,7 +23,11 @@ func (i *installer) detach(ctx context.Context, server database.Server, primary 
 	if primary && f.on("read_only") {
 		steps = append(steps, database.OpenStep(server))
 	}
-	err = i.db.with(ctx, func(c session, _ facts) error {
+	var resume []database.Step
+	err = i.db.with(ctx, func(c session, f facts) error {
+		if !primary {
+			resume = i.host.ResumeSteps(ctx, server, f.replica)
+		}
 		persisted, err := c.persisted(ctx)
 		start := i.persistSteps(ordinaryStart(persisted, primary))
 		if len(start) > 0 && !primary {
@@ -40,7 +44,7 @@ func (i *installer) detach(ctx context.Context, server database.Server, primary 
 	if i.o.Control == "" {
 		steps = append(steps, i.host.Unit().Detach(ctx)...)
 	}
-	return steps, err
+	return append(steps, resume...), err
 }
 
 // endSemiSync stops the server from waiting and from acknowledging. A replica keeps replicating.
