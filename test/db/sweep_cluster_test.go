@@ -3,6 +3,7 @@
 package db_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,6 +13,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/lab"
 )
 
 // cluster is the three members of a sweep.
@@ -36,10 +39,29 @@ func newCluster(t *testing.T, o options) *cluster {
 		c.listen(node)
 	}
 	c.must(c.startServers())
-	c.shop()
+	if _, is := c.engine.(mySQL); is { // otherwise the empty servers would count as primaries
+		c.mustDo(c.state.standby, "SET GLOBAL read_only = ON")
+		c.mustDo(c.state.third, "SET GLOBAL read_only = ON")
+	}
+	c.startClients()
 	c.must(c.gathered(c.state.primary))
 	c.testFences()
 	return c
+}
+
+// startClients commits about 25 rows a second. More would only take the servers' processor time.
+func (c *cluster) startClients() {
+	ctx, stop := context.WithCancel(context.Background())
+	l := &load{stop: stop, read: map[int64]time.Time{}, refused: map[string]int{}}
+	c.load = l
+	for range 2 {
+		l.start(ctx, c.bed, client{dial: time.Second, answer: c.answer, pause: 80 * time.Millisecond}, lab.VIP.String())
+	}
+	for _, node := range c.servers {
+		n, _ := lab.NodeNamed(node)
+		l.start(ctx, c.bed, client{past: true, server: node, dial: time.Second, answer: c.answer, pause: 400 * time.Millisecond}, n.Addr.String())
+		l.done.Go(func() { c.probe(ctx, l, node, 200*time.Millisecond) })
+	}
 }
 
 // play runs one round, and checks the cluster. It reports whether the round's fault was injected.

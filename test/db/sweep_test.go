@@ -38,7 +38,7 @@ func TestSweep(t *testing.T) {
 	}
 	t.Setenv(failpoint.SocketVariable, private+"/"+pointSocket)
 	for _, kind := range eachKind {
-		o := scenario{o: options{third: true, moderate: true, rebuilds: true}}.with(kind).o
+		o := scenario{o: options{third: true, rebuilds: true}}.with(kind).o
 		t.Run(o.kind(), func(t *testing.T) {
 			skipUnlessChosen(t, o)
 			results := &sweepResults{kind: o.kind(), began: now()}
@@ -68,6 +68,14 @@ type withPoints struct {
 func (w withPoints) options(lo *lab.Options, e engine, o options) {
 	w.withDefaults.options(lo, e, o)
 	lo.Binary = w.binary
+}
+
+// settings leave MySQL's read-only start to db init, so that db detach can take it back.
+func (w withPoints) settings(e engine) string {
+	if _, is := e.(mySQL); is {
+		return "read_only = OFF"
+	}
+	return w.withDefaults.settings(e)
 }
 
 var buildWithPoints = sync.OnceValues(func() (string, error) {
