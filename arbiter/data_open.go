@@ -176,6 +176,7 @@ func (c Alone) apply(r Record) (Record, error) {
 	if c.Gap {
 		g.Data.Copies = g.Data.onlyOf(c.Boot.Node)
 		g.Data.Distrusts++
+		g.Data.Promotions = "" // no copy that is trusted from now on is older
 	}
 	g.Data.Partner, g.Data.Life = "", ""
 	g.Data.Serial++

@@ -78,6 +78,10 @@ func TestAnOperatorsDecisionEndsThePromotions(t *testing.T) {
 	if got := g.Data.asAttached(g, "copy").PastPromotions(); got != nil {
 		t.Errorf("after an attach: %v", got)
 	}
+	gap, err := Alone{Group: "db", Boot: g.Holder, Epoch: g.Epoch, Gap: true}.apply(p.r)
+	if got := gap.Groups["db"].Data.PastPromotions(); got != nil || err != nil {
+		t.Errorf("after a gap in the log: %v, %v", got, err)
+	}
 	g.Holder = Boot{}
 	p.must(Entrust{Group: "db", To: "a", Epoch: g.Epoch, Operator: "o", Reason: "r"}.apply(p.r.withGroup("db", g)))
 	if got := p.past(); got != nil {

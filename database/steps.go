@@ -195,7 +195,7 @@ func (k *Keeper) limitProof(ctx context.Context, within time.Duration, nominee b
 func (k *Keeper) follow(ctx context.Context, m *control.Machine) error {
 	ctx, stop := cancelWhen(ctx, control.CheckEvery/10, func() error {
 		// A former primary may never respond. A rewind that has begun is left to finish.
-		if k.view().Primary() != m.Primary() && k.copies.running.Read().Phase == "" {
+		if is := k.view(); is.Primary() != m.Primary() && (k.copies.running.Read().Phase == "" || is.RewindLostItsSource()) {
 			return context.Canceled
 		}
 		return nil

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/solevip/solevip/database"
@@ -76,7 +78,7 @@ func (r *replication) checkCanFollow(ctx context.Context, c, there session, f fa
 		received = f.replica["retrieved_gtid_set"]
 	}
 	purged, err4 := c.lacking(ctx, source["gtid_purged"], own, received)
-	reused, err5 := r.reusedGTIDs(ctx, c, f, own, is.errant)
+	reused, err5 := r.reusedGTIDs(ctx, c, there, f, is.errant)
 	switch err := cmp.Or(err1, err2, err3, err4, err5); {
 	case err != nil:
 		return err
@@ -84,6 +86,12 @@ func (r *replication) checkCanFollow(ctx context.Context, c, there session, f fa
 		return fmt.Errorf("the primary and this server have the same server_id, %s: give each its own with SET PERSIST", source["server_id"])
 	case source["server_uuid"] == f.set["server_uuid"]:
 		return errors.New("the primary and this server have the same server_uuid; rebuild this server: solevip db rebuild")
+	case reused != "" && is.errant != "" && !is.harmless: // a write of its own must not be overlooked
+		all, err := c.lacking(ctx, reused+","+is.errant)
+		if err != nil {
+			return err
+		}
+		return r.files.describeErrant(ctx, c, all)
 	case reused != "":
 		return r.files.describeErrant(ctx, c, reused)
 	case is.errant != "" && !is.harmless:
@@ -98,22 +106,33 @@ func (r *replication) checkCanFollow(ctx context.Context, c, there session, f fa
 // former primary uses the numbers of its truncated transactions again when it is promoted once more,
 // so a replica that got those seems to have the new ones. But a true copy can't have a transaction
 // from after a promotion while it lacks one from before it.
-func (r *replication) reusedGTIDs(ctx context.Context, c session, f facts, executed, errant string) (string, error) {
-	if f.replica["replica_io_running"] == "Yes" { // it was checked before it connected
+func (r *replication) reusedGTIDs(ctx context.Context, c, there session, f facts, errant string) (string, error) {
+	promotions := r.host.Expected().Promotions
+	if len(promotions) == 0 || f.replica["replica_io_running"] == "Yes" { // then it was checked before it connected
 		return "", nil
 	}
-	local := f.set["server_uuid"] + ":1-9223372036854775806" // the comparison with the primary judges these
+	executed, err1 := c.executed(ctx)
+	theirs, err2 := there.logged(ctx)
+	if err := cmp.Or(err1, err2); err != nil {
+		return "", err
+	}
 	var early string
-	for _, promoted := range r.host.Expected().Promotions {
+	for _, promoted := range promotions {
 		lacks, err1 := c.lacking(ctx, promoted, executed)
-		later, err2 := c.lacking(ctx, executed, promoted, local)
-		if err := cmp.Or(err1, err2); err != nil {
+		reset, err2 := c.lacking(ctx, promoted, theirs)
+		later, err3 := c.lacking(ctx, executed, promoted)
+		if err := cmp.Or(err1, err2, err3); err != nil {
 			return "", err
 		}
-		if lacks == "" {
+		if lacks == "" || reset != "" { // a primary whose GTIDs were reset has another history
 			break
 		}
-		early = cmp.Or(later, early)
+		// Only a server that had written before the promotion can have used a number twice.
+		parts := slices.DeleteFunc(strings.Split(later, ","), func(part string) bool {
+			uuid, _, _ := strings.Cut(part, ":")
+			return uuid == f.set["server_uuid"] || partOf(promoted, uuid) == ""
+		})
+		early = cmp.Or(strings.Join(parts, ","), early)
 	}
 	if early == "" {
 		return "", nil

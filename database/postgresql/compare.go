@@ -113,6 +113,9 @@ func (l logs) compare(ctx context.Context) (*waldump.Tail, error) {
 	case errors.Is(err, errPurged) && from < l.own.End:
 		t, err := l.readTail(ctx, from)
 		return t, cmp.Or(err, errPurged)
+	case errors.Is(err, errPurged):
+		t, err := l.unmanagedTail(ctx)
+		return t, cmp.Or(err, errPurged)
 	case err != nil:
 		return nil, err
 	case !same:
@@ -123,13 +126,32 @@ func (l logs) compare(ctx context.Context) (*waldump.Tail, error) {
 	return l.readTail(ctx, from)
 }
 
-// readTail lists the commits after a position.
-func (l logs) readTail(ctx context.Context, from wal.LSN) (*waldump.Tail, error) {
-	r, err := l.here.Row(ctx, `SELECT oid, pg_relation_filenode(to_regclass('`+heartbeatRow+`')) AS file FROM pg_database WHERE datname = current_database()`)
+func (l logs) heartbeatTable(ctx context.Context) (waldump.Table, error) {
+	r, err := l.here.Row(ctx, `SELECT oid, pg_relation_filenode(to_regclass('`+heartbeatRow+`')) AS file
+		FROM pg_database WHERE datname = current_database()`)
+	return waldump.Table{Database: r["oid"], File: r["file"]}, err
+}
+
+// unmanagedTail returns a tail of unknown length if somebody started the server as a primary and wrote
+// to it, or nil. Such writes stay on the primary's timeline.
+func (l logs) unmanagedTail(ctx context.Context) (*waldump.Tail, error) {
+	heartbeat, err := l.heartbeatTable(ctx)
 	if err != nil {
 		return nil, err
 	}
-	heartbeat := waldump.Table{Database: r["oid"], File: r["file"]}
+	unmanaged, err := l.own.EndsUnmanaged(ctx, heartbeat)
+	if unmanaged || errors.Is(err, localwal.ErrUnreadable) {
+		return &waldump.Tail{To: l.own.End}, nil
+	}
+	return nil, err
+}
+
+// readTail lists the commits after a position.
+func (l logs) readTail(ctx context.Context, from wal.LSN) (*waldump.Tail, error) {
+	heartbeat, err := l.heartbeatTable(ctx)
+	if err != nil {
+		return nil, err
+	}
 	t, err := l.own.Tail(ctx, from, heartbeat)
 	if errors.Is(err, localwal.ErrUnreadable) { // it may have applied another server's records from an archive
 		l.pg.o.Log.Warn("errant transactions can't be listed", "err", err)

@@ -4,11 +4,16 @@ package postgresql
 
 import (
 	"errors"
+	"fmt"
+	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/database/postgresql/internal/waldump"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/tier"
 )
@@ -68,4 +73,43 @@ func TestErrantTransactionsAreJudgedWithoutThePrimarysWAL(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A server that somebody starts as a primary stays on its timeline, so only its own WAL shows the writes.
+func TestAWriteByHandIsFoundWithoutThePrimarysWAL(t *testing.T) {
+	tier.Lab(t)
+	a, b := newPair(t)
+	a.do("ALTER SYSTEM SET max_slot_wal_keep_size = 0", "SELECT pg_reload_conf()")
+	must(t, a.Unpair(a.ctx()))
+	must(t, b.replication.rewinder.process.stop(b.ctx()))
+	must(t, os.Remove(b.pg.data().Path(datadir.StandbyFile)))
+	must(t, b.replication.rewinder.process.launch(b.ctx()))
+	b.await("it is writable", func() bool { return b.Look(b.ctx()).Writable })
+	b.do("SET synchronous_commit = local", "INSERT INTO public.orders VALUES (7000000, 'by hand')")
+	a.writeOn(6)
+	err := b.Follow(b.ctx(), a.peer, false)
+	if _, errant := errors.AsType[*database.Extra](err); !errant {
+		t.Errorf("it follows with %v", err)
+	}
+}
+
+// Until data are consistent, as after a rewind, no login is accepted by which the source could be changed.
+func TestAServerThatAwaitsWALNamesItsSource(t *testing.T) {
+	tier.Lab(t)
+	a, b := newPair(t)
+	rw := b.replication.rewinder
+	must(t, rw.process.stop(b.ctx()))
+	must(t, a.Kill(a.ctx()))
+	control, err := b.pg.programs.Output(b.ctx(), "pg_controldata", b.pg.o.Data)
+	must(t, err)
+	control = strings.ReplaceAll(control, "\n", " ")
+	redo := waldump.WordAfter(control, "REDO location")
+	label := fmt.Sprintf("START WAL LOCATION: %s (file %s)\nCHECKPOINT LOCATION: %s\nBACKUP METHOD: streamed\nBACKUP FROM: primary\n",
+		redo, waldump.WordAfter(control, "REDO WAL file"), waldump.WordAfter(control, "checkpoint location"))
+	must(t, b.pg.data().Write("backup_label", label)) // the end of this backup is in no WAL
+	must(t, rw.process.launch(b.ctx()))
+	b.await("it names its source", func() bool {
+		state := b.Look(b.ctx())
+		return !state.Up && state.Rebuild.AwaitsLogFrom == a.peer.Address
+	})
 }

@@ -80,10 +80,8 @@ func (rw *rewinder) reconcile(ctx context.Context, primary database.Peer) error 
 		return err
 	}
 	t, err := l.compare(ctx)
-	if errors.Is(err, errPurged) && t != nil {
-		return l.saveForRebuild(ctx, t, f, rw.replicas.expected().Fork)
-	}
-	if err != nil {
+	purged := errors.Is(err, errPurged)
+	if err != nil && !purged {
 		return err
 	}
 	if t == nil || t.Known {
@@ -92,10 +90,13 @@ func (rw *rewinder) reconcile(ctx context.Context, primary database.Peer) error 
 		}
 	}
 	if t == nil {
-		return nil
+		return err
 	}
 	if why := l.mayDiscard(ctx, t, f, rw.replicas.expected().Fork); why != nil {
 		return l.describeErrant(ctx, t, why)
+	}
+	if purged {
+		return l.saveForRebuild(ctx, t)
 	}
 	if err := l.saveErrant(ctx, t); err != nil {
 		return err
@@ -168,10 +169,7 @@ func (l logs) saveErrant(ctx context.Context, t *waldump.Tail) error {
 
 // saveForRebuild returns [errPurged] once the errant transactions of a server that is too old for a
 // rewind are saved. A rebuild may then begin without an operator.
-func (l logs) saveForRebuild(ctx context.Context, t *waldump.Tail, f replstate.Facts, ledgerFork string) error {
-	if why := l.mayDiscard(ctx, t, f, ledgerFork); why != nil {
-		return l.describeErrant(ctx, t, why)
-	}
+func (l logs) saveForRebuild(ctx context.Context, t *waldump.Tail) error {
 	if len(t.Commits) > 0 && !l.pg.exchange().OnTrial {
 		ctx, cancel := gauge.Patient(ctx)
 		defer cancel()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,6 +45,7 @@ type probe struct {
 	logins     logins.Probe
 	meter      meter
 	nameCheck  runner.Cache[nameCheck]
+	awaited    runner.Cache[netip.AddrPort]
 	exemptions settings.Exemptions
 	commits    replstate.CommitWatch
 	ran        atomic.Bool // the last check found a postmaster
@@ -85,12 +87,27 @@ func (p *probe) observe(ctx context.Context) database.State {
 	state.Copy = local.CopyID(p.pg.data().Path(datadir.ControlFile)) // the server and pg_rewind write it in place
 	state.Rebuild = p.pg.exchange().RebuildState(state)
 	state.Rebuild.RewindInterrupted = !state.Up && p.rewindInterrupted()
+	if !state.Up && p.pg.kernel().Starting() {
+		state.Rebuild.AwaitsLogFrom = p.awaited.Get(ctx, p.reads, awaitedQuery, p.awaitedSource)
+	}
 	return state
 }
 
 // rewindInterrupted is false while a rebuild has not ended, because the data may be new by then.
 func (p *probe) rewindInterrupted() bool {
 	return !p.lifecycle.rewinds.Load() && p.pg.data().RewindUnfinished() && !p.pg.exchange().Pending()
+}
+
+var awaitedQuery = runner.Query{Name: "awaited source", Every: 5 * time.Second, Limit: examineTime}
+
+// awaitedSource returns the server whose WAL the data need to become consistent, as after a rewind.
+func (p *probe) awaitedSource(ctx context.Context) (netip.AddrPort, error) {
+	if c, err := p.pg.programs.Control(ctx); err != nil || !c.Restoring {
+		return netip.AddrPort{}, err
+	}
+	line, err := p.pg.autoconf().LineFor("primary_conninfo")
+	_, value, _ := strings.Cut(line, "'")
+	return replstate.Facts{Source: pgsql.ParseConninfo(value)}.Follows(), err
 }
 
 // check asks the kernel first, because sessions keep working while the postmaster accepts no

@@ -183,6 +183,11 @@ func (s *seeder) prepareExchange(ctx context.Context, swap local.Exchange) error
 			return err
 		}
 	}
+	if swap.Automatic != "" { // only a requested rebuild overrides an operator's stop
+		if err := unit.Named(s.pg.o.Unit).MayStart(); err != nil {
+			return err
+		}
+	}
 	if s.pg.runs() {
 		if err := runner.AnnounceStop(ctx); err != nil {
 			return err

@@ -41,7 +41,8 @@ type rebuild struct {
 	refusal      refusal
 	lastFailover lastFailover
 	claimed      bool          // it is this member's turn, or about to be
-	running      bool          // from the step's choice to its end
+	running      deadEnd       // the cause, from the step's choice to its end
+	failed       bool          // a failure was notified
 	next, pause  time.Duration // both are 0 once the replica has replicated
 	notice       dbstate.Notice
 }
@@ -87,12 +88,24 @@ func (m *Machine) deadEnd() deadEnd {
 	switch s, r := m.server, m.rebuild.refusal; {
 	case m.WhyNotReplica() != nil:
 		return ""
-	case s.Rebuild.RewindInterrupted:
+	case m.rebuild.running != "": // the files change meanwhile
+		return m.rebuild.running
+	case s.Rebuild.RewindInterrupted || m.RewindLostItsSource():
 		return rewindInterrupted
 	case s.Up && !m.replicates() && r.primary == m.ledger.Data.Writer && r.copyID == s.Copy:
 		return r.cause
 	}
 	return ""
+}
+
+// rewoundPatience is how long a rewound server may wait for the log of a former primary. After a
+// switchover that one still sends it.
+const rewoundPatience = 30 * time.Second
+
+// RewindLostItsSource reports whether the primary changed before a rewound server became consistent.
+func (m *Machine) RewindLostItsSource() bool {
+	s, source := m.server, m.server.Rebuild.AwaitsLogFrom
+	return !s.Up && source.IsValid() && source != m.Primary().Address && s.at-s.downSince >= rewoundPatience
 }
 
 func (m *Machine) replicates() bool {
@@ -172,7 +185,7 @@ func (m *Machine) considerRebuild(now time.Duration) {
 	r := &m.rebuild
 	r.lastFailover.note(m.ledger)
 	if m.replicates() {
-		r.next, r.pause = 0, 0
+		r.next, r.pause, r.failed = 0, 0, false
 	}
 	cause := m.deadEnd()
 	proved := cause == rewindInterrupted || cause != "" && m.steps.last == Follow
@@ -198,7 +211,7 @@ func (m *Machine) rebuildMayBegin() bool {
 
 // beginRebuild notifies only of the first attempt, and noteStepForRebuild only of the first failure.
 func (m *Machine) beginRebuild() {
-	if m.rebuild.running = true; m.rebuild.pause == 0 {
+	if m.rebuild.running = m.deadEnd(); m.rebuild.pause == 0 {
 		from := m.ledger.Data.Writer
 		m.notify(dbstate.RebuildStarted, "is being rebuilt automatically from "+from+", because "+string(m.deadEnd()))
 	}
@@ -214,11 +227,12 @@ func (m *Machine) noteStepForRebuild(now time.Duration, e StepEnded) {
 		if e.Err == nil {
 			m.notify(dbstate.RebuildDone, "was rebuilt automatically; no further automatic rebuild begins there "+
 				"until you delete the old data, which solevip db status "+m.Group+" lists on that node")
-		} else if r.pause == 0 && e.Cause != Cancelled {
+		} else if !r.failed && e.Cause != Cancelled {
+			r.failed = true
 			m.notify(dbstate.RebuildFailed, "could not be rebuilt automatically, and solevip will try again: "+e.Err.Error())
 		}
 		r.pause = min(max(2*r.pause, firstRebuildPause), lastRebuildPause)
-		r.next, r.claimed, r.running = now+r.pause, false, false
+		r.next, r.claimed, r.running = now+r.pause, false, ""
 	}
 }
 
@@ -237,7 +251,7 @@ func (m *Machine) explainDeadEnd(problems []dbstate.Problem) []dbstate.Problem {
 	}
 	p := dbstate.Problem{Code: problem.NeedsRebuild, Text: "the replica needs a rebuild, because " + string(cause), Warns: true}
 	switch why := m.whyNoRebuild(); {
-	case m.rebuild.running || why == "" && m.rebuild.pause == 0:
+	case m.rebuild.running != "" || why == "" && m.rebuild.pause == 0:
 		p.Remedy = "wait: solevip rebuilds it automatically"
 	case why == "":
 		p.Remedy, p.Verb = "solevip tries another automatic rebuild after a pause; to rebuild it now", "rebuild"

@@ -135,7 +135,9 @@ var (
 	fieldName = regexp.MustCompile(`(\w+): `)
 	constants = strings.NewReplacer("ProcessRuns", fmt.Sprint(dbstate.ProcessRuns), "ProcessGone", fmt.Sprint(dbstate.ProcessGone),
 		"OnLock", fmt.Sprint(dbstate.OnLock), "OnStorage", fmt.Sprint(dbstate.OnStorage))
-	causes    = map[string]Cause{"errant": Errant, "unacknowledged tail": UnacknowledgedTail, "log missing": LogMissing}
+	causes = map[string]Cause{
+		"cancelled": Cancelled, "errant": Errant, "unacknowledged tail": UnacknowledgedTail, "log missing": LogMissing,
+	}
 	stepNames = map[Step]string{
 		Start: "start", MakeReadOnly: "make-read-only", PromoteAgain: "promote-again", DropStandby: "drop-standby",
 		AddStandby: "add-standby", Follow: "follow", DisableSync: "disable-sync", EnableSync: "enable-sync",

@@ -61,6 +61,11 @@ func (rb *Rebuilder) replace(ctx context.Context, server database.Server, swap l
 	defer finished()
 	gauge.Wait(ctx, "stopping the server and replacing its data directory")
 	keep := !rb.isEmpty(ctx)
+	if swap.Automatic != "" { // only a requested rebuild overrides an operator's stop
+		if err := rb.host.Unit().MayStart(); err != nil {
+			return errors.Join(err, swap.Discard())
+		}
+	}
 	if rb.host.Find() != (local.Process{}) {
 		if err := runner.AnnounceStop(ctx); err != nil {
 			return errors.Join(err, swap.Discard())

@@ -1,10 +1,15 @@
 package dbstate
 
+import "net/netip"
+
 // Rebuild is what a read-only server's files say about an automatic rebuild.
 type Rebuild struct {
 	// RewindInterrupted says that a rewind has begun and not ended, so no server can start from the
 	// data. Their errant transactions were saved before it began.
 	RewindInterrupted bool
+	// AwaitsLogFrom is set while a starting server needs the log of that server to become consistent, as
+	// it does after a rewind. Its source can't be changed before that.
+	AwaitsLogFrom netip.AddrPort
 	// KeptCopy is the path of old data that an earlier automatic rebuild has kept, or "". It is only
 	// set while the server doesn't replicate.
 	KeptCopy string

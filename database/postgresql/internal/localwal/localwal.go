@@ -133,6 +133,20 @@ func (l Log) Tail(ctx context.Context, from wal.LSN, heartbeat waldump.Table) (*
 	return t, nil
 }
 
+// recentSegments is how far [Log.EndsUnmanaged] reads back.
+const recentSegments = 4
+
+// EndsUnmanaged reports whether the newest WAL has commits that the server took without solevip. That
+// needs no other server's WAL.
+func (l Log) EndsUnmanaged(ctx context.Context, heartbeat waldump.Table) (bool, error) {
+	last := (l.End - 1).SegmentStart(l.SegmentSize)
+	t, err := l.list(ctx, l.back(last, recentSegments), l.End, heartbeat)
+	if errors.Is(err, ErrUnreadable) { // earlier segments may be from before a rewind
+		t, err = l.list(ctx, last, l.End, heartbeat)
+	}
+	return t.Unmanaged, err
+}
+
 // back goes back by some segments, as far as this server has them.
 func (l Log) back(start wal.LSN, files int) wal.LSN {
 	for ; files > 0 && start > 0; files, start = files-1, start-l.SegmentSize {

@@ -22,6 +22,9 @@ type Tail struct {
 	// AfterRestart says that the server was restarted in the tail, and committed afterwards.
 	// Clients may have seen such commits succeed.
 	AfterRestart bool
+	// Unmanaged says that the last commits follow a start of the server, and that no heartbeat does. So
+	// the server took writes without solevip.
+	Unmanaged bool
 }
 
 // Read collects the commits after t.From from the output of pg_waldump. The table heartbeat is
@@ -146,12 +149,13 @@ type reader struct {
 	floor     uint32
 	started   bool // a server start was read, so all later transactions are read whole
 	restarted bool // that start lies in the tail
+	managed   bool // a heartbeat has followed the last start
 }
 
 func (r *reader) take(rec record) {
 	switch {
 	case rec.manager == "XLOG" && (rec.kind == "CHECKPOINT_SHUTDOWN" || rec.kind == "END_OF_RECOVERY"):
-		r.started, r.restarted = true, r.restarted || rec.at >= r.tail.From
+		r.started, r.managed, r.restarted = true, false, r.restarted || rec.at >= r.tail.From
 	case rec.kind == "RUNNING_XACTS":
 		r.began(WordAfter(rec.desc, "nextXid"))
 	case rec.manager == "Transaction":
@@ -219,6 +223,12 @@ func (r *reader) end(rec record) {
 	}
 	if rec.kind != "PREPARE" {
 		delete(r.open, xid)
+	}
+	switch {
+	case tx.ours:
+		r.managed, r.tail.Unmanaged = true, false
+	case r.started && !r.managed && tx.matters():
+		r.tail.Unmanaged = true
 	}
 	if rec.at >= r.tail.From && (rec.kind != "COMMIT" || tx.matters()) {
 		r.tail.Commits, r.tail.AfterRestart = append(r.tail.Commits, *tx), r.tail.AfterRestart || r.restarted
