@@ -22,7 +22,7 @@ func TestContract(t *testing.T) {
 		New: newContractMember,
 		Traits: map[contract.Trait]string{
 			contract.CompleteKeepsSource: "removing the source would delete the relay log",
-			contract.PairEvicts:          "the primary can end a replica's connection for good, by logging in with its UUID",
+			contract.PairEvicts:          "a login with a replica's UUID stops that replica for good",
 		},
 		Lab: []string{
 			"Follow replicates, and may be repeated",

@@ -66,8 +66,9 @@ func (m contractMember) PauseReplay(ctx context.Context) error {
 		if err := c.Do(ctx, "SELECT pg_wal_replay_pause()"); err != nil {
 			return err
 		}
+		const idle = "SELECT 1 FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_event IS NOT NULL"
 		return poll.Until(ctx, func() (bool, error) { // it may be in the middle of a commit
-			r, err := c.Row(ctx, "SELECT 1 FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_event IS NOT NULL")
+			r, err := c.Row(ctx, idle)
 			return r != nil || err != nil, err
 		})
 	})(ctx)

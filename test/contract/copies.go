@@ -29,7 +29,7 @@ func errantTransactions(c *cluster) {
 		err := m.Follow(c.ctx(), c.route(m), true)
 		extra, is := errors.AsType[*database.Extra](err)
 		c.require(is, "%s, Follow with an errant transaction returns %v", when, err)
-		c.require(strings.Contains(extra.Rows.Reveal(), strconv.Itoa(row)), "the report lacks the errant row: %v", extra)
+		c.require(strings.Contains(extra.Rows.Reveal(), strconv.Itoa(row)), "the errant row is not shown: %v", extra)
 		public := fmt.Sprintf("%v %+v %+v", err, *extra, c.look(m))
 		c.require(!strings.Contains(public, strconv.Itoa(row)), "everybody can read the errant row: %s", public)
 		c.require(c.hasRow(m, row), "%s, Follow has removed an acknowledged row", when)

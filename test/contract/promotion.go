@@ -77,7 +77,8 @@ func completeAfterRestart(c *cluster) {
 	c.receiveOnly()
 	c.restart(c.standby, database.Replica)
 	s := c.failOver()
-	c.require((s.Life == life) == c.has(SyncsReceivedLog), "the incarnation was %s, and is %s after a restart", life, s.Life)
+	c.require((s.Life == life) == c.has(SyncsReceivedLog),
+		"the incarnation was %s, and is %s after a restart", life, s.Life)
 }
 
 // completeDetaches leaves the primary running, as a failover without a power fence does.

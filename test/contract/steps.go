@@ -132,7 +132,7 @@ func (c *cluster) cutStandby() {
 	c.awaitState(c.standby, "is disconnected", func(s database.State) bool { return !s.Connected })
 }
 
-// stopWrites is a Close that has little time. An error allows the server to run on, so it is repeated.
+// stopWrites is a Close with little time. After an error the server may run on, so it is repeated.
 func (c *cluster) stopWrites(m *member) {
 	c.await("Close succeeds on "+m.name, func() (bool, any) {
 		err := m.Close(c.within(3*time.Second), false)

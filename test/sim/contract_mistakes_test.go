@@ -13,7 +13,7 @@ import (
 	"github.com/solevip/solevip/test/contract"
 )
 
-// flaw is a mistake in one method of the simulated driver. A contract suite that misses one is too kind.
+// flaw is a mistake in one method of the simulated driver.
 type flaw struct {
 	name    string
 	promise string // the beginning of the name of the one that must catch it
@@ -95,7 +95,7 @@ var flaws = []flaw{
 	{name: "Replace accepts half a copy", promise: "Replace", method: "Replace", hides: true},
 }
 
-// TestContractCatchesMistakes also requires a mistake for each promise that applies to the simulated server.
+// TestContractCatchesMistakes also requires a mistake for each promise that applies here.
 func TestContractCatchesMistakes(t *testing.T) {
 	for _, f := range flaws {
 		if !slices.ContainsFunc(contract.Promises, f.isFor) {
