@@ -144,10 +144,16 @@ func (e Exchange) eachFresh(do func(confine.Tree, string) error) error {
 	}))
 }
 
-// Adopt syncs the new data, and copies the files that aren't part of the data, such as
-// certificates.
-func (e Exchange) Adopt() error {
-	if err := errors.Join(e.keepLink(), e.Sync(), e.noteToken()); err != nil {
+// Adopt claims the new data, and copies the files that aren't part of the data, such as
+// certificates. See [Exchange.Claim].
+func (e Exchange) Adopt() error { return e.adopt(e.Claim) }
+
+// AdoptOwned is [Exchange.Adopt] for data that their owner has written. Root gives nothing away, so
+// the owner gains nothing by moving a file of root's among them.
+func (e Exchange) AdoptOwned() error { return e.adopt(e.Sync) }
+
+func (e Exchange) adopt(secure func() error) error {
+	if err := errors.Join(e.keepLink(), secure(), e.noteToken()); err != nil {
 		return err
 	}
 	return e.copyOwn(e.Data, e, e.Fresh(), e.leadsToData)

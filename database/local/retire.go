@@ -74,6 +74,12 @@ func (e Exchange) moveOut(move mover) (err error) {
 
 func (e Exchange) moveBeside(kept, place string, move mover) error {
 	to := KeptPath(place, e.nameOf(kept))
+	if e.parentOf(to).tree().Check() != nil { // root may do no more there than this rename
+		from := filepath.Join(place, filepath.Base(kept))
+		if e.other(place).tree().MoveBeside(from, besideInfix+e.nameOf(kept)) == nil {
+			return nil
+		}
+	}
 	return move(e, kept, e.parentOf(to), to)
 }
 
@@ -119,6 +125,9 @@ func (e Exchange) gather(kept, link, part string, move mover) error {
 	there, beside := e.other(filepath.Dir(part)), e.parentOf(kept)
 	if !strings.HasPrefix(filepath.Base(part), there.insidePrefix()) {
 		return nil
+	}
+	if beside.tree().Check() != nil { // the folder itself is the user's
+		beside = e.other(kept)
 	}
 	name := "solevip-" + filepath.Base(link)
 	into := func(move mover) error { return move(there, part, beside, filepath.Join(kept, name)) }

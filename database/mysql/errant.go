@@ -204,11 +204,6 @@ func (d dataDir) saveErrant(ctx context.Context, c session, set, path string) er
 		return err
 	}
 	beside := confine.To(d.o.Data).Beside()
-	tails, end, err := beside.Lend(d.savedTails()) // the server's user may have written one
-	if err != nil {
-		return err
-	}
-	defer end()
 	return beside.WriteFileWith(path, nil, func(out *os.File) error {
 		decode := func(files []string) error {
 			if len(files) == 0 {
@@ -216,12 +211,22 @@ func (d dataDir) saveErrant(ctx context.Context, c session, set, path string) er
 			}
 			args := append([]string{"--no-defaults", "--base64-output=decode-rows", "--verbose", "--include-gtids=" + set}, files...)
 			command := proc.Command{Path: program, Args: args, Env: proc.Env(), User: owner, Stdout: out}
-			return tool.Run(ctx, command, nil)
+			if err := tool.Run(ctx, command, nil); err != nil {
+				return fmt.Errorf("mysqlbinlog: %w", err)
+			}
+			return nil
 		}
-		if err := cmp.Or(decode(tails), decode(logs)); err != nil {
-			return fmt.Errorf("mysqlbinlog: %w", err)
+		for _, tail := range d.savedTails() { // the server's user may have written one
+			lent, end, err := beside.Lend(tail)
+			if err != nil {
+				return err
+			}
+			err = decode([]string{lent})
+			if end(); err != nil {
+				return err
+			}
 		}
-		return nil
+		return decode(logs)
 	})
 }
 

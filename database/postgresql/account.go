@@ -3,7 +3,6 @@ package postgresql
 import (
 	"context"
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -196,6 +195,14 @@ func (a *account) placePassword(ctx context.Context, c *session, password string
 // connected.
 func (a *account) updatePassword(ctx context.Context, c *session, password string) error {
 	beside := a.writeBeside(ctx, c, datadir.PasswordLine(password))
+	if beside != nil { // the inner file would only hide that the receiver's is stale
+		outer := pgsql.Quote(a.pg.data().OuterPasswordFile(a.pg.o.Port))
+		r, err := c.Row(ctx,
+			"SELECT pg_is_in_recovery() AND strpos(current_setting('primary_conninfo'), "+outer+") > 0 AS used")
+		if err != nil || r["used"] == "t" {
+			return errors.Join(beside, err)
+		}
+	}
 	if _, err := a.pg.data().Read(datadir.PasswordFile); err == nil || beside != nil {
 		return a.pg.data().WritePassword(password)
 	}
@@ -204,17 +211,9 @@ func (a *account) updatePassword(ctx context.Context, c *session, password strin
 
 // writeBeside writes the file beside the data, and fails unless the server can read it there.
 func (a *account) writeBeside(ctx context.Context, c *session, text string) error {
-	data, err := filepath.EvalSymlinks(a.pg.o.Data)
+	name := filepath.Base(a.pg.data().OuterPasswordFile(a.pg.o.Port))
+	path, err := a.pg.data().Owner().WriteBesideTarget(name, []byte(text))
 	if err != nil {
-		return err
-	}
-	path := filepath.Join(filepath.Dir(data), filepath.Base(a.pg.data().OuterPasswordFile(a.pg.o.Port)))
-	user, group, err := a.pg.data().Owner().IDs()
-	if err != nil {
-		return err
-	}
-	give := func(f *os.File) error { return f.Chown(user, group) }
-	if err := a.pg.data().Owner().In(filepath.Dir(path)).WriteFileWith(path, []byte(text), give); err != nil {
 		return err
 	}
 	return c.Do(ctx, "SELECT length(pg_read_binary_file("+pgsql.Quote(path)+"))") // SELinux may forbid it

@@ -54,7 +54,7 @@ func (rb *Rebuilder) replace(ctx context.Context, server database.Server, swap l
 	}
 	failpoint.Reach("mysqlbase.rebuild.received")
 	gauge.Wait(ctx, "syncing the base backup to disk")
-	if err := swap.Adopt(); err != nil {
+	if err := swap.AdoptOwned(); err != nil {
 		return errors.Join(err, swap.Discard())
 	}
 	ctx, finished := local.Finishing(ctx)

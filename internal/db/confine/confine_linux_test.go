@@ -168,13 +168,17 @@ func TestRootsFilesAmongTheDataStayUsable(t *testing.T) {
 	if info, err := os.Stat(top + "/data-solevip-rewind/server.key"); err != nil || ownerOf(info) != 0 {
 		t.Errorf("the copy of root's key has another owner: %v", err)
 	}
-	copies, end, err := u.Beside().Lend([]string{top + "/data-extra-1.binlog"})
+	t.Setenv("TMPDIR", top+"/missing")
+	lent, end, err := u.Beside().Lend(top + "/data-extra-1.binlog")
 	must(t, err)
-	defer end()
-	for _, path := range append(copies, top+"/data/.solevip-new/base/table") {
+	for _, path := range []string{lent, top + "/data/.solevip-new/base/table"} {
 		if text, err := u.ReadFile(path); string(text) != "private" {
 			t.Errorf("the user can't read %s: %v", path, err)
 		}
+	}
+	end()
+	if _, err := os.Lstat(lent); err == nil {
+		t.Error("the lent copy stays")
 	}
 }
 

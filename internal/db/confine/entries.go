@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"syscall"
 
 	"github.com/solevip/solevip/durable"
@@ -137,6 +138,36 @@ func (t Tree) Move(from string, into Tree, to string) error {
 		return err
 	}
 	return errors.Join(into.Sync(filepath.Dir(to)), t.Sync(filepath.Dir(from)))
+}
+
+// oldDataSuffix matches what the name of old data adds to that of their directory.
+var oldDataSuffix = regexp.MustCompile(`^-extra-\d{8}-\d{6}b*(-auto)?$`)
+
+// MoveBeside renames a folder of old data out of the top, to the top's own path with a suffix. The
+// directory above may be anybody's: it has a directory of the user's already, and only gets a second
+// one, whose name the user can't choose. Nothing there is read, replaced or removed.
+func (t Tree) MoveBeside(from, suffix string) error {
+	if !oldDataSuffix.MatchString(suffix) || filepath.Dir(from) != t.top {
+		return refusal("%s is not a folder of old data", from)
+	}
+	return t.entry(from, func(f folder, at string) error {
+		above, _, err := handle(f.at(".."))
+		if err != nil {
+			return err
+		}
+		defer above.Close()
+		self := pathOf(above) + "/" + filepath.Base(t.top)
+		entry, err1 := os.Lstat(self)
+		top, err2 := f.file.Stat()
+		if err1 != nil || err2 != nil || !f.users || !os.SameFile(entry, top) {
+			return refusal("%s is a link, or not the server's directory", t.top)
+		}
+		// With the slash, the kernel renames nothing but a directory.
+		if err := os.Rename(at+"/", self+suffix); err != nil {
+			return named(err, pathOf(above), filepath.Dir(t.top))
+		}
+		return errors.Join(durable.SyncDir(pathOf(above)), f.sync())
+	})
 }
 
 func (t Tree) pair(from string, into Tree, to string, operation func(from, to string) error) error {
@@ -279,36 +310,29 @@ func (t Tree) copyFile(from string, into Tree, to string) error {
 		out.Sync(), out.Close())
 }
 
-// Lend copies files to where a program of the user's can read them, until end is called.
-func (t Tree) Lend(paths []string) (copies []string, end func(), err error) {
-	uid, gid, err := t.user.IDs()
-	if err != nil {
-		return nil, nil, err
-	}
-	dir, err := os.MkdirTemp("", "solevip-lent")
-	if err != nil {
-		return nil, nil, err
-	}
-	end = func() { os.RemoveAll(dir) }
-	for _, path := range paths {
-		to := filepath.Join(dir, filepath.Base(path))
-		copies = append(copies, to)
-		err = errors.Join(err, t.lend(path, to, uid, gid))
-	}
-	if err = errors.Join(err, os.Chmod(dir, 0o711)); err != nil {
+// Lend copies a file for a program of the user's. The copy lies beside the file until end is called.
+func (t Tree) Lend(path string) (lent string, end func(), err error) {
+	lent = filepath.Join(filepath.Dir(path), ".solevip-lent-"+filepath.Base(path))
+	end = func() { _ = t.Remove(lent) }
+	end() // a crash may have left it
+	if err := t.lend(path, lent); err != nil {
 		end()
-		return nil, nil, err
+		return "", nil, err
 	}
-	return copies, end, nil
+	return lent, end, nil
 }
 
-func (t Tree) lend(path, to string, uid, gid int) error {
+func (t Tree) lend(path, to string) error {
+	uid, gid, err := t.user.IDs()
+	if err != nil {
+		return err
+	}
 	in, err := t.Open(path)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
-	out, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	out, err := t.Create(to)
 	if err != nil {
 		return err
 	}

@@ -48,6 +48,27 @@ func (u User) WriteFile(path string, text []byte) error {
 	return u.Do(func() error { return durable.WriteFile(path, text) })
 }
 
+// WriteBesideTarget writes a short file for the user beside the real data directory, and returns
+// its path. Where root may not write, the user overwrites a file that is there already.
+func (u User) WriteBesideTarget(name string, text []byte) (path string, err error) {
+	data, err1 := filepath.EvalSymlinks(u.data)
+	uid, gid, err2 := u.IDs()
+	if err := errors.Join(err1, err2); err != nil {
+		return "", err
+	}
+	path = filepath.Join(filepath.Dir(data), name)
+	err = u.In(filepath.Dir(data)).WriteFileWith(path, text, func(f *os.File) error { return f.Chown(uid, gid) })
+	if err == nil {
+		return path, nil
+	}
+	file, missing := u.OpenFile(path, os.O_WRONLY|noFollow)
+	if missing != nil {
+		return "", err
+	}
+	_, err = file.Write(text)
+	return path, errors.Join(err, file.Truncate(int64(len(text))), file.Sync(), file.Close())
+}
+
 // Replace replaces a file that the server reads, and gives it the mode of another. A link stays
 // one. With orRoot, root replaces a file that the user may not, if only root can change where the
 // path leads. The caller must then know that the file is the server's.

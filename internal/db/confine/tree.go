@@ -1,6 +1,7 @@
 package confine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -77,7 +78,7 @@ func (t Tree) openTop() (f folder, err error) {
 		return f, nil
 	}
 	if err == nil {
-		err = refusal("%s doesn't belong to the server's user %s", t.top, nameOf(f.id.uid))
+		err = t.refusal(f.id)
 	}
 	if why := t.user.Check(); why != nil && !errors.Is(err, fs.ErrNotExist) {
 		err = why
@@ -85,18 +86,30 @@ func (t Tree) openTop() (f folder, err error) {
 	return f, named(err, t.top+"/.", t.top)
 }
 
+// refusal says why the top, which isn't the user's, can't be used.
+func (t Tree) refusal(id identity) error {
+	data, err := walk(t.user.data)
+	data.close()
+	if err == nil && data.link != "" && (t.top == filepath.Dir(t.user.data) || t.top == filepath.Dir(data.path)) {
+		return linkRefusal(data.link, "%s doesn't belong to the server's user %s, whose link %s leads there",
+			t.top, nameOf(id.uid), data.link)
+	}
+	return refusal("%s doesn't belong to the server's user %s", t.top, nameOf(id.uid))
+}
+
 // openParent returns nil unless the top holds the data directory, by the administrator's choice.
 func (t Tree) openParent(id identity) *os.File {
-	data := t.user.data
+	data, link := t.user.data, ""
 	if t.top != filepath.Dir(data) {
 		target, err := walk(data)
 		target.close()
-		if data = target.path; err != nil || target.link != "" || t.top != filepath.Dir(data) {
+		if data, link = target.path, target.link; err != nil || t.top != filepath.Dir(data) {
 			return nil
 		}
 	}
 	r, err := walk(t.top)
-	if err == nil && (r.exposed == "" || holds(r, filepath.Base(data), id)) {
+	r.link = cmp.Or(r.link, link)
+	if err == nil && (r.exposed == "" && r.link == "" || holds(r, filepath.Base(data), id)) {
 		return r.file
 	}
 	r.close()

@@ -7,7 +7,8 @@
 //   - [Tree] has root's rights, for solevip's own files in and beside the data. It follows no link.
 //   - [ReadConfig] and [WriteConfig] are for paths that the administrator chose.
 //
-// Reading a file's attributes is not confined. The package knows no kind of server.
+// Reading a file's attributes is not confined. Of a kind of server, the package knows only the
+// names of a few files.
 package confine
 
 import (
@@ -34,7 +35,7 @@ func To(data string) User { return User{filepath.Clean(data)} }
 // identity is a user with its primary group.
 type identity struct {
 	uid, gid int
-	shared   fs.FileInfo // the data directory, if it is root's and open to the user
+	shared   fs.FileInfo // the data directory, if it is another's and open to the user
 }
 
 var established sync.Map // an identity for each data directory; never root
@@ -51,7 +52,7 @@ func (u User) identity() (identity, error) {
 	if known, is := established.Load(u.data); is {
 		return known.(identity), nil
 	}
-	id, err := u.find()
+	id, err := u.find(u.expected())
 	if err == nil && id.confined() {
 		known, _ := established.LoadOrStore(u.data, id)
 		id = known.(identity)
@@ -59,9 +60,10 @@ func (u User) identity() (identity, error) {
 	return id, err
 }
 
-// find returns the directory's owner, unless another user could have chosen that directory. A
-// directory that is missing where only root could create it counts as root's.
-func (u User) find() (identity, error) {
+// find returns the directory's owner, or the server's user if it shares the directory. It fails if
+// another user could have chosen that directory. One that is missing where only root could create it
+// counts as root's. The argument is the server's user, or 0 if that isn't known.
+func (u User) find(server int) (identity, error) {
 	r, err := walk(u.data)
 	defer r.close()
 	switch {
@@ -71,34 +73,25 @@ func (u User) find() (identity, error) {
 		return identity{}, err
 	}
 	id := identityOf(ownerOf(r.info), groupOf(r.info))
-	switch {
-	case os.Geteuid() != 0:
+	if os.Geteuid() != 0 {
 		return id, nil
+	}
+	if member, is := groupSharer(r, server); is {
+		id = member
+	}
+	switch {
 	case r.link != "" && r.linker != id.uid:
-		return id, refusal("%s is a link of the user %s, and leads to %s, which belongs to %s",
-			r.link, nameOf(r.linker), r.path, nameOf(id.uid))
+		const what = "%s is a link of the user %s, and leads to %s, which belongs to %s"
+		if id.uid == 0 {
+			return id, refusal(what, r.link, nameOf(r.linker), r.path, nameOf(id.uid))
+		}
+		return id, linkRefusal(r.link, what, r.link, nameOf(r.linker), r.path, nameOf(id.uid))
 	case id.uid == 0 && r.exposed != "":
 		return id, refusal("%s belongs to root, but another user can replace %s", u.data, r.exposed)
 	case id.uid == 0 && r.isOpen():
-		return u.sharer(r)
+		return u.sharer(r, server)
 	}
 	return id, nil
-}
-
-// sharer returns the user who has files in a directory of root's that others may write to.
-func (u User) sharer(r route) (identity, error) {
-	entries, err := os.ReadDir(pathOf(r.file))
-	for _, entry := range entries {
-		if info, err := entry.Info(); err == nil && ownerOf(info) != 0 {
-			id := identityOf(ownerOf(info), groupOf(info))
-			id.shared = r.info
-			return id, nil
-		}
-	}
-	if err == nil && r.info.Mode()&fs.ModeSticky == 0 {
-		err = refusal("%s belongs to root, but other users can write to it", u.data)
-	}
-	return identity{}, err
 }
 
 // identityOf prefers the user's own group, because a file may have one that its owner lacks.
@@ -119,6 +112,15 @@ func refusal(format string, args ...any) error {
 	}
 }
 
+// linkRefusal is for a link that solevip would follow if it were root's.
+func linkRefusal(link, format string, args ...any) error {
+	return problem.Problem{
+		Code: problem.PathExposed, What: "solevip refuses to use this path: " + fmt.Sprintf(format, args...),
+		Remedy:  "check that the link leads to the server's data, then give the link itself to root",
+		Command: problem.Command("chown", "-h", "root", link),
+	}
+}
+
 func nameOf(uid int) string {
 	if u, err := user.LookupId(strconv.Itoa(uid)); err == nil {
 		return u.Username
@@ -130,7 +132,11 @@ func nameOf(uid int) string {
 // missing one is no error. No other method relies on this check.
 func (u User) Check() error {
 	id, err1 := u.identity()
-	now, err2 := u.find()
+	server := u.expected()
+	if id.shared != nil { // the server's files are away during a rebuild
+		server = id.uid
+	}
+	now, err2 := u.find(server)
 	switch {
 	case errors.Is(err1, fs.ErrNotExist) || errors.Is(err2, fs.ErrNotExist):
 		return nil
@@ -158,7 +164,7 @@ func (u User) IDs() (uid, gid int, err error) {
 
 // OwnerNow returns whom [To] would take for the user of a path, and establishes nothing.
 func OwnerNow(path string) (uid int, err error) {
-	id, err := To(path).find()
+	id, err := To(path).find(To(path).expected())
 	return id.uid, err
 }
 

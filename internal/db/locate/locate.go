@@ -73,6 +73,7 @@ func (k Kind) findByUnit(q Query) (_ Found, err error) {
 // inspect finds the unit's server, and refuses a data directory that its user may not name.
 func (k Kind) inspect(keys Place, last Found, properties string) (Found, error) {
 	f, err := k.search(keys, last, properties)
+	expectUser(f, properties)
 	if keys.Data == "" {
 		if foreign := checkOwner(f, properties); foreign != nil {
 			return Found{Place: Place{Unit: f.Unit, Port: f.Port}}, foreign
@@ -131,6 +132,9 @@ func (k Kind) Complete(p Place, control string) (Place, error) {
 			return p, err
 		}
 		p = f.Place
+	} else if control == "" && isShared(p.Data) && systemctl.Booted() {
+		properties, _ := showUnit(Query{Keys: p}) // without an answer, the server's files name its user
+		expectUser(Found{Place: p}, properties)
 	}
 	switch {
 	case !filepath.IsAbs(p.Socket) || !filepath.IsAbs(p.Data):

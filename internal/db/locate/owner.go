@@ -42,6 +42,18 @@ func usualDataUser(config string) int {
 	return confine.Controller(strings.Replace(config, "/etc/", "/var/lib/", 1))
 }
 
+// expectUser records as whom the server runs, for a data directory that has another owner.
+func expectUser(f Found, properties string) {
+	runs, _ := confine.UserOfProcess(f.PID)
+	confine.To(f.Data).Expect(cmp.Or(unitUser(properties), runs))
+}
+
+// isShared reports whether a directory's group may write to it.
+func isShared(dir string) bool {
+	info, err := os.Stat(dir)
+	return err == nil && info.Mode()&0o020 != 0
+}
+
 // checkOwner fails if a data directory isn't that of the user who could have named it.
 func checkOwner(f Found, properties string) error {
 	if _, err := os.Stat(f.Data); err != nil || os.Geteuid() != 0 {

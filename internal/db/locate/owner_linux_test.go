@@ -48,3 +48,18 @@ func TestAServerCannotNameADirectoryOfRoots(t *testing.T) {
 		}
 	}
 }
+
+func TestTheUnitsUserMayReachItsDataByItsGroup(t *testing.T) {
+	need.OtherUsers(t)
+	machine(t)
+	for _, owner := range []int{0, 1} {
+		data := t.TempDir()
+		if err := errors.Join(os.Chown(data, owner, nobody), os.Chmod(data, 0o770)); err != nil {
+			t.Fatal(err)
+		}
+		k := Kind{configured: func(_, _ string) (Place, error) { return Place{Data: data}, nil }}
+		if f, err := k.inspect(Place{Unit: "mariadb.service"}, Found{}, "User=nobody\n"); f.Data != data || err != nil {
+			t.Errorf("a directory of user %d is refused: %v", owner, err)
+		}
+	}
+}
