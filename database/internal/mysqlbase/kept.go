@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/solevip/solevip/database/internal/poll"
@@ -63,6 +65,7 @@ type kept struct {
 	failed  error       // of the last login
 	ended   int         // counts logins
 	refused int         // in a row
+	madeAt  time.Time   // when a login last succeeded
 	slowAt  time.Time   // when a slow login last ended
 	// orphaned says that the server had ended at the last login. No busy connection is worth waiting
 	// for then, and it may be the waiting caller's own.
@@ -202,7 +205,12 @@ func (k *kept) add(began time.Time, widen bool) {
 	c, err := k.logIn(ctx, widen)
 	slow, orphaned := time.Since(began) > slowLogin, err != nil && k.exited()
 	k.mu.Lock()
-	k.failed, k.orphaned = err, orphaned
+	// On a busy machine, a login that found no server may end after one that reached it.
+	if absent := errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, fs.ErrNotExist); err == nil {
+		k.failed, k.orphaned, k.madeAt = nil, false, time.Now()
+	} else if !absent || !began.Before(k.madeAt) {
+		k.failed, k.orphaned = err, orphaned
+	}
 	if err != nil && (IsFull(err) || k.busy > 0 && !orphaned) { // callers wait on, and would try again at once
 		pause := refusalPause
 		if k.refused++; k.refused < eagerLogins && !widen {

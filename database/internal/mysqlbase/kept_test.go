@@ -3,6 +3,7 @@ package mysqlbase
 import (
 	"context"
 	"errors"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,4 +25,22 @@ func TestACallerWaitsForABusyConnectionOnlyWhileTheServerRuns(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestARefusalFromBeforeTheServerStartedFailsNoCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start, later := time.Now(), errors.New("the answer to a later login")
+		k := newKept(func(context.Context, bool) (*link, error) {
+			if time.Since(start) > 0 {
+				return nil, later
+			}
+			time.Sleep(2 * time.Second)
+			return nil, syscall.ECONNREFUSED
+		}, func() bool { return false })
+		defer k.close()
+		k.madeAt = start.Add(time.Second) // another login succeeds meanwhile
+		if _, err := k.take(t.Context(), urgentLane()); !errors.Is(err, later) {
+			t.Errorf("the caller got %v", err)
+		}
+	})
 }
