@@ -22,13 +22,13 @@ func (in *installer) detach(ctx context.Context, server database.Server, primary
 		return nil, err
 	}
 	var steps []database.Step
-	if source := f.replica.source(); source.IsValid() && in.replication.data.runningRefetch(f) != nil {
-		finish := func(ctx context.Context) error {
-			return in.replication.follow(ctx, database.Peer{Node: "the primary", Address: source}, false)
+	if !primary {
+		if steps, err = in.resumeSteps(f); err != nil {
+			return nil, err
 		}
-		steps = append(steps, database.Step{Text: "finish fetching the transactions that crash recovery removed", Do: finish})
 	}
-	if f.set["rpl_semi_sync_master_enabled"] == "ON" || f.set["rpl_semi_sync_slave_enabled"] == "ON" || f.set["rpl_semi_sync_master_timeout"] == mysqlbase.WaitForever {
+	semiSync := f.set["rpl_semi_sync_master_enabled"] == "ON" || f.set["rpl_semi_sync_slave_enabled"] == "ON"
+	if semiSync || f.set["rpl_semi_sync_master_timeout"] == mysqlbase.WaitForever {
 		off := func(ctx context.Context) error {
 			return in.db.withFacts(ctx, func(c *session, f facts) error { return in.endSemiSync(ctx, c, f) })
 		}
@@ -46,6 +46,25 @@ func (in *installer) detach(ctx context.Context, server database.Server, primary
 		steps = append(steps, in.host.ResumeSteps(ctx, server, f.replica)...)
 	}
 	return steps, err
+}
+
+// resumeSteps make a replica replicate that has restarted, or is in a refetch. A plain START SLAVE
+// could skip its own transactions.
+func (in *installer) resumeSteps(f facts) ([]database.Step, error) {
+	re := in.replication
+	source, giveUp := f.replica.source(), "run RESET SLAVE ALL"
+	noted := re.data.notedRefetch()
+	switch {
+	case re.data.runningRefetch(f) != nil || noted != nil && f.replica["master_host"] == "":
+		source, giveUp = noted.Source, "restart it and remove "+filepath.Join(in.o.Data, refetchNote)
+	case f.replica.receives():
+		return nil, nil
+	case f.replica["master_host"] == noSource || f.replica == nil && re.role.replayer.isStoppedReplica(f):
+		return nil, errors.New("the replica has lost its source in a crash: let solevip resume replication first " +
+			"(end the maintenance, or run solevip db init on a detached primary); " +
+			"to detach without replication, " + giveUp)
+	}
+	return mysqlbase.ResumeSteps(source, giveUp, re.followInPlace), nil
 }
 
 // endSemiSync makes the server neither wait nor acknowledge. A replica keeps replicating.

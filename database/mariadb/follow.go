@@ -29,9 +29,24 @@ const flushEngine = "FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS"
 // errOwnPending says that replication must be set up again, beginning with a refetch.
 var errOwnPending = errors.New("the primary has transactions of this server that it lacks")
 
-// follow resets a replica whose files were torn by a power cut. None of its threads starts then, so
-// the reset loses nothing.
+// follow restarts the server only if that is the way to commits that the primary has lost.
 func (re *replication) follow(ctx context.Context, primary database.Peer, standby bool) error {
+	if err := re.followInPlace(ctx, primary, standby); !errors.Is(err, errRelayLogNeeded) {
+		return err
+	}
+	replayer := re.role.replayer
+	if err := replayer.restartWithoutPosition(ctx); err != nil {
+		return err
+	}
+	if err := re.db.withSession(ctx, func(c *session) error { return replayer.replay(ctx, c) }); err != nil {
+		return err
+	}
+	return re.followInPlace(ctx, primary, standby)
+}
+
+// followInPlace resets a replica whose files were torn by a power cut. By then
+// [replayer.beforeDiscard] has found that its relay log isn't needed.
+func (re *replication) followInPlace(ctx context.Context, primary database.Peer, standby bool) error {
 	return re.db.withSession(ctx, func(c *session) error {
 		if err := re.followAsIs(ctx, c, primary, standby); !mysqlbase.Is(err, errReplicaFiles) {
 			return re.explainRefusal(ctx, c, primary, err)
@@ -73,7 +88,7 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 			return err
 		}
 	}
-	if err := f.refuseFilters(); err != nil {
+	if err := f.refuseFilters(); err != nil && !f.stoppedAt(primary) {
 		return err
 	}
 	if err := errors.Join(re.unlockAccounts(ctx, true), re.host.LetIn(ctx, c.Session, true)); err != nil {
@@ -96,7 +111,7 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 	if source["id"] == f.set["server_id"] {
 		return fmt.Errorf("%s and this server have the same server_id, %s: give each its own", primary.Node, source["id"])
 	}
-	if err := re.role.replayer.beforeDiscard(ctx, c, there, primary); err != nil {
+	if err := re.role.replayer.beforeDiscard(ctx, c, there, primary, source["id"]); err != nil {
 		return err
 	}
 	if moves { // nothing of the previous primary may be applied after the comparison
@@ -104,7 +119,7 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 			return err
 		}
 	}
-	from, passes, err := re.compare(ctx, c, there)
+	from, passes, err := re.startPosition(ctx, c, there, f, primary)
 	if err != nil {
 		return err
 	}
@@ -114,7 +129,8 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 	}
 	failpoint.Reach("mariadb.follow.position-set")
 	tls := source["tls"] == "YES"
-	if err := re.refetch(ctx, c, there, func() error { return c.startReplica(ctx, primary, there.Login, false, tls) }); err != nil {
+	fetch := func() error { return c.startReplica(ctx, primary, there.Login, false, tls) }
+	if err := re.refetch(ctx, c, there, primary, fetch); err != nil {
 		return err
 	}
 	// Once a source is stored, no crash may truncate a transaction of this server.
@@ -125,7 +141,7 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 		return err
 	}
 	failpoint.Reach("mariadb.follow.replicating")
-	if err := re.data.forgetCrash(); err != nil || !passes {
+	if err := errors.Join(re.data.forgetCrash(), re.data.removeNote(refetchNote)); err != nil || !passes {
 		return err
 	}
 	if f, err = c.nextApplied(ctx, from.String()); err != nil || !re.sqlThread.mayStepOver(f) {
@@ -140,6 +156,44 @@ func (f facts) follows(primary database.Peer) bool {
 	r := f.replica
 	return (r.receives() || r.applies()) && r.source() == primary.Address && r["using_gtid"] == "Slave_Pos" &&
 		f.set["rpl_semi_sync_master_enabled"] == "OFF"
+}
+
+// stoppedAt reports whether a replica of the primary has both threads stopped, as after a restart.
+func (f facts) stoppedAt(primary database.Peer) bool {
+	r := f.replica
+	return !r.receives() && !r.applies() && r.source() == primary.Address && r["using_gtid"] == "Slave_Pos"
+}
+
+// startPosition is [replication.compare], except that a replica which was only stopped may keep what
+// a running one may: its filters, and its writes in domains that the primary doesn't use.
+func (re *replication) startPosition(
+	ctx context.Context, c, there *session, before facts, primary database.Peer,
+) (from position, passes bool, err error) {
+	if !before.stoppedAt(primary) {
+		return re.compare(ctx, c, there)
+	}
+	pending, err1 := c.ownPending(ctx, there)
+	logged, err2 := c.gtids(ctx, "@@global.gtid_binlog_pos")
+	applied, err3 := c.gtids(ctx, "@@global.gtid_slave_pos")
+	theirs, err4 := there.gtids(ctx, "@@global.gtid_binlog_state")
+	if err := errors.Join(err1, err2, err3, err4); err != nil {
+		return nil, false, err
+	}
+	if len(pending) > 0 {
+		if err := before.refuseFilters(); err != nil {
+			return nil, false, err
+		}
+		return re.compare(ctx, c, there)
+	}
+	local := slices.DeleteFunc(logged, func(g gtid) bool { return applied.reaches(position{g}) })
+	mayConflict := func(g gtid) bool {
+		return fmt.Sprint(g.server) != before.set["server_id"] ||
+			slices.ContainsFunc(theirs, func(o gtid) bool { return o.domain == g.domain })
+	}
+	if len(local) == 0 || slices.ContainsFunc(local, mayConflict) || len(applied.beyond(theirs)) > 0 {
+		return re.compare(ctx, c, there)
+	}
+	return applied, false, nil
 }
 
 // resume starts the stopped threads, and reconnects the receiver if it must start or stop

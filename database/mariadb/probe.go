@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -210,16 +211,24 @@ func (pr *probe) incarnation(f facts) string {
 	return strconv.FormatUint(h.Sum64(), 16)
 }
 
+// relayIndex finds the relay log's index. The server names it only if relay_log is set. After a
+// power cut the name of the applier's file may be torn. The default follows from pid_file.
 func (pr *probe) relayIndex(f facts) string {
-	index := f.set["relay_log_index"]
-	if index == "" {
-		file := f.replica["relay_log_file"]
-		index = strings.TrimSuffix(file, filepath.Ext(file)) + ".index"
+	inData := func(path string) string {
+		if filepath.IsAbs(path) {
+			return path
+		}
+		return filepath.Join(cmp.Or(f.set["datadir"], pr.o.Data), path)
 	}
-	if filepath.IsAbs(index) {
+	stem := func(file string) string { return strings.TrimSuffix(file, filepath.Ext(file)) }
+	if index := f.set["relay_log_index"]; index != "" {
+		return inData(index)
+	}
+	index := inData(stem(f.replica["relay_log_file"]) + ".index")
+	if _, err := os.Lstat(index); err == nil {
 		return index
 	}
-	return filepath.Join(cmp.Or(f.set["datadir"], pr.o.Data), index)
+	return inData(stem(filepath.Base(f.set["pid_file"])) + "-relay-bin.index")
 }
 
 func (pr *probe) lastSettings() map[string]string {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -30,7 +31,8 @@ import (
 // the server, and the next Follow goes on from the last transaction that was applied.
 
 const (
-	// refetchNote is a file in the data directory with the [refetch] that was begun last.
+	// refetchNote is a file in the data directory with the [refetch] that was begun last. It stays
+	// until the server has a source on disk, or is promoted.
 	refetchNote = "solevip.refetch"
 	// sourceFile is where the server stores its source.
 	sourceFile = "master.info"
@@ -45,16 +47,24 @@ type refetch struct {
 	OwnID, BorrowedID uint32
 	LastSession       uint64 // later sessions write under the borrowed id
 	Until             string // the last transactions to fetch
+	Source            netip.AddrPort
+}
+
+// notedRefetch returns the fetch that was begun last, or nil.
+func (d *dataDir) notedRefetch() *refetch {
+	var r refetch
+	if text, _ := local.ReadNote(filepath.Join(d.o.Data, refetchNote)); json.Unmarshal(text, &r) != nil {
+		return nil
+	}
+	return &r
 }
 
 // runningRefetch returns the fetch whose id the server still has, or nil.
 func (d *dataDir) runningRefetch(f facts) *refetch {
-	var r refetch
-	text, _ := local.ReadNote(filepath.Join(d.o.Data, refetchNote))
-	if json.Unmarshal(text, &r) != nil || fmt.Sprint(r.BorrowedID) != f.set["server_id"] {
-		return nil
+	if r := d.notedRefetch(); r != nil && fmt.Sprint(r.BorrowedID) == f.set["server_id"] {
+		return r
 	}
-	return &r
+	return nil
 }
 
 // ownPending returns this server's last transaction, in each domain, that the primary's log has
@@ -90,12 +100,14 @@ func (c *session) wouldDropOwn(ctx context.Context, f facts, primary database.Pe
 
 // refetch fetches the transactions of this server that only the primary has. The replica is stopped
 // before, and afterwards unless ctx has ended.
-func (re *replication) refetch(ctx context.Context, c, there *session, start func() error) error {
+func (re *replication) refetch(
+	ctx context.Context, c, there *session, primary database.Peer, start func() error,
+) error {
 	pending, err := c.ownPending(ctx, there)
 	if err != nil || len(pending) == 0 {
 		return err
 	}
-	r := refetch{BorrowedID: rand.Uint32() | 1<<31, Until: pending.String()}
+	r := refetch{BorrowedID: rand.Uint32() | 1<<31, Until: pending.String(), Source: primary.Address}
 	row, err := c.Row(ctx, "SELECT @@global.server_id AS id, MAX(id) AS session FROM information_schema.processlist")
 	if err != nil {
 		return err
@@ -178,9 +190,14 @@ func (re *replication) finishRefetch(ctx context.Context, c *session, r refetch)
 // abandonRefetch ends a running fetch, if there is one.
 func (d *dataDir) abandonRefetch(ctx context.Context, c *session, f facts) error {
 	if r := d.runningRefetch(f); r != nil {
-		return d.endRefetch(ctx, c, *r)
+		if err := d.endRefetch(ctx, c, *r); err != nil {
+			return err
+		}
 	}
-	return nil
+	if d.notedRefetch() == nil {
+		return nil
+	}
+	return d.removeNote(refetchNote)
 }
 
 // endRefetch gives the server its id back. It leaves no replica that could go on with that id, and
@@ -201,5 +218,5 @@ func (d *dataDir) endRefetch(ctx context.Context, c *session, r refetch) error {
 		err = cmp.Or(err, c.Kill(ctx, t["id"]))
 	}
 	failpoint.Reach("mariadb.refetch.id-restored")
-	return cmp.Or(err, d.removeNote(refetchNote))
+	return err
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"io/fs"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -77,27 +77,61 @@ func (re *replayer) isStoppedReplica(f facts) bool {
 	if f.replica != nil {
 		return !f.replica.receives() && !f.replica.applies()
 	}
-	_, err := os.Lstat(filepath.Join(re.o.Data, sourceFile))
-	return err == nil && f.set["relay_log_index"] != ""
+	_, err1 := os.Lstat(filepath.Join(re.o.Data, sourceFile))
+	_, err2 := os.Lstat(re.probe.relayIndex(f))
+	return err1 == nil && err2 == nil
 }
 
 // backlog reads the relay log of a stopped replica.
-func (re *replayer) backlog(ctx context.Context, c *session, f facts) (*backlog, error) {
+func (re *replayer) backlog(ctx context.Context, f facts) (*backlog, error) {
 	applied, err1 := parsePosition(f.set["gtid_slave_pos"])
 	logged, err2 := parsePosition(f.set["gtid_binlog_state"])
 	own, err3 := strconv.ParseUint(f.set["server_id"], 10, 32)
-	paths, err4 := logfile.Index(re.probe.relayIndex(f), re.o.Data)
-	if errors.Is(err4, fs.ErrNotExist) {
-		err4 = nil
-	}
+	paths, version, err4 := re.relayFiles(f)
 	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return nil, err
 	}
-	b := &backlog{own: uint32(own), applied: applied, logged: logged}
-	list := func(path string, each func(logfile.Mark, logfile.Transaction)) error {
-		return c.listRelayLog(ctx, path, each)
+	return re.whole.result(ctx, fmt.Sprint(version, own, applied, logged), func(ctx context.Context) (*backlog, error) {
+		b := &backlog{own: uint32(own), applied: applied, logged: logged}
+		return b, logfile.ReadRelay(ctx, re.o.Data, paths, re.lister(ctx), b.add)
+	})
+}
+
+// lastReceived returns where the relay log of a stopped replica ends. It reads only the newest file
+// in which a transaction begins.
+func (re *replayer) lastReceived(ctx context.Context, f facts) (position, error) {
+	paths, version, err := re.relayFiles(f)
+	if err != nil {
+		return nil, err
 	}
-	return b, logfile.ReadRelay(re.o.Data, paths, list, b.add)
+	return re.end.result(ctx, version, func(ctx context.Context) (last position, err error) {
+		err = logfile.ReadRelayEnd(ctx, re.o.Data, paths, re.lister(ctx), func(t logfile.Transaction) {
+			last = append(slices.DeleteFunc(last, func(g gtid) bool { return g.domain == t.Domain }), gtidOf(t))
+		})
+		return last, err
+	})
+}
+
+// relayFiles lists the relay log's files. The version changes with their contents.
+func (re *replayer) relayFiles(f facts) (paths []string, version string, err error) {
+	paths, err = logfile.Index(re.probe.relayIndex(f), re.o.Data)
+	if errors.Is(err, os.ErrNotExist) {
+		err = nil
+	}
+	version = fmt.Sprint(f.process, paths)
+	if len(paths) > 0 {
+		if newest, err := os.Stat(paths[len(paths)-1]); err == nil {
+			version += fmt.Sprint(newest.Size(), newest.ModTime())
+		}
+	}
+	return paths, version, err
+}
+
+// lister takes its own connection, because a scan outlasts its caller's.
+func (re *replayer) lister(ctx context.Context) logfile.Lister {
+	return func(path string, each func(logfile.Mark, logfile.Transaction)) error {
+		return re.db.withSession(ctx, func(c *session) error { return c.listRelayLog(ctx, path, each) })
+	}
 }
 
 // errUnreadableEvent is how SHOW RELAYLOG EVENTS ends at a torn event.

@@ -1,15 +1,19 @@
 package mariadb
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
@@ -25,7 +29,17 @@ type replayer struct {
 	probe     *probe
 	process   *process
 	sqlThread *sqlThread
+
+	whole scan[*backlog]
+	end   scan[position]
 }
+
+// errRelayLogNeeded says that only [replayer.restartWithoutPosition] can save the relay log.
+var errRelayLogNeeded = errors.New("the relay log has commits that the primary lacks, and the server can't open it")
+
+// workersNote is a file in the data directory with a server's process, and the value that its
+// slave_parallel_threads had before a replay.
+const workersNote = "solevip.workers"
 
 // errRelayRead is the applier's error for an event that is torn, or has a wrong checksum.
 const errRelayRead = "1594"
@@ -46,7 +60,7 @@ func (re *replayer) replay(ctx context.Context, c *session) error {
 		if err != nil || !re.isStoppedReplica(f) {
 			return err
 		}
-		b, err := re.backlog(ctx, c, f)
+		b, err := re.backlog(ctx, f)
 		if err != nil {
 			return fmt.Errorf("read the relay log: %w", err)
 		}
@@ -77,6 +91,9 @@ func (re *replayer) awaitEarlier(ctx context.Context, c *session) (f facts, err 
 		}
 		return false, errors.New("the replica is still applying its relay log: " + state)
 	})
+	if err == nil && re.isStoppedReplica(f) {
+		err = re.restoreWorkers(ctx, c, f)
+	}
 	return f, err
 }
 
@@ -106,7 +123,7 @@ func (re *replayer) applyRun(ctx context.Context, c *session, f facts, b *backlo
 	failpoint.Reach("mariadb.replay.position-set")
 	start := fmt.Sprintf("START SLAVE SQL_THREAD UNTIL RELAY_LOG_FILE = %s, RELAY_LOG_POS = %d",
 		mysqlbase.Quote(filepath.Base(b.last.LastPath)), b.last.LastOffset+1)
-	err = c.serially(ctx, func() error {
+	err = re.serially(ctx, c, f, func() error {
 		if err := c.Exec(ctx, start); err != nil {
 			return err
 		}
@@ -150,10 +167,16 @@ func (re *replayer) await(ctx context.Context, c *session, last gtid, start stri
 
 // serially runs the applier without parallel workers, and stops it afterwards. Workers would drop
 // the complete transactions in their queues when the applier reads a torn event.
-func (c *session) serially(ctx context.Context, apply func() error) error {
+func (re *replayer) serially(ctx context.Context, c *session, f facts, apply func() error) error {
 	before, err := c.Row(ctx, "SELECT @@global.slave_parallel_threads AS n")
 	if err != nil {
 		return err
+	}
+	if before["n"] != "0" {
+		text := fmt.Append(nil, f.process, " ", before["n"])
+		if err := confine.WriteNote(filepath.Join(re.o.Data, workersNote), text); err != nil {
+			re.o.Log.Warn("slave_parallel_threads will stay 0 if the replay is interrupted", "err", err)
+		}
 	}
 	if err := c.Exec(ctx, "SET GLOBAL slave_parallel_threads = 0"); err != nil {
 		return err
@@ -162,22 +185,53 @@ func (c *session) serially(ctx context.Context, apply func() error) error {
 	if ctx.Err() != nil { // the applier goes on, because a long statement would never end otherwise
 		return err
 	}
-	return errors.Join(err, c.Do(ctx, "STOP SLAVE", "SET GLOBAL slave_parallel_threads = "+before["n"]))
+	if failed := c.Do(ctx, "STOP SLAVE", "SET GLOBAL slave_parallel_threads = "+before["n"]); failed != nil {
+		return errors.Join(err, failed)
+	}
+	return errors.Join(err, re.restoreWorkers(ctx, c, f))
+}
+
+// restoreWorkers sets slave_parallel_threads back after a replay, and removes the note of it.
+func (re *replayer) restoreWorkers(ctx context.Context, c *session, f facts) error {
+	path := filepath.Join(re.o.Data, workersNote)
+	text, _ := local.ReadNote(path)
+	if len(text) == 0 {
+		return nil
+	}
+	rest, sameProcess := strings.CutPrefix(string(text), fmt.Sprint(f.process, " "))
+	if n, err := strconv.Atoi(rest); sameProcess && err == nil {
+		if err := c.Exec(ctx, fmt.Sprint("SET GLOBAL slave_parallel_threads = ", n)); err != nil {
+			return err
+		}
+	}
+	return confine.RemoveNote(path)
 }
 
 // beforeDiscard applies the relay log if it has transactions from the primary that the primary no
-// longer has. Its data were then put back, and these may be the only copy.
-func (re *replayer) beforeDiscard(ctx context.Context, c, there *session, primary database.Peer) error {
+// longer has. Its data were then put back, and these may be the only copy. A power cut may have torn
+// the stored source, so the primary's server_id also identifies them. What only a previous primary
+// had was never acknowledged, and is not applied.
+func (re *replayer) beforeDiscard(ctx context.Context, c, there *session, primary database.Peer, id string) error {
 	f, err := re.awaitEarlier(ctx, c)
-	if err != nil || f.replica.source() != primary.Address || !re.isStoppedReplica(f) {
+	if err != nil || !re.isStoppedReplica(f) {
 		return err
 	}
-	theirs, err1 := there.gtids(ctx, "@@global.gtid_binlog_state")
-	b, err2 := re.backlog(ctx, c, f)
-	if err := errors.Join(err1, err2); err != nil || len(b.end.beyond(theirs)) == 0 {
+	last, err1 := re.lastReceived(ctx, f)
+	theirs, err2 := there.gtids(ctx, "@@global.gtid_binlog_state")
+	isLost := func(g gtid) bool {
+		return !theirs.has(g) && (f.replica.source() == primary.Address || fmt.Sprint(g.server) == id)
+	}
+	if err := cmp.Or(err1, err2); err != nil || !slices.ContainsFunc(last, isLost) {
 		return err
 	}
-	return re.replay(ctx, c)
+	b, err := re.backlog(ctx, f)
+	if err != nil || !slices.ContainsFunc(b.end, isLost) {
+		return err
+	}
+	if err := re.replay(ctx, c); !mysqlbase.Is(err, errReplicaFiles) {
+		return err
+	}
+	return errRelayLogNeeded
 }
 
 // restartWithoutPosition is for a server that can't read its replication files after a power cut. It

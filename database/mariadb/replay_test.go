@@ -62,7 +62,7 @@ func (n *node) listsAlike() {
 		paths, err := logfile.Index(n.probe.relayIndex(f), n.o.Data)
 		must(n.t, err)
 		var read, listed []string
-		must(n.t, logfile.ReadRelay(n.o.Data, paths, nil, func(t logfile.Received) {
+		must(n.t, logfile.ReadRelay(n.ctx(), n.o.Data, paths, nil, func(t logfile.Received) {
 			read = append(read, fmt.Sprint(gtidOf(t.Transaction), t.Offset, t.LastOffset))
 		}))
 		var open logfile.Mark

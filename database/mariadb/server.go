@@ -57,6 +57,8 @@ func New(o Options) (*Server, error) {
 func (s *Server) Stop() {
 	s.tasks.lane.Close()
 	s.probe.reads.Close()
+	s.role.replayer.whole.stop()
+	s.role.replayer.end.stop()
 	s.host.Disconnect()
 }
 

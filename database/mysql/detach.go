@@ -7,17 +7,22 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // detach removes the drop-in after the settings: while it exists, the package can't be removed.
 func (i *installer) detach(ctx context.Context, server database.Server, primary bool) (steps []database.Step, err error) {
-	f, err := i.db.variables(ctx)
-	if err != nil {
+	var f facts
+	if err := i.db.with(ctx, func(_ session, now facts) error { f = now; return nil }); err != nil {
 		return nil, err
 	}
-	if f.on("rpl_semi_sync_source_enabled") || f.on("rpl_semi_sync_replica_enabled") || f.set["rpl_semi_sync_source_timeout"] != "" && !f.timesOut() {
+	if !primary && f.replica["replica_io_running"] == "No" {
+		steps = mysqlbase.ResumeSteps(f.source(), "run RESET REPLICA ALL", i.replication.follow)
+	}
+	semiSync := f.on("rpl_semi_sync_source_enabled") || f.on("rpl_semi_sync_replica_enabled")
+	if len(steps) > 0 || semiSync || f.set["rpl_semi_sync_source_timeout"] != "" && !f.timesOut() {
 		steps = append(steps, database.Step{Text: "turn semi-synchronous replication off: commits no longer wait for a replica", Do: i.endSemiSync})
 	}
 	if primary && f.on("read_only") {

@@ -5,6 +5,7 @@ package mysql
 import (
 	"testing"
 
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/test/tier"
 )
@@ -23,6 +24,17 @@ func TestDetachedServersAreOrdinary(t *testing.T) {
 	if got := b.get("SELECT @@super_read_only"); got != "1" {
 		t.Errorf("the replica has super_read_only = %s", got)
 	}
+}
+
+func TestDetachResumesRestartedReplica(t *testing.T) {
+	tier.Long(t)
+	a, b, _ := newPair(t, "")
+	a.detach(true)
+	must(t, b.Kill(b.ctx))
+	must(t, b.Start(b.ctx, database.Replica))
+	must(t, <-a.order(1))
+	b.detach(false)
+	b.await("it replicates", func() bool { return b.orders() == "1" })
 }
 
 // detach does what db detach does. Afterwards nothing is left to do.

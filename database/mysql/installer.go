@@ -23,6 +23,8 @@ type installer struct {
 	o    *Options
 	host *mysqlbase.Host
 	db   connections
+
+	replication *replication
 }
 
 func (i *installer) cautions(ctx context.Context, p database.Plan) ([]database.Problem, error) {

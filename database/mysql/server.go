@@ -44,7 +44,7 @@ func New(o Options) (*Server, error) {
 	s.replication = &replication{log: o.Log, host: host, db: db, files: files, replicas: known, errant: errant, relaySync: relaySync,
 		role: s.role, evicting: make(chan struct{}, 1)}
 	s.seeder = &seeder{o: &o, host: host, db: db, files: files, probe: s.probe}
-	s.installer = &installer{o: &o, host: host, db: db}
+	s.installer = &installer{o: &o, host: host, db: db, replication: s.replication}
 	return s, nil
 }
 

@@ -3,9 +3,11 @@ package logfile
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"io/fs"
+	"slices"
 
 	"github.com/solevip/solevip/database/local"
 )
@@ -51,15 +53,11 @@ type Lister func(path string, each func(Mark, Transaction)) error
 
 // ReadRelay calls a function for each complete transaction in MariaDB's relay logs. It goes on
 // after a torn or missing file. It has the rights of the data directory's owner.
-func ReadRelay(data string, paths []string, encrypted Lister, each func(Received)) error {
+func ReadRelay(ctx context.Context, data string, paths []string, encrypted Lister, each func(Received)) error {
 	r := relayReader{each: each, broken: true}
 	for _, path := range paths {
 		r.path, r.closed = path, false
-		err := readMarks(data, path, r.add)
-		if errors.Is(err, errEncrypted) {
-			err = encrypted(path, r.add)
-		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := readFile(ctx, data, path, encrypted, r.add); err != nil {
 			return err
 		}
 		if !r.closed {
@@ -67,6 +65,38 @@ func ReadRelay(data string, paths []string, encrypted Lister, each func(Received
 		}
 	}
 	return nil
+}
+
+// ReadRelayEnd calls a function for each transaction, complete or not, of the newest relay log in
+// which one begins.
+func ReadRelayEnd(ctx context.Context, data string, paths []string, encrypted Lister, each func(Transaction)) error {
+	for _, path := range slices.Backward(paths) {
+		found := false
+		err := readFile(ctx, data, path, encrypted, func(m Mark, t Transaction) {
+			if m == Begin || m == BeginStandalone {
+				found = true
+				each(t)
+			}
+		})
+		if err != nil || found {
+			return err
+		}
+	}
+	return nil
+}
+
+// readFile treats a missing relay log as an empty one.
+func readFile(ctx context.Context, data, path string, encrypted Lister, each func(Mark, Transaction)) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	err := readMarks(data, path, each)
+	if errors.Is(err, errEncrypted) {
+		return encrypted(path, each)
+	} else if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }
 
 // relayReader assembles transactions from events.
