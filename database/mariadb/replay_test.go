@@ -84,6 +84,7 @@ func (n *node) listsAlike() {
 }
 
 func TestReceivedCommitsSurviveRestarts(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	for name, options := range map[string][]string{
 		"defaults":           nil,
@@ -91,9 +92,7 @@ func TestReceivedCommitsSurviveRestarts(t *testing.T) {
 		"relay_log_recovery": {"--relay-log-recovery", "--binlog-checksum=NONE"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if options == nil {
-				tier.Lab(t)
-			} else {
+			if options != nil {
 				tier.Long(t)
 			}
 			a, b := newPair(t, options...)
