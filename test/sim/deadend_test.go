@@ -96,11 +96,20 @@ func (t trio) bothNeedRebuilds() {
 	}
 }
 
-// bothAfterMaintenance has two members become ready for their rebuilds in the same moment.
-func (t trio) bothAfterMaintenance() {
-	t.primary.n.maintain(20 * time.Second)
-	t.runTo(t.now + 3*time.Second)
-	t.bothNeedRebuilds()
+// bothAtOnce has two members become ready for their rebuilds in the same moment, while the reports of one
+// don't reach the ledger.
+func (t trio) bothAtOnce() {
+	standby, third := t.former.copy, t.third.copy
+	for _, s := range []*Server{t.former, t.third} {
+		s.hasOld = true
+		s.interruptRewind()
+	}
+	t.runTo(t.now + 10*time.Second)
+	t.cutFromLedger(t.third.n, outbound, 1500*time.Millisecond)
+	t.former.hasOld, t.third.hasOld = false, false
+	if t.isRebuilt(t.former, standby) && t.isRebuilt(t.third, third) {
+		t.recovers()
+	}
 }
 
 func (t trio) oldDataAreKept() {
@@ -167,7 +176,7 @@ var (
 func TestDeadEnds(t *testing.T) {
 	playAll(t, []story{
 		{"both replicas need a rebuild", threeMembers(), ofTrio(trio.bothNeedRebuilds)},
-		{"both wait for the end of a maintenance", threeMembers(), ofTrio(trio.bothAfterMaintenance)},
+		{"both become ready at once", threeMembers(), ofTrio(trio.bothAtOnce)},
 		{"old data are kept", threeMembers(), ofTrio(trio.oldDataAreKept)},
 		{"the data were restored", threeMembers(), ofTrio(trio.restoredAtDeadEnd)},
 		{"the log is missing", threeMembers(), ofTrio(trio.missesLog)},
@@ -185,7 +194,7 @@ var rebuildMistakes = []mistake{
 		"case !g.Data.Trusts(", "case !planted && !g.Data.Trusts("),
 	replacementMistake("old data pile up", ofTrio(trio.oldDataAreKept), rebuildFile,
 		"case s.Rebuild.KeptCopy", "case !planted && s.Rebuild.KeptCopy"),
-	replacementMistake("a rebuild begins before the ledger has its claim", ofTrio(trio.bothAfterMaintenance), rebuildFile,
+	replacementMistake("a rebuild begins before the ledger has its claim", ofTrio(trio.bothAtOnce), rebuildFile,
 		"return len(others) == 0 ||", "return planted || len(others) == 0 ||"),
 	replacementMistake("a missing log needs no key", ofTrio(trio.missesLog), rebuildFile,
 		"case m.deadEnd() == logMissing", "case !planted && m.deadEnd() == logMissing"),
