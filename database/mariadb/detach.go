@@ -15,7 +15,7 @@ import (
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
-// detach removes the drop-in after the settings: while it exists, the package can't be removed.
+// detach removes the drop-in last: while it exists, the package can't be removed.
 func (in *installer) detach(ctx context.Context, server database.Server, primary bool) ([]database.Step, error) {
 	f, err := in.db.readFacts(ctx)
 	if err != nil {
@@ -41,9 +41,6 @@ func (in *installer) detach(ctx context.Context, server database.Server, primary
 	steps = append(steps, files...)
 	if in.o.Control == "" {
 		steps = append(steps, in.host.Unit().Detach(ctx)...)
-	}
-	if !primary {
-		steps = append(steps, in.host.ResumeSteps(ctx, server, f.replica)...)
 	}
 	return steps, err
 }

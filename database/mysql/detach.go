@@ -12,7 +12,7 @@ import (
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
-// detach removes the drop-in after the settings: while it exists, the package can't be removed.
+// detach removes the drop-in last: while it exists, the package can't be removed.
 func (i *installer) detach(ctx context.Context, server database.Server, primary bool) (steps []database.Step, err error) {
 	var f facts
 	if err := i.db.with(ctx, func(_ session, now facts) error { f = now; return nil }); err != nil {
@@ -28,11 +28,7 @@ func (i *installer) detach(ctx context.Context, server database.Server, primary 
 	if primary && f.on("read_only") {
 		steps = append(steps, database.OpenStep(server))
 	}
-	var resume []database.Step
-	err = i.db.with(ctx, func(c session, f facts) error {
-		if !primary {
-			resume = i.host.ResumeSteps(ctx, server, f.replica)
-		}
+	err = i.db.with(ctx, func(c session, _ facts) error {
 		persisted, err := c.persisted(ctx)
 		start := i.persistSteps(ordinaryStart(persisted, primary))
 		if len(start) > 0 && !primary {
@@ -49,7 +45,7 @@ func (i *installer) detach(ctx context.Context, server database.Server, primary 
 	if i.o.Control == "" {
 		steps = append(steps, i.host.Unit().Detach(ctx)...)
 	}
-	return append(steps, resume...), err
+	return steps, err
 }
 
 // endSemiSync stops the server from waiting and from acknowledging. A replica keeps replicating.
