@@ -59,7 +59,8 @@ func (c *cluster) startClients() {
 	}
 	for _, node := range c.servers {
 		n, _ := lab.NodeNamed(node)
-		l.start(ctx, c.bed, client{past: true, server: node, dial: time.Second, answer: c.answer, pause: 400 * time.Millisecond}, n.Addr.String())
+		l.start(ctx, c.bed,
+			client{past: true, server: node, dial: time.Second, answer: c.answer, pause: 400 * time.Millisecond}, n.Addr.String())
 		l.done.Go(func() { c.probe(ctx, l, node, 200*time.Millisecond) })
 	}
 }
@@ -208,7 +209,9 @@ func (c *cluster) startUnmanaged(node string) error {
 			return true
 		}
 		// It exits if anything of the killed server is left, and writes its pid file late.
-		if all, _ := filepath.Glob("/proc/[0-9]*"); !slices.ContainsFunc(all, func(process string) bool { return c.worksInData(node, process) }) {
+		if all, _ := filepath.Glob("/proc/[0-9]*"); !slices.ContainsFunc(all, func(process string) bool {
+			return c.worksInData(node, process)
+		}) {
 			_, _ = c.RunOn(c.t.Context(), node, start...) // a failure shows as a server that doesn't answer
 		}
 		time.Sleep(time.Second)

@@ -24,24 +24,32 @@ type procedure struct {
 	fresh        bool // each round needs a cluster on which db init has not run
 }
 
-// procedures lists the longest first, because several run side by side.
+// procedures run side by side, each on a cluster of its own.
 func procedures() []procedure {
 	type roles = map[soakTarget]string
 	return []procedure{
-		{name: "init-primary", kinds: onAll, roles: roles{thePrimary: `.*\.(init|restart|promote)\..*`}, run: (*cluster).initPrimary, fresh: true},
-		{name: "init-standby", kinds: onAll, roles: roles{theStandby: ""}, prepare: (*cluster).reinstallStandby, run: (*cluster).initStandby},
-		{name: "rebuild", kinds: onAll, roles: roles{theStandby: "", thePrimary: `.*\.send\..*`}, run: (*cluster).rebuildStandby},
+		{name: "init-primary", kinds: onAll, roles: roles{thePrimary: `.*\.(init|restart|promote)\..*`},
+			run: (*cluster).initPrimary, fresh: true},
+		{name: "init-standby", kinds: onAll, roles: roles{theStandby: ""}, prepare: (*cluster).reinstallStandby,
+			run: (*cluster).initStandby},
+		{name: "rebuild", kinds: onAll, roles: roles{theStandby: "", thePrimary: `.*\.send\..*`},
+			run: (*cluster).rebuildStandby},
 		{name: "replica-ahead", kinds: onAll, roles: roles{theReplica: ""}, run: (*cluster).failOverBehindReplica},
 		// PostgreSQL rebuilds no replica that is ahead, but one whose rewind was interrupted.
-		{name: "rewind-rebuild", kinds: onPostgreSQL, roles: roles{thePrimary: `.*\.(rebuild|exchange)\..*`}, prepare: (*cluster).interruptRewind, run: func(*cluster) {}},
-		{name: "failover", kinds: onAll, roles: roles{theStandby: "", theReplica: ""}, run: (*cluster).failOver, varies: true},
+		{name: "rewind-rebuild", kinds: onPostgreSQL, roles: roles{thePrimary: `.*\.(rebuild|exchange)\..*`},
+			prepare: (*cluster).interruptRewind, run: func(*cluster) {}},
+		{name: "failover", kinds: onAll, roles: roles{theStandby: "", theReplica: ""}, run: (*cluster).failOver,
+			varies: true},
 		{name: "switchover", kinds: onAll, roles: roles{thePrimary: "", theStandby: ""}, run: (*cluster).switchOver},
 		{name: "detach", kinds: onAll, roles: roles{thePrimary: "", theStandby: ""}, run: (*cluster).detachAndAttach},
 		{name: "rewind", kinds: onAll, roles: roles{thePrimary: ""}, run: (*cluster).rejoinWithTail, varies: true},
 		// A PostgreSQL primary that rejoins without a rewind passes no further point.
-		{name: "rejoin", kinds: onMariaDB | onMySQL, roles: roles{thePrimary: ""}, run: (*cluster).rejoin, varies: true},
-		{name: "replacement", kinds: onAll, roles: roles{thePrimary: "", theStandby: "", theReplica: ""}, run: (*cluster).replaceStandby},
-		{name: "restart", kinds: onAll, roles: roles{thePrimary: `.*\.(promote|disable-sync)\..*`}, prepare: (*cluster).preventFailover, run: (*cluster).restartPrimary},
+		{name: "rejoin", kinds: onMariaDB | onMySQL, roles: roles{thePrimary: ""}, run: (*cluster).rejoin,
+			varies: true},
+		{name: "replacement", kinds: onAll, roles: roles{thePrimary: "", theStandby: "", theReplica: ""},
+			run: (*cluster).replaceStandby},
+		{name: "restart", kinds: onAll, roles: roles{thePrimary: `.*\.(promote|disable-sync)\..*`},
+			prepare: (*cluster).preventFailover, run: (*cluster).restartPrimary},
 	}
 }
 
@@ -68,13 +76,16 @@ func (c *cluster) crashAndHoldPrimary() {
 	defer c.trap.Load().hold(c.state.primary)()
 	c.crashPrimary()
 	if c.awaitFailover() {
-		c.await(c.state.third+" is the standby", func() bool { return c.standing(c.state.standby).Partner == c.state.third })
+		c.await(c.state.third+" is the standby", func() bool {
+			return c.standing(c.state.standby).Partner == c.state.third
+		})
 	}
 }
 
 // interruptRewind returns when the former primary's daemon is back, and has yet to claim its rebuild.
 func (c *cluster) interruptRewind() {
-	trap := newTrap(c.state, sweepRound{at: place{role: thePrimary, point: "postgresql.rewind.rewound"}, fault: killDaemon})
+	trap := newTrap(c.state,
+		sweepRound{at: place{role: thePrimary, point: "postgresql.rewind.rewound"}, fault: killDaemon})
 	c.trap.Store(trap)
 	if c.rejoinWithTail(); !c.strayed {
 		c.await("the rewind is interrupted", trap.awaitFault)
@@ -118,7 +129,8 @@ func (c *cluster) dropPackets(match string, members ...string) (heal func()) {
 		_, err := c.RunOn(c.t.Context(), c.state.primary, "nft", commands)
 		c.must(err)
 	}
-	nft(fmt.Sprintf("table ip sweep { chain c { type filter "+match+" drop; }; }", strings.Join(addresses, ", "), c.engine.port()))
+	nft(fmt.Sprintf("table ip sweep { chain c { type filter "+match+" drop; }; }", strings.Join(addresses, ", "),
+		c.engine.port()))
 	time.Sleep(100 * time.Millisecond)
 	return func() { nft("add table ip sweep; delete table ip sweep") } // a reboot may have removed it
 }

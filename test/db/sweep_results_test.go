@@ -57,7 +57,8 @@ func (s *sweepResults) add(procedure string, r sweepRound, result roundResult, t
 		s.hit = append(s.hit, r)
 		s.counts[result]++
 	}
-	s.printf("%-6s %3.0fs %s: %s", result, took.Seconds(), procedure, strings.Join(append([]string{r.String()}, remarks...), "; "))
+	s.printf("%-6s %3.0fs %s: %s", result, took.Seconds(), procedure,
+		strings.Join(append([]string{r.String()}, remarks...), "; "))
 }
 
 // judge fails for each point and fault that no procedure has tested.
@@ -78,14 +79,16 @@ func (s *sweepResults) judge(t *testing.T) {
 
 func (s *sweepResults) untested(points []string) (gaps []string) {
 	for _, r := range s.missed {
-		if !slices.ContainsFunc(s.hit, func(h sweepRound) bool { return h.at.point == r.at.point && h.fault == r.fault }) {
+		if !slices.ContainsFunc(s.hit, func(h sweepRound) bool {
+			return h.at.point == r.at.point && h.fault == r.fault
+		}) {
 			gaps = append(gaps, fmt.Sprintf("no round had the %s killed at %s", r.fault, r.at.point))
 		}
 	}
 	for _, point := range points {
 		interrupted := slices.ContainsFunc(s.hit, func(h sweepRound) bool { return h.at.point == point })
 		if !interrupted && belongsTo(s.kind, point) && !slices.Contains(unreachedPoints[point].kinds, s.kind) {
-			gaps = append(gaps, "no procedure was interrupted at "+point+": add one that reaches it, or list it in unreachedPoints")
+			gaps = append(gaps, "no round was interrupted at "+point+": reach it, or list it in unreachedPoints")
 		}
 	}
 	return gaps
@@ -107,12 +110,14 @@ var unreachedPoints = map[string]struct {
 	kinds []string
 	why   string
 }{
-	"keeper.promote.awaiting-standby": {[]string{"postgresql"}, "a former primary needs a restart, so the promotion doesn't wait for it"},
+	"keeper.promote.awaiting-standby": {[]string{"postgresql"},
+		"a former primary needs a restart, so the promotion doesn't wait for it"},
 	"mariadb.replay.position-set":     {[]string{"mariadb"}, onlyAcceptLoss},
 	"mariadb.replay.started":          {[]string{"mariadb"}, onlyAcceptLoss},
 	"mariadb.replay.applied":          {[]string{"mariadb"}, onlyAcceptLoss},
 	"mariadb.replay.position-removed": {[]string{"mariadb"}, "it needs a file that a power cut has torn"},
-	"setup.restart.stopped":           {[]string{"mariadb", "mysql"}, "db init writes no option file for a server that a control program starts"},
+	"setup.restart.stopped": {[]string{"mariadb", "mysql"},
+		"db init writes no option file for a server that a control program starts"},
 }
 
 const onlyAcceptLoss = "only db accept-loss promotes a standby that has restarted"
@@ -131,7 +136,8 @@ func pointsInSource(t *testing.T) []string {
 			text, err := os.ReadFile(path)
 			for _, call := range reachCall.FindAllStringSubmatch(string(text), -1) {
 				if m := literal.FindStringSubmatch(call[1]); m == nil || names[m[1]] {
-					t.Errorf("%s: %s is not a unique literal of the form package.procedure.what-has-happened", path, call[1])
+					t.Errorf("%s: %s is not a unique literal of the form package.procedure.what-has-happened", path,
+						call[1])
 				} else {
 					names[m[1]] = true
 				}
@@ -161,13 +167,15 @@ func TestJudgeOnUntestedPoints(t *testing.T) {
 		point       string
 		gaps        int
 	}{
-		"interrupted":              {hit: at("mysql.a.b", killServer), point: "mysql.a.b"},
-		"never reached":            {point: "mysqlbase.a.b", gaps: 1},
-		"of another driver":        {point: "mariadb.a.b"},
-		"listed":                   {point: "setup.restart.stopped"},
-		"listed for another kind":  {point: "keeper.promote.awaiting-standby", gaps: 1},
-		"one fault always missed":  {hit: at("mysql.a.b", killServer), missed: at("mysql.a.b", killDaemon), point: "mysql.a.b", gaps: 1},
-		"hit by another procedure": {hit: at("mysql.a.b", killServer), missed: at("mysql.a.b", killServer), point: "mysql.a.b"},
+		"interrupted":             {hit: at("mysql.a.b", killServer), point: "mysql.a.b"},
+		"never reached":           {point: "mysqlbase.a.b", gaps: 1},
+		"of another driver":       {point: "mariadb.a.b"},
+		"listed":                  {point: "setup.restart.stopped"},
+		"listed for another kind": {point: "keeper.promote.awaiting-standby", gaps: 1},
+		"one fault always missed": {hit: at("mysql.a.b", killServer), missed: at("mysql.a.b", killDaemon),
+			point: "mysql.a.b", gaps: 1},
+		"hit by another procedure": {hit: at("mysql.a.b", killServer), missed: at("mysql.a.b", killServer),
+			point: "mysql.a.b"},
 	} {
 		results := sweepResults{kind: "mysql", hit: c.hit, missed: c.missed}
 		if gaps := results.untested([]string{c.point}); len(gaps) != c.gaps {

@@ -21,9 +21,10 @@ import (
 
 var (
 	playSweep     = flag.Bool("db.sweep", false, "play TestSweep")
-	onlyProcedure = flag.String("db.procedure", "", "a regular expression for the whole names of the procedures that TestSweep interrupts")
-	onlyPoint     = flag.String("db.point", "", "the same for its points, as in standby:keeper.promote.recorded")
-	onlyFault     = flag.String("db.fault", "", "the same for what it kills: server, daemon or command")
+	onlyProcedure = flag.String("db.procedure", "",
+		"a regular expression for the whole names of the procedures that TestSweep interrupts")
+	onlyPoint = flag.String("db.point", "", "the same for its points, as in standby:keeper.promote.recorded")
+	onlyFault = flag.String("db.fault", "", "the same for what it kills: server, daemon or command")
 )
 
 // attempts is how often a procedure is run to reach a point, because its path depends on timing.
@@ -162,7 +163,8 @@ func (s *sweep) playNext(c *cluster) {
 func (s *sweep) plan(reached []visit) {
 	for _, v := range reached {
 		pattern, interrupted := s.roles[v.role]
-		if !interrupted || !selects(pattern, v.point) || !selects(*onlyPoint, v.place.String()) || slices.Contains(s.known, v.place) {
+		if !interrupted || !selects(pattern, v.point) || !selects(*onlyPoint, v.place.String()) ||
+			slices.Contains(s.known, v.place) {
 			continue
 		}
 		s.known = append(s.known, v.place)
@@ -196,5 +198,6 @@ func (s *sweep) explain(c *cluster, r sweepRound) {
 		point = "none"
 	}
 	s.results.printf("  the round began at %s with %+v; logs: %s", c.from.Format(time.TimeOnly), c.state, dir)
-	s.results.printf("  replay: make sweep DB=%s PROCEDURE=%s POINT=%s FAULT=%s", s.results.kind, s.name, point, r.fault)
+	s.results.printf("  replay: make sweep DB=%s PROCEDURE=%s POINT=%s FAULT=%s", s.results.kind, s.name, point,
+		r.fault)
 }

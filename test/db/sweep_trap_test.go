@@ -188,9 +188,12 @@ func (c *cluster) serve(node string, conn *net.UnixConn) {
 	case killDaemon:
 		err = errors.Join(c.SignalDaemon(node, syscall.SIGKILL), c.awaitExit(pid))
 		time.Sleep(200 * time.Millisecond) // the unit's RestartSec
-		err = errors.Join(err, c.Respawn(node), c.awaited("the daemon on "+node+" answers", func() bool { return c.standing(node).Server != nil }))
+		err = errors.Join(err, c.Respawn(node), c.awaited("the daemon on "+node+" answers", func() bool {
+			return c.standing(node).Server != nil
+		}))
 	}
-	if d := c.standing(node); err == nil && (d.Writer == "" || d.DetachedBy != "") && t.fault != killDaemon && c.serverPID(node) == 0 {
+	if d := c.standing(node); err == nil && (d.Writer == "" || d.DetachedBy != "") && t.fault != killDaemon &&
+		c.serverPID(node) == 0 {
 		err = c.startUnmanaged(node)
 	}
 	done(err)

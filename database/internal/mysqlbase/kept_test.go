@@ -14,7 +14,9 @@ func TestACallerWaitsForABusyConnectionOnlyWhileTheServerRuns(t *testing.T) {
 	for _, exited := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			refused := errors.New("connection refused")
-			k := newKept(func(context.Context, bool) (*link, error) { return nil, refused }, func() bool { return exited })
+			k := newKept(func(context.Context, bool) (*link, error) { return nil, refused }, func() bool {
+				return exited
+			})
 			defer k.close()
 			k.busy = 1
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
