@@ -108,7 +108,8 @@ func identityOf(uid, gid int) identity {
 func refusal(format string, args ...any) error {
 	return problem.Problem{
 		Code: problem.PathExposed, What: "solevip refuses to use this path: " + fmt.Sprintf(format, args...),
-		Remedy: "put the real directory back, or give it to the server's system user",
+		Remedy: "put the real data directory back; give the directory that is there now to the server's " +
+			"system user only if you have checked that it holds the server's data",
 	}
 }
 
