@@ -153,11 +153,16 @@ type bench struct {
 }
 
 func newBench(t *testing.T, alone time.Duration, s State, g Standing) *bench {
+	return newBenchAs(t, alone, s, g, func(s *server) Server { return s })
+}
+
+// newBenchAs gives the keeper a wrapper of the server.
+func newBenchAs(t *testing.T, alone time.Duration, s State, g Standing, wrap func(*server) Server) *bench {
 	b := &bench{tape: &tape{}}
 	b.server = &server{tape: b.tape, state: s, fails: map[string]error{}}
 	began := time.Now()
 	b.Keeper = NewKeeper(Options{
-		Group: "orders", Boot: arbiter.Boot{Node: "db1"}, Server: b.server, AloneAfter: alone, Never: alone == 0,
+		Group: "orders", Boot: arbiter.Boot{Node: "db1"}, Server: wrap(b.server), AloneAfter: alone, Never: alone == 0,
 		Clock: func() time.Duration { return time.Since(began) + time.Hour },
 		Agree: b.agree,
 	})

@@ -19,17 +19,22 @@ func (s crashingServer) Open(ctx context.Context, _ bool) error {
 
 func TestWhichFailedPromotionsWereOnlyInterrupted(t *testing.T) {
 	for name, c := range map[string]struct {
-		fault       func(*bench)
-		interrupted bool
+		fault                func(*bench)
+		crashes, interrupted bool
 	}{
-		"the server crashes":        {func(b *bench) { b.o.Server = crashingServer{b.server} }, true},
-		"the ledger doesn't answer": {func(b *bench) { b.refuseWith(errors.New("outcome unknown")) }, true},
-		"a running server refuses":  {func(b *bench) { b.server.fail("open", errors.New("denied")) }, false},
+		"the server crashes":        {func(*bench) {}, true, true},
+		"the ledger doesn't answer": {func(b *bench) { b.refuseWith(errors.New("outcome unknown")) }, false, true},
+		"a running server refuses":  {func(b *bench) { b.server.fail("open", errors.New("denied")) }, false, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			g := follows
 			g.Epoch, g.Holds = 4, false
-			b := newBench(t, 5*time.Second, replica, g)
+			b := newBenchAs(t, 5*time.Second, replica, g, func(s *server) Server {
+				if c.crashes {
+					return crashingServer{s}
+				}
+				return s
+			})
 			c.fault(b)
 			b.after(10 * time.Second)
 			err := b.Promote(t.Context(), 4)
