@@ -186,7 +186,10 @@ func (s *setup) write(ctx context.Context, dir string) (_ *config.Config, err er
 			}
 		}
 	}
-	return &conf, nil
+	if s.nodePort != 0 {
+		err = os.WriteFile(filepath.Join(dir, haproxyFile), s.renderHAProxy(conf.Ledger.TTL), 0o644)
+	}
+	return &conf, err
 }
 
 // writeNode writes what belongs in a node's /etc/solevip. A node gets only the secrets that it uses.
