@@ -1,0 +1,103 @@
+package apps
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+)
+
+// Route is a way from an application to the primary.
+type Route string
+
+// The routes of docs/clients.md.
+const (
+	VIP              Route = "VIP"
+	HostList         Route = "host list" // of node ports, only for [Libpq]
+	HAProxy          Route = "HAProxy"   // in front of the node ports
+	PgBouncer        Route = "PgBouncer" // in front of the VIP, only for [Libpq]
+	PgBouncerHAProxy Route = "PgBouncer and HAProxy"
+)
+
+// PoolPort returns the port of the route's PgBouncer on the applications' machine, or "".
+func (r Route) PoolPort() string {
+	return map[Route]string{PgBouncer: "6432", PgBouncerHAProxy: "6433"}[r]
+}
+
+// Drivers returns the drivers that take the route to a kind of database.
+func (r Route) Drivers(kind string) []Driver {
+	switch {
+	case r == VIP || r == HAProxy:
+		return Drivers(kind)
+	case kind == "postgresql":
+		return []Driver{Libpq}
+	}
+	return nil
+}
+
+// Site has the names and addresses that replace those of the manual's examples.
+type Site struct {
+	Kind      string   // of database, as in solevip's configuration
+	VIP, Port string   // Port is the server's
+	Members   []string // the node ports, as host:port
+	Balancer  string   // HAProxy's port on the applications' machine
+
+	User, Password, Database string
+	// Table has a column id for 64-bit numbers.
+	Table string
+}
+
+// Line returns the manual's connection line for a driver and a route.
+func (s Site) Line(d Driver, r Route) (string, error) {
+	heading := map[Route]string{VIP: "With a VIP", HostList: "libpq", HAProxy: "HAProxy"}[r]
+	pattern := `(?m)^\| ` + regexp.QuoteMeta(d.Name) + " \\| `([^`]+)` \\|$"
+	switch {
+	case r == HostList:
+		pattern = `(?m)^(postgresql://.*)$`
+	case r.PoolPort() != "":
+		heading, pattern = "PgBouncer", "`(postgresql://[^`]+)`"
+	}
+	found, err := inManual(heading, pattern, 1)
+	if err != nil {
+		return "", err
+	}
+	return s.localize(found[0], r), nil
+}
+
+// PgBouncerConfig returns the manual's settings for a route, and those without which PgBouncer
+// doesn't start. The file of passwords is the second result, and must be saved as authFile.
+func (s Site) PgBouncerConfig(r Route, authFile string) (config, passwords string, err error) {
+	blocks, err := inManual("PgBouncer", "```ini\n([^`]+)```", 2)
+	if err != nil {
+		return "", "", err
+	}
+	config = s.localize(blocks[map[Route]int{PgBouncer: 0, PgBouncerHAProxy: 1}[r]], r)
+	config += fmt.Sprintf("[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = %s\nunix_socket_dir =\nauth_file = %s\n",
+		r.PoolPort(), authFile)
+	return config, fmt.Sprintf("%q %q\n", s.User, s.Password), nil
+}
+
+func (s Site) localize(text string, r Route) string {
+	return strings.NewReplacer(
+		"db1:5000,db2:5000,db3:5000", strings.Join(s.Members, ","),
+		"10.0.0.100", s.VIP, "5432", s.Port, "3306", s.Port, "6000", s.Balancer, "6432", r.PoolPort(),
+		"app", s.User, "PASSWORD", s.Password, "shop", s.Database,
+	).Replace(text)
+}
+
+// inManual returns the first group of each match between a heading of docs/clients.md and the next.
+func inManual(heading, pattern string, want int) (found []string, err error) {
+	page, err := os.ReadFile(source("docs/clients.md"))
+	if err != nil {
+		return nil, err
+	}
+	_, section, _ := strings.Cut(string(page), "# "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n##")
+	for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(section, -1) {
+		found = append(found, match[1])
+	}
+	if len(found) != want {
+		return nil, fmt.Errorf("docs/clients.md has %d matches of %q under %q, want %d", len(found), pattern, heading, want)
+	}
+	return found, nil
+}
