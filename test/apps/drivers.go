@@ -40,7 +40,8 @@ var drivers = []Driver{
 	{"MariaDB Connector/J to MySQL", "mariadb", []string{"mysql"}, java},
 	{"go-sql-driver", "mysql", bothMySQLs, golang},
 	{"PyMySQL", "pymysql", bothMySQLs, python},
-	{"mysql2", "mysql2", bothMySQLs, node},
+	{"mysql2", "mysql2", []string{"mariadb"}, node},
+	{"mysql2 to MySQL", "mysql2", []string{"mysql"}, node},
 }
 
 // Drivers returns the drivers for a kind of database.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -18,6 +19,8 @@ const (
 	PgBouncer        Route = "PgBouncer" // in front of the VIP, only for [Libpq]
 	PgBouncerHAProxy Route = "PgBouncer and HAProxy"
 )
+
+var routes = []Route{VIP, HostList, HAProxy, PgBouncer, PgBouncerHAProxy}
 
 // PoolPort returns the port of the route's PgBouncer on the applications' machine, or "".
 func (r Route) PoolPort() string {
@@ -42,9 +45,25 @@ type Site struct {
 	Members   []string // the node ports, as host:port
 	Balancer  string   // HAProxy's port on the applications' machine
 
+	// User begins the names of the [Site.Accounts].
 	User, Password, Database string
 	// Table has a column id for 64-bit numbers.
 	Table string
+}
+
+// Accounts returns the users that must exist. Each driver has its own on each route. Otherwise one
+// driver's login would fill MySQL's password cache, and hide that another can't log in by itself.
+func (s Site) Accounts() (users []string) {
+	for _, r := range routes {
+		for _, d := range r.Drivers(s.Kind) {
+			users = append(users, s.account(d, r))
+		}
+	}
+	return users
+}
+
+func (s Site) account(d Driver, r Route) string {
+	return fmt.Sprintf("%s_%s%d", s.User, d.id, slices.Index(routes, r))
 }
 
 // Line returns the manual's connection line for a driver and a route.
@@ -61,7 +80,7 @@ func (s Site) Line(d Driver, r Route) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return s.localize(found[0], r), nil
+	return s.localize(found[0], d, r), nil
 }
 
 // PgBouncerConfig returns the manual's settings for a route, and those without which PgBouncer
@@ -71,17 +90,17 @@ func (s Site) PgBouncerConfig(r Route, authFile string) (config, passwords strin
 	if err != nil {
 		return "", "", err
 	}
-	config = s.localize(blocks[map[Route]int{PgBouncer: 0, PgBouncerHAProxy: 1}[r]], r)
+	config = s.localize(blocks[map[Route]int{PgBouncer: 0, PgBouncerHAProxy: 1}[r]], Libpq, r)
 	config += fmt.Sprintf("[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = %s\nunix_socket_dir =\nauth_file = %s\n",
 		r.PoolPort(), authFile)
-	return config, fmt.Sprintf("%q %q\n", s.User, s.Password), nil
+	return config, fmt.Sprintf("%q %q\n", s.account(Libpq, r), s.Password), nil
 }
 
-func (s Site) localize(text string, r Route) string {
+func (s Site) localize(text string, d Driver, r Route) string {
 	return strings.NewReplacer(
 		"db1:5000,db2:5000,db3:5000", strings.Join(s.Members, ","),
 		"10.0.0.100", s.VIP, "5432", s.Port, "3306", s.Port, "6000", s.Balancer, "6432", r.PoolPort(),
-		"app", s.User, "PASSWORD", s.Password, "shop", s.Database,
+		"app", s.account(d, r), "PASSWORD", s.Password, "shop", s.Database,
 	).Replace(text)
 }
 

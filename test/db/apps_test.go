@@ -22,7 +22,7 @@ import (
 // appNodePort and balancerPort are those of the manual.
 const appNodePort, balancerPort = "5000", "6000"
 
-// appSite creates the applications' account on the primary, and describes the bed to them. Unlike
+// appSite creates the applications' accounts on the primary, and describes the bed to them. Unlike
 // the bed's own clients they have a password, which makes a difference to MySQL.
 func (b *bed) appSite(kind, primary string) apps.Site {
 	b.t.Helper()
@@ -34,11 +34,17 @@ func (b *bed) appSite(kind, primary string) apps.Site {
 		n, _ := lab.NodeNamed(node)
 		s.Members = append(s.Members, net.JoinHostPort(n.Addr.String(), appNodePort))
 	}
-	account := []string{"CREATE USER webshop IDENTIFIED BY 'letmein'", "GRANT INSERT ON shop.* TO webshop"}
+	account := []string{"CREATE USER %s IDENTIFIED BY 'letmein'", "GRANT INSERT ON shop.* TO %s"}
 	if kind == "postgresql" {
-		s.Database, account = "postgres", []string{"CREATE USER webshop PASSWORD 'letmein' IN ROLE app"}
+		s.Database, account = "postgres", []string{"CREATE USER %s PASSWORD 'letmein' IN ROLE app"}
 	}
-	_, err := b.do(primary, account...)
+	var statements []string
+	for _, user := range s.Accounts() {
+		for _, format := range account {
+			statements = append(statements, fmt.Sprintf(format, user))
+		}
+	}
+	_, err := b.do(primary, statements...)
 	b.must(err)
 	b.must(os.MkdirAll(b.file(appHost), 0o755))
 	return s
@@ -92,10 +98,10 @@ func (b *bed) startAppPool(site apps.Site, route apps.Route) {
 	program, err := postgres.PgBouncer()
 	need.Available(b.t, err)
 	file := "pool" + route.PoolPort() + ".ini"
-	config, passwords, err := site.PgBouncerConfig(route, private+"/userlist.txt")
+	config, passwords, err := site.PgBouncerConfig(route, private+"/"+file+".users")
 	b.must(err)
 	b.must(os.WriteFile(b.file(appHost, file), []byte(config), 0o644))
-	b.must(os.WriteFile(b.file(appHost, "userlist.txt"), []byte(passwords), 0o644))
+	b.must(os.WriteFile(b.file(appHost, file+".users"), []byte(passwords), 0o644))
 	b.serveOnAppHost(route.PoolPort(), program, "--user", postgres.Owner(), private+"/"+file)
 }
 

@@ -71,6 +71,9 @@ func parts() []suite {
 			step{packages: []string{"test/packages"}, flags: "-parallel=2"}),
 		part("recipes", "Patroni, Redis Sentinel, BGP and the cloud script", []string{"setup-recipes.sh", "setup-clouds.sh"},
 			step{packages: []string{"test/recipes", "test/clouds"}, flags: "-parallel=2"}),
+		part("clients", "real drivers, PgBouncer and HAProxy through a switchover, a power cut and a pulled cable",
+			[]string{"setup-mysql.sh", "setup-clients.sh"},
+			step{packages: db, only: "^TestApplications$", flags: "-db.clients"}),
 		part("db", "a selection of the failure scenarios, with all three databases", mysql,
 			step{packages: db, flags: "-parallel=3"}),
 	}
