@@ -131,7 +131,10 @@ fuzz: ## fuzz every parser for TIME each
 # daemons a niceness of -15, which their servers inherit. So the clients and the other servers get it, too.
 BENCH ?= .
 MEASURE = SOLEVIP_BENCH_BIN=$(CURDIR)/bin SOLEVIP_BENCH=$(CURDIR)/bin/bench.md $(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 1h
-bench: setup build $(if $(filter .,$(BENCH))$(findstring Databases,$(BENCH)),setup-mysql setup-patroni setup-sysbench) ## measure, beside keepalived, Patroni and fence agents (root)
+measures = $(filter .,$(BENCH))$(findstring $(1),$(BENCH))
+bench: $(if $(call measures,Databases),setup-mysql setup-patroni setup-sysbench)
+bench: $(if $(call measures,Clients),setup-mysql setup-patroni setup-clients)
+bench: setup build ## measure, beside keepalived, Patroni and fence agents (root)
 	@rm -f bin/bench.md
 	code=0; $(MEASURE) -exec 'nice -n -15' ./test/db $(DBFLAGS) || code=1; $(MEASURE) ./test/bench || code=1; exit $$code
 
