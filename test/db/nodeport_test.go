@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/need"
@@ -55,7 +56,7 @@ func (behindHAProxy) prepare(b *bed) error {
 	b.replaceInConfig(`instances:\n.*`, "node_port: 5000")
 	b.replaceInConfig(`\z`, "  readers: {protection: lease, reads: "+group+", node_port: 5001}\n")
 	b.shell(appHost, `ip address add "$0" dev lo`, lab.VIP.String())
-	b.startHAProxy(appHost, net.JoinHostPort(lab.VIP.String(), b.engine.port()))
+	b.startHAProxy(appHost, net.JoinHostPort(lab.VIP.String(), b.engine.port()), "5000")
 	return nil
 }
 
@@ -65,16 +66,15 @@ func (b *bed) replaceInConfig(pattern, with string) {
 	b.must(os.WriteFile(b.ConfigFile(), regexp.MustCompile(pattern).ReplaceAll(text, []byte(with)), 0o600))
 }
 
-// startHAProxy changes nothing in the manual's configuration but the address to bind.
-func (b *bed) startHAProxy(host, bind string) {
+// startHAProxy changes nothing in the file that init writes but the address to bind.
+func (b *bed) startHAProxy(host, bind, nodePort string) {
 	program, err := postgres.HAProxy()
 	need.Available(b.t, err)
-	manual, err := os.ReadFile("../../docs/node-port.md")
-	b.must(err)
-	recipe := regexp.MustCompile("listen orders[^`]*").FindString(string(manual))
-	file := b.t.TempDir() + "/haproxy.cfg"
-	b.must(os.WriteFile(file, []byte(strings.Replace(recipe, ":6000", bind, 1)), 0o644))
-	b.shell(host, `"$0" -D -n 500 -f "$1"`, program, file) // it ends with its machine
+	dir := b.t.TempDir() + "/orders"
+	b.shell("", `"$0" init --dir "$1" --cluster orders --members "$2" --arbiters "$3" --group orders --node-port "$4" \
+		--database mysql --protection lease && sed -i "s/bind .*/bind $5/" "$1/haproxy.cfg"`,
+		b.Binary, dir, "db1="+zoneAddress["db1"]+",db2="+zoneAddress["db2"], "arb="+zoneAddress["arb"], nodePort, bind)
+	b.shell(host, `"$0" -D -n 500 -f "$1"`, program, dir+"/haproxy.cfg") // it ends with its machine
 }
 
 // serverBehind returns the node whose server a client on a host reaches at an address.
@@ -121,7 +121,7 @@ func playBehindHAProxy(t *testing.T, scene func(b *bed, o options, primary strin
 func TestHAProxyFollowsTheNodePort(t *testing.T) {
 	tier.Long(t)
 	playBehindHAProxy(t, func(b *bed, _ options, primary string) string {
-		b.startHAProxy("db2", ":6000")
+		b.startHAProxy("db2", ":6000", "5000")
 		for range 20 {
 			primary = lab.Other(primary)
 			b.switchover(primary)
@@ -137,6 +137,64 @@ func TestHAProxyFollowsTheNodePort(t *testing.T) {
 		b.leadsTo(appHost, zoneAddress[standby]+":5001", standby)
 		return standby
 	})
+}
+
+// MariaDB and MySQL block a host after 100 connections that end without a login.
+func TestHAProxysChecksReachNoServer(t *testing.T) {
+	tier.Long(t)
+	playBehindHAProxy(t, func(b *bed, o options, primary string) string {
+		b.load.end()
+		if o.postgresql {
+			b.clientsWaitForAPrimary(primary)
+			return primary
+		}
+		aborted := func() (n int) {
+			schema := map[bool]string{false: "information_schema", true: "performance_schema"}[o.mysql]
+			fmt.Sscan(b.mustDo(primary, "SELECT variable_value FROM "+schema+".global_status WHERE variable_name = 'Aborted_connects'"), &n)
+			return n
+		}
+		before := aborted()
+		for port := range 5 {
+			b.startHAProxy(appHost, fmt.Sprint(":700", port), "5000")
+		}
+		time.Sleep(10 * time.Second)
+		if n := aborted() - before; n > 20 { // a check is completed if HAProxy stalls
+			b.t.Errorf("the server counted %d of about 60 checks", n)
+		}
+		before = aborted()
+		conn, err := b.Dial(b.t.Context(), appHost, zoneAddress[primary]+":5000")
+		b.must(err)
+		conn.Close()
+		b.await("the server counts a complete connection", func() bool { return aborted() > before })
+		return primary
+	})
+}
+
+// clientsWaitForAPrimary connects while all members refuse. Only the client that stays may arrive.
+func (b *bed) clientsWaitForAPrimary(node string) {
+	b.startHAProxy(appHost, ":7000", "5002")
+	time.Sleep(2 * time.Second) // until HAProxy has marked all members down
+	for _, stays := range []bool{false, true} {
+		conn, err := b.Dial(b.t.Context(), appHost, "127.0.0.1:7000")
+		b.must(err)
+		defer conn.Close()
+		fmt.Fprintln(conn, stays)
+		if time.Sleep(2 * time.Second); !stays {
+			conn.Close()
+		}
+	}
+	listener, err := b.Listen(node, ":5002")
+	b.must(err)
+	defer listener.Close()
+	defer time.AfterFunc(b.patience(), func() { listener.Close() }).Stop()
+	for stayed := false; !stayed; {
+		conn, err := listener.Accept()
+		b.must(err)
+		defer conn.Close()
+		if _, err := fmt.Fscan(conn, &stayed); err == nil && !stayed {
+			b.t.Error("HAProxy passed on a connection that its client had closed")
+		}
+	}
 }
 
 func TestNodePortAcknowledgesNoCancelledCommit(t *testing.T) {

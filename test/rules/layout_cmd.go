@@ -19,6 +19,7 @@ var cmdArea = area{
 		parts + "cli":                      {may: []string{parts + "hint", "config"}, why: part},
 		parts + "dbinit":                   {may: []string{"api", parts + "hint", "database", "internal/status/dbstatus", "internal/text/printable"}, why: part},
 		parts + "dbloss":                   {may: []string{"api", "arbiter", parts + "dbinit", "database", "database/local", "internal/status/dbstatus", "internal/text/printable", "internal/db/proof"}, why: part},
+		parts + "dbprobe":                  {may: []string{parts + "hint", "internal/host/input", "internal/text/mask", "internal/text/printable"}, why: part},
 		parts + "examine":                  {may: []string{"api", "arbiter", "arbiter/remote", parts + "app", parts + "cli", parts + "lineage", parts + "perm", parts + "reload", parts + "wire", parts + "wire/certs", parts + "wire/checks", parts + "wire/databases", parts + "wire/fencing", parts + "wire/ledgers", parts + "wire/network", parts + "wire/startup", "config", "daemon", "doctor", "fence", "internal/host/hardware", "internal/host/input", "raftnode", "vip", "vrrp", "vrrp/conn", "watchdog", parts + "wire/failsafe"}, why: part},
 		parts + "hint":                     {why: leaf},
 		parts + "journal":                  {why: leaf},
@@ -44,8 +45,11 @@ var cmdArea = area{
 		parts + "wire/startup/startuptest": {may: []string{parts + "app", parts + "reload", parts + "wire/startup", "config", "daemon"}, why: part},
 	},
 	modules: []foreign{
+		{"github.com/go-sql-driver/mysql", []string{parts + "dbprobe"}, "a database's protocol stops at its probe and its adapter"},
+		{"github.com/jackc/pgx", []string{parts + "dbprobe"}, "a database's protocol stops at its probe and its adapter"},
+		{"golang.org/x/sys/unix", []string{parts + "dbprobe"}, "system calls are the adapters', and the clock is daemon's"},
 		{"github.com/spf13/cobra", []string{"cmd/solevip", "cmd/solevip/internal/cli", "cmd/solevip/internal/scaffold", "cmd/solevip-lab"}, "verbs and flags are the commands'"},
-		{"golang.org/x/term", []string{"cmd/solevip", "cmd/solevip/internal/cli", "cmd/solevip/internal/scaffold"}, "the terminal is the command's"},
+		{"golang.org/x/term", []string{"cmd/solevip", "cmd/solevip/internal/cli"}, "the terminal is the command's"},
 		{"github.com/coreos/go-systemd", []string{"cmd/solevip/internal/app", "cmd/solevip/internal/reload", "internal/service/unit"}, "the service manager is the command's, and that of the item that runs units"},
 	},
 }

@@ -4,9 +4,11 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 )
 
 // Ask prints a question and returns the operator's answer. It fails at the end of the input.
@@ -37,4 +39,21 @@ func Interruptible[T any](ctx context.Context, read func() (T, error)) (T, error
 	case <-ctx.Done():
 		return none, context.Cause(ctx)
 	}
+}
+
+// AskSecret asks a question without echoing the answer.
+func AskSecret(c *cobra.Command, terminal bool, question string) ([]byte, error) {
+	if !terminal {
+		text, err := Ask(c, question)
+		return []byte(text), err
+	}
+	fd := int(os.Stdin.Fd())
+	state, err := term.GetState(fd)
+	if err != nil {
+		return nil, err
+	}
+	defer term.Restore(fd, state) // after Ctrl-C the echo is still off
+	defer fmt.Fprintln(c.ErrOrStderr())
+	fmt.Fprint(c.ErrOrStderr(), question, " ")
+	return Interruptible(c.Context(), func() ([]byte, error) { return term.ReadPassword(fd) })
 }

@@ -162,7 +162,7 @@ func (l *level) askSecret(c *cobra.Command, terminal bool, st setting, d *device
 	} else if !st.required {
 		prompt += " [" + none + "]"
 	}
-	switch secret, err := askSecret(c, terminal, prompt+":"); {
+	switch secret, err := cli.AskSecret(c, terminal, prompt+":"); {
 	case err != nil:
 		return err
 	case !st.required && string(secret) == none:

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
@@ -268,21 +267,4 @@ func (s *setup) parseMachines(text string) error {
 		return fmt.Errorf("write physical or virtual, not %q", text)
 	}
 	return nil
-}
-
-// askSecret asks a question without echoing the answer.
-func askSecret(c *cobra.Command, terminal bool, question string) ([]byte, error) {
-	if !terminal {
-		text, err := cli.Ask(c, question)
-		return []byte(text), err
-	}
-	fd := int(os.Stdin.Fd())
-	state, err := term.GetState(fd)
-	if err != nil {
-		return nil, err
-	}
-	defer term.Restore(fd, state) // after Ctrl-C the echo is still off
-	defer fmt.Fprintln(c.ErrOrStderr())
-	fmt.Fprint(c.ErrOrStderr(), question, " ")
-	return cli.Interruptible(c.Context(), func() ([]byte, error) { return term.ReadPassword(fd) })
 }

@@ -1,0 +1,23 @@
+package dbprobe
+
+import (
+	"cmp"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// userTimeout returns a dialer's Control function that sets TCP_USER_TIMEOUT.
+func userTimeout(ms int) func(network, address string, c syscall.RawConn) error {
+	return func(network, _ string, c syscall.RawConn) error {
+		if !strings.HasPrefix(network, "tcp") {
+			return nil
+		}
+		var setErr error
+		err := c.Control(func(fd uintptr) {
+			setErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, ms)
+		})
+		return cmp.Or(err, setErr)
+	}
+}

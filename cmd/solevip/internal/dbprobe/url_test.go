@@ -1,0 +1,88 @@
+package dbprobe
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func addresses(t *Target) (all []string) {
+	for _, s := range t.servers {
+		all = append(all, s.address)
+	}
+	return all
+}
+
+func TestURLsNameTheirServers(t *testing.T) {
+	t.Setenv("PGPORT", "")
+	for url, want := range map[string]string{
+		"postgresql://a:5000,b:5000/shop?connect_timeout=2&tcp_user_timeout=4000": "a:5000 b:5000",
+		"Postgres://app@[fd00::5]:5000,db2/shop":                                  "[fd00::5]:5000 db2:5432",
+		"mysql://app@10.0.0.100/shop":                                             "10.0.0.100:3306",
+		"mariadb://app%40x@[fd00::5],b:5000/shop?ssl-mode=required":               "[fd00::5]:3306 b:5000",
+	} {
+		if target, err := NewTarget(url); err != nil || strings.Join(addresses(target), " ") != want {
+			t.Errorf("%s: got %+v, %v; want %s", url, target, err, want)
+		}
+	}
+}
+
+func TestLibpqsTCPParametersGoToTheDialer(t *testing.T) {
+	l, _ := parseURL("postgresql://a/d?tcp_user_timeout=4000&keepalives_idle=2&keepalives_count=3&sslmode=disable")
+	d, err := libpqDialer(l)
+	if k := d.KeepAliveConfig; err != nil || !k.Enable || k.Idle != 2*time.Second || k.Interval >= 0 || k.Count != 3 {
+		t.Errorf("got %+v, %v", k, err)
+	}
+	if rest := l.params.Encode(); rest != "sslmode=disable" {
+		t.Errorf("the server would get %s", rest)
+	}
+}
+
+func TestEachHostHasItsLineInPgpass(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "pgpass")
+	if err := os.WriteFile(file, []byte("a:5000:*:app:one\nb:5000:*:app:two\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PGPASSFILE", file)
+	t.Setenv("PGPASSWORD", "")
+	target, err := NewTarget("postgresql://app@a:5000,b:5000/shop")
+	if err != nil || target.servers[0].password != "one" || target.servers[1].password != "two" {
+		t.Errorf("got %+v, %v", target, err)
+	}
+}
+
+var urlsWithPasswords = []string{
+	"mysql://app:hunter2@db/shop", "postgresql://app:hun/ter?2@db/shop", "postgresql://app:h@unter2@db/shop",
+	"postgresql://db/shop?password=hunter2", "postgresql://db/shop?p%61ssword=hunter2", "host=db password = hunter2",
+	"postgresql://db/shop?sslpassword=hunter2", "jdbc:mysql://db/shop?user=app&PASSWORD=hunter2",
+}
+
+func TestPasswordsAreRefused(t *testing.T) {
+	for _, url := range urlsWithPasswords {
+		if _, err := NewTarget(url); !errors.Is(err, ErrPasswordGiven) {
+			t.Errorf("%s: got %v", url, err)
+		}
+	}
+}
+
+func FuzzParseURL(f *testing.F) {
+	for _, url := range append(urlsWithPasswords, "app:x@tcp(db)/shop", "mysql://u@[::1]:1,b/d?a=%20", "mysql://") {
+		f.Add(url)
+	}
+	f.Fuzz(func(t *testing.T, url string) {
+		l, err := parseURL(url)
+		if err != nil {
+			if !slices.Contains([]error{ErrPasswordGiven, errNoURL}, err) {
+				t.Fatalf("the error %q may quote the URL", err)
+			}
+			return
+		}
+		if len(l.hosts) == 0 || !strings.Contains(url, strings.Join(l.hosts, ",")) || l.params.Has("password") {
+			t.Fatalf("got %+v", l)
+		}
+	})
+}
