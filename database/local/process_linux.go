@@ -211,11 +211,17 @@ func Streams(port string, replicas []string) (all []dbstate.Stream, err error) {
 		return nil, err
 	}
 	defer kernel.Close()
-	sockets, err := kernel.List(unix.IPPROTO_TCP, func(s sockdiag.Socket) bool {
-		return strconv.Itoa(int(s.Local.Port())) == port && slices.Contains(replicas, strconv.Itoa(int(s.Remote.Port())))
-	})
-	for _, s := range sockets {
-		all = append(all, dbstate.Stream{To: s.Remote, Delivered: s.Delivered, Queued: s.Queued})
+	local, _ := strconv.ParseUint(port, 10, 16)
+	for _, replica := range slices.Compact(slices.Sorted(slices.Values(replicas))) {
+		remote, invalid := strconv.ParseUint(replica, 10, 16)
+		if invalid != nil { // a replica on a Unix socket has no port
+			continue
+		}
+		sockets, failed := kernel.Between(uint16(local), uint16(remote))
+		err = errors.Join(err, failed)
+		for _, s := range sockets {
+			all = append(all, dbstate.Stream{To: s.Remote, Delivered: s.Delivered, Queued: s.Queued})
+		}
 	}
 	return all, err
 }
