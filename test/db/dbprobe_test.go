@@ -173,7 +173,7 @@ func TestDBProbe(t *testing.T) {
 		if _, err := b.do(standby, "SELECT COUNT(*) FROM "+whole.table); err == nil {
 			b.t.Error("the table was left behind")
 		}
-		b.mustDo(standby, "DELETE FROM "+robbed.table+" WHERE n BETWEEN 3 AND 5")
+		b.mustDo(standby, "DELETE FROM "+robbed.table+" WHERE n BETWEEN 3 AND 5", "COMMIT")
 		if r := robbed.interrupt(1); *r.Missing != 3 || fmt.Sprint(r.MissingRows) != "[{3 5}]" {
 			b.t.Error("want the rows 3 to 5 missing")
 		}

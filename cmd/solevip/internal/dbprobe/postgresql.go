@@ -52,7 +52,7 @@ func postgreSQLTarget(l location) (*Target, error) {
 func parsePostgreSQL(host string, params url.Values) (*pgconn.Config, error) {
 	config, err := pgconn.ParseConfig("postgresql://" + host + "/?" + strings.ReplaceAll(params.Encode(), "+", "%20"))
 	if e, is := errors.AsType[*pgconn.ParseConfigError](err); is {
-		e.ConnString = "the URL"
+		e.ConnString = host // in place of a URL that the user didn't write
 	}
 	return config, err
 }

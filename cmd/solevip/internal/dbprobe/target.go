@@ -145,15 +145,18 @@ func (t *Target) connect(ctx context.Context, s server, timeout time.Duration) (
 
 // connectInOrder tries each server once.
 func (t *Target) connectInOrder(ctx context.Context, timeout time.Duration) (*conn, error) {
-	var errs []error
+	var all error
 	for _, s := range t.servers {
 		c, err := t.connect(ctx, s, timeout)
 		if err == nil {
 			return c, nil
 		}
-		errs = append(errs, err)
+		if all != nil {
+			err = fmt.Errorf("%w; %w", all, err)
+		}
+		all = err
 	}
-	return nil, errors.Join(errs...)
+	return nil, all
 }
 
 // reconnect waits until a server takes writes, and returns nil if ctx ends first. It tries all
