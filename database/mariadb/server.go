@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/locate"
+	"github.com/solevip/solevip/internal/db/logincheck"
 )
 
 // Options say where the server is. What is empty is found; the unit is mariadb.service.
@@ -240,6 +241,11 @@ func (s *Server) Setup(ctx context.Context, p Plan) ([]database.Step, error) {
 // Settings implements [database.Configurable].
 func (s *Server) Settings(ctx context.Context) ([]database.Setting, error) {
 	return s.installer.settings(ctx)
+}
+
+// Logins returns what clients rely on to log in, for db init and doctor.
+func (s *Server) Logins(ctx context.Context) (logincheck.Facts, error) {
+	return s.installer.logins(ctx)
 }
 
 // PlanAdoption implements [database.Configurable].

@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/locate"
+	"github.com/solevip/solevip/internal/db/logincheck"
 )
 
 // Options say where the server is. Empty fields are detected.
@@ -229,6 +230,11 @@ func (s *Server) Setup(ctx context.Context, p database.Plan) (steps []database.S
 // Settings implements [database.Configurable].
 func (s *Server) Settings(ctx context.Context) ([]database.Setting, error) {
 	return s.installer.settings(ctx)
+}
+
+// Logins returns what clients rely on to log in, for db init and doctor.
+func (s *Server) Logins(ctx context.Context) (logincheck.Facts, error) {
+	return s.installer.logins(ctx)
 }
 
 // PlanAdoption implements [database.Configurable].

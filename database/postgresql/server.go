@@ -18,6 +18,7 @@ import (
 	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/locate"
+	"github.com/solevip/solevip/internal/db/logincheck"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -278,6 +279,11 @@ func (s *Server) Cautions(ctx context.Context, p database.Plan) ([]database.Prob
 // itself.
 func (s *Server) Setup(ctx context.Context, p database.Plan) ([]database.Step, error) {
 	return s.installer.setup(ctx, p)
+}
+
+// Logins returns what clients rely on to log in, for db init and doctor.
+func (s *Server) Logins(ctx context.Context) (logincheck.Facts, error) {
+	return s.installer.logins(ctx)
 }
 
 // PlanAdoption implements [database.Configurable].

@@ -48,6 +48,11 @@ func (s *Service) GetContents(ctx context.Context, node, group string, into any)
 	return s.ask(ctx, node, "contents", group, into)
 }
 
+// GetLogins asks a node what the clients of a group's server rely on, and decodes that into a value.
+func (s *Service) GetLogins(ctx context.Context, node, group string, into any) error {
+	return s.ask(ctx, node, "logins", group, into)
+}
+
 // GetOrigin asks the writer what a backup of a group's data must fit, and decodes that into a value.
 func (s *Service) GetOrigin(ctx context.Context, node, group string, into any) error {
 	return s.ask(ctx, node, "origin", group, into)

@@ -59,6 +59,7 @@ const (
 	TablespaceMissing      Code = "database-tablespace-missing"
 	BadServerFile          Code = "database-bad-server-file"
 	SettingsDiffer         Code = "database-settings-differ"
+	LoginsDiffer           Code = "database-logins-differ"
 	SlowSetting            Code = "database-slow-setting"
 	RestartPending         Code = "database-restart-pending"
 	WritesKept             Code = "database-writes-kept"

@@ -58,7 +58,7 @@ func confinesFiles(dir, own string) bool {
 }
 
 func usesServerFiles(dir string) bool {
-	return strings.HasPrefix(dir, "database/") || dir == "internal/db/locate" ||
+	return strings.HasPrefix(dir, "database/") || dir == "internal/db/locate" || dir == "internal/db/logincheck" ||
 		strings.HasPrefix(dir, "cmd/solevip/internal/db")
 }
 

@@ -10,7 +10,7 @@ var cmdArea = area{
 	rows: map[string]row{
 		"cmd/solevip": {
 			may: []string{
-				"cmd/solevip/internal/...", "api/...", "arbiter/...", "balance/...", "ipvs", "cert", "claim", "config", "daemon", "database/...", "doctor", "fence/...", "health", "hook", "internal/db/dbdriver", "internal/db/locate", "internal/status/dbstatus", "internal/db/drift", "internal/host/hardware", "keepalived", "metrics", "notify/...", "proc", "raftnode", "signals", "vip", "vrrp/...", "watchdog", "internal/host/input", "internal/network/limit", "internal/status/outage", "internal/text/printable", "internal/status/tasks",
+				"cmd/solevip/internal/...", "api/...", "arbiter/...", "balance/...", "ipvs", "cert", "claim", "config", "daemon", "database/...", "doctor", "fence/...", "health", "hook", "internal/db/dbdriver", "internal/db/locate", "internal/status/dbstatus", "internal/db/drift", "internal/db/logincheck", "internal/host/hardware", "keepalived", "metrics", "notify/...", "proc", "raftnode", "signals", "vip", "vrrp/...", "watchdog", "internal/host/input", "internal/network/limit", "internal/status/outage", "internal/text/printable", "internal/status/tasks",
 			},
 			why: "the product does not contain its tests",
 		},
@@ -20,7 +20,7 @@ var cmdArea = area{
 		parts + "dbinit":                   {may: []string{"api", parts + "hint", "database", "internal/status/dbstatus", "internal/text/printable"}, why: part},
 		parts + "dbloss":                   {may: []string{"api", "arbiter", parts + "dbinit", "database", "database/local", "internal/status/dbstatus", "internal/text/printable", "internal/db/proof"}, why: part},
 		parts + "dbprobe":                  {may: []string{parts + "hint", "internal/host/input", "internal/text/mask", "internal/text/printable"}, why: part},
-		parts + "examine":                  {may: []string{"api", "arbiter", "arbiter/remote", parts + "app", parts + "cli", parts + "lineage", parts + "perm", parts + "reload", parts + "wire", parts + "wire/certs", parts + "wire/checks", parts + "wire/databases", parts + "wire/fencing", parts + "wire/ledgers", parts + "wire/network", parts + "wire/startup", "config", "daemon", "doctor", "fence", "internal/host/hardware", "internal/host/input", "raftnode", "vip", "vrrp", "vrrp/conn", "watchdog", parts + "wire/failsafe"}, why: part},
+		parts + "examine":                  {may: []string{"internal/db/logincheck", "api", "arbiter", "arbiter/remote", parts + "app", parts + "cli", parts + "lineage", parts + "perm", parts + "reload", parts + "wire", parts + "wire/certs", parts + "wire/checks", parts + "wire/databases", parts + "wire/fencing", parts + "wire/ledgers", parts + "wire/network", parts + "wire/startup", "config", "daemon", "doctor", "fence", "internal/host/hardware", "internal/host/input", "raftnode", "vip", "vrrp", "vrrp/conn", "watchdog", parts + "wire/failsafe"}, why: part},
 		parts + "hint":                     {why: leaf},
 		parts + "journal":                  {why: leaf},
 		parts + "keyrules":                 {may: []string{"config"}, why: part},
@@ -34,7 +34,7 @@ var cmdArea = area{
 		parts + "wire/balancing":           {may: []string{"balance", "balance/director", "claim", parts + "hint", parts + "wire/checks", parts + "wire/network", parts + "wire/startup", "config", "daemon", "ipvs", "notify", "proc"}, why: section},
 		parts + "wire/certs":               {may: []string{"api", "arbiter/etcd", "cert", parts + "wire/startup", "config", "internal/host/input"}, why: section},
 		parts + "wire/checks":              {may: []string{"api", "balance", "balance/director", parts + "wire/certs", parts + "wire/startup", "config", "daemon", "health", "metrics"}, why: section},
-		parts + "wire/databases":           {may: []string{"internal/db/locate", "durable", "cmd/solevip/internal/app", parts + "wire/certs", parts + "wire/startup", "config", "daemon", "database", "database/account", "database/transfer", "internal/db/dbdriver", "internal/db/dbkind", "internal/db/drift", "vip"}, why: section},
+		parts + "wire/databases":           {may: []string{"internal/db/logincheck", "internal/db/locate", "durable", "cmd/solevip/internal/app", parts + "wire/certs", parts + "wire/startup", "config", "daemon", "database", "database/account", "database/transfer", "internal/db/dbdriver", "internal/db/dbkind", "internal/db/drift", "vip"}, why: section},
 		parts + "wire/failsafe":            {may: []string{"api", "arbiter", "arbiter/wire", "claim", parts + "wire/certs", parts + "wire/startup", "config", "daemon", "internal/cluster/promise", "raftnode", parts + "app"}, why: section},
 		parts + "wire/fencing":             {may: []string{"arbiter", parts + "wire/certs", parts + "wire/startup", "config", "fence", "fence/agent", "fence/ipmi", "fence/redfish", "fence/script", "fence/webhook", "health"}, why: section},
 		parts + "wire/ledgers":             {may: []string{"api", "arbiter", "arbiter/etcd", "arbiter/remote", parts + "app", parts + "hint", parts + "lineage", parts + "reload", parts + "wire/certs", parts + "wire/network", parts + "wire/startup", "config", "daemon", "raftnode"}, why: section},

@@ -53,7 +53,11 @@ func (h *Host) connect(ctx context.Context, c *mysql.Config) (*link, error) {
 
 // connectHere logs in at the server on this machine, and also returns the socket.
 func (h *Host) connectHere(ctx context.Context) (l *link, socket net.Conn, err error) {
-	c := mysql.NewConfig()
+	l, socket, err = h.connectBySocket(ctx, mysql.NewConfig())
+	return l, socket, h.login.record(err)
+}
+
+func (h *Host) connectBySocket(ctx context.Context, c *mysql.Config) (l *link, socket net.Conn, err error) {
 	c.User, c.Passwd, c.Net, c.Addr = h.o.User, h.o.Password, "unix", h.o.Socket
 	var wrapped net.Conn
 	c.DialFunc = func(ctx context.Context, _, _ string) (_ net.Conn, err error) {
@@ -68,7 +72,7 @@ func (h *Host) connectHere(ctx context.Context) (l *link, socket net.Conn, err e
 	if l, err = h.connect(ctx, c); err == nil {
 		l.socket = wrapped
 	}
-	return l, socket, h.login.record(err)
+	return l, socket, err
 }
 
 // logIn makes a connection to be kept.

@@ -16,6 +16,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/logincheck"
 )
 
 // Driver controls the database server on this node. Every method may be repeated, and returns soon
@@ -177,6 +178,9 @@ type Installer interface {
 	// Settings returns the settings that the members should share. The daemon also calls it, at any
 	// time, to report drift.
 	Settings(ctx context.Context) ([]database.Setting, error)
+	// Logins returns what clients rely on to log in, such as the certificate that the server serves.
+	// Only db init and doctor ask for it, also through the daemon.
+	Logins(ctx context.Context) (logincheck.Facts, error)
 	// PlanAdoption lists the steps that give this server the primary's settings, without a restart.
 	PlanAdoption(ctx context.Context, wanted []database.Setting) (database.Adoption, error)
 	// Detach lists the steps that make the server independent of solevip, without a restart.

@@ -41,6 +41,8 @@ type Init struct {
 	// Align compares this server's settings with the writer's. Its steps come before the copy, and
 	// its notes are shown with the plan. It may be nil.
 	Align func(ctx context.Context, writer string) (steps []database.Step, notes []string, err error)
+	// CheckLogins returns warnings about clients that could not log in after a move. It may be nil.
+	CheckLogins func(ctx context.Context, primary string) []string
 	// Attach is asked only where the server was detached.
 	Attach func(context.Context, api.DetachRequest) error
 	// Vouch is set where the operator wants this replica's data kept, in place of a copy.
@@ -127,6 +129,9 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 			"if you have compared the two servers, --keep-data skips the rebuild")
 	}
 	i.inspect(ctx, &plan, p, d)
+	if i.CheckLogins != nil {
+		plan.Warnings = append(plan.Warnings, i.CheckLogins(ctx, cmp.Or(d.Writer, p.Node))...)
+	}
 	if vouches {
 		plan.steps = append(plan.steps, i.vouch(d.Writer))
 	}

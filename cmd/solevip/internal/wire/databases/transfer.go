@@ -62,6 +62,12 @@ func (b *Builder) transferOptions() transfer.Options {
 			return fmt.Errorf(noDatabase, b.env.Node, group)
 		},
 		Origin: answer(b, dbdriver.Driver.Describe), Settings: answer(b, dbdriver.Driver.Settings), Contents: answer(b, dbdriver.Driver.Contents),
+		Logins: func(ctx context.Context, group string) (any, error) {
+			if s := b.servers[group]; s.driver != nil {
+				return loginFacts(ctx, s.driver, vipsOf(b.env.Conf, group))
+			}
+			return nil, fmt.Errorf(noDatabase, b.env.Node, group)
+		},
 		Admit: func(ctx context.Context, group, node string, seen netip.Addr, m account.Message) (account.Message, error) {
 			if s := b.servers[group]; s.driver != nil {
 				return s.driver.Admit(ctx, node, seen, m)

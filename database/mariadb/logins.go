@@ -1,0 +1,37 @@
+package mariadb
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"github.com/solevip/solevip/internal/db/logincheck"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+func (in *installer) logins(ctx context.Context) (logincheck.Facts, error) {
+	c, err := in.host.Watch(ctx)
+	if err != nil {
+		return logincheck.Facts{}, err
+	}
+	defer c.Close()
+	f, err := in.host.Logins(ctx, c)
+	f.Ephemeral = f.Chain != nil && f.Cert.Path == ""
+	// Without LOCAL, a replica would log the statement as an errant transaction.
+	if f.Reload = in.host.ClientCommand("mariadb", "FLUSH LOCAL SSL"); f.ReplaceInPlace() {
+		return f, err
+	}
+	// The files stay with the option file, because the server doesn't start without them.
+	options, dir := in.optionFile.path(), in.o.Data
+	if options != "" {
+		dir = filepath.Dir(options)
+	}
+	f.NewCert, f.NewKey = filepath.Join(dir, "server-cert.pem"), filepath.Join(dir, "server-key.pem")
+	if options != "" && f.Restart != "" {
+		f.Load = fmt.Sprintf("%s | %s && %s",
+			problem.Command("printf", `%s\n`, "[mariadbd]", "ssl", "ssl_cert="+f.NewCert, "ssl_key="+f.NewKey),
+			problem.Command("install", "--backup=t", "-m", "644", "/dev/stdin", filepath.Join(dir, "zz-tls.cnf")),
+			f.Restart)
+	}
+	return f, err
+}

@@ -1,0 +1,94 @@
+// Package logincheck finds what would keep a client that works on one member from logging in at
+// another: certificates, RSA keys, TLS versions and listen addresses. Package drift compares the
+// plain settings. This comparison runs only for db init and doctor, so it costs an idle daemon
+// nothing. It changes nothing: its fixes are commands for the operator, and no key is in its facts.
+package logincheck
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net"
+)
+
+// Facts are what clients can rely on at one server. Members send them to each other as JSON.
+type Facts struct {
+	// Chain has the certificates that the server sends in a handshake, in DER. It is empty without TLS.
+	Chain    [][]byte `json:"chain,omitempty"`
+	Versions []string `json:"versions,omitempty"`
+	// HandshakeError says why Chain and Versions are unknown.
+	HandshakeError string `json:"handshake_error,omitempty"`
+	// Ephemeral says that the server makes a new certificate at each start, as MariaDB 11.4 does.
+	Ephemeral bool `json:"ephemeral,omitempty"`
+	// OwnNames are the machine's host name, and the names in Chain that resolve to this machine alone.
+	OwnNames []string `json:"own_names,omitempty"`
+
+	Cert File `json:"cert,omitzero"`
+	Key  File `json:"key,omitzero"`
+	CA   File `json:"ca,omitzero"` // for clients' certificates
+	// IgnoreCA says that the server made its CA by itself, and no account asks for a certificate.
+	IgnoreCA bool `json:"ignore_ca,omitempty"`
+	// VerifiesItself says that the server refuses a certificate that its own CA file doesn't verify.
+	VerifiesItself bool `json:"verifies_itself,omitempty"`
+	// NewCert and NewKey are where another certificate belongs, and Load makes the server use it.
+	NewCert string `json:"new_cert,omitempty"`
+	NewKey  string `json:"new_key,omitempty"`
+
+	RSAKeys []RSAKey `json:"rsa_keys,omitempty"`
+	// CachesLogins says that a login without TLS or an RSA key works only after one with either.
+	CachesLogins bool `json:"caches_logins,omitempty"`
+
+	// Listen has the server's addresses. An asterisk stands for all of both families.
+	Listen        []string `json:"listen,omitempty"`
+	ListenSetting string   `json:"listen_setting,omitempty"`
+
+	Owner string `json:"owner,omitempty"` // the server's system user
+	// These are shell commands. Load and Restart are empty where only the operator knows them.
+	Load    string `json:"load,omitempty"`
+	Reload  string `json:"reload,omitempty"` // reads Cert, Key and CA again
+	Restart string `json:"restart,omitempty"`
+}
+
+// RSAKey is a key pair with which MySQL's clients encrypt a password if they use no TLS.
+type RSAKey struct {
+	Served  string `json:"served,omitempty"` // the public key that the server has loaded
+	Public  File   `json:"public,omitzero"`
+	Private File   `json:"private,omitzero"`
+}
+
+// Handshake fills in what the server really serves, which may not be what its files hold. The
+// function connect makes one connection with a configuration, and closes it.
+func (f *Facts) Handshake(ctx context.Context, connect func(context.Context, *tls.Config) error) {
+	var refusal error
+	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
+		var chain [][]byte
+		config := &tls.Config{MinVersion: version, MaxVersion: version, InsecureSkipVerify: true}
+		config.VerifyPeerCertificate = func(served [][]byte, _ [][]*x509.Certificate) error {
+			for _, der := range served {
+				chain = append(chain, bytes.Clone(der))
+			}
+			return nil
+		}
+		err := connect(ctx, config)
+		op, isOp := errors.AsType[*net.OpError](err)
+		switch {
+		case chain != nil:
+			f.Chain, f.Versions = chain, append(f.Versions, tls.VersionName(version))
+		case errors.Is(err, ErrNoTLS):
+			return
+		case isOp && op.Op == "remote error": // a TLS alert: the server refuses this version
+			refusal = err
+		case err != nil:
+			f.Chain, f.Versions, f.HandshakeError = nil, nil, err.Error()
+			return
+		}
+	}
+	if f.Chain == nil && refusal != nil {
+		f.HandshakeError = refusal.Error()
+	}
+}
+
+// ErrNoTLS is the result of connecting to a server that offers no TLS.
+var ErrNoTLS = errors.New("the server offers no TLS")
