@@ -89,6 +89,7 @@ func (k *Kernel) takeDown(groups []*group) error {
 	for _, g := range groups {
 		g.openUntil, g.leaseUntil, g.survey = 0, 0, surveyState{}
 		subjects = append(subjects, g.subjects...)
+		k.ports.endSuspension(g)
 		defer k.guard.Ports().PassSYNs(g.name) // a refusal ends only after the guard has closed
 	}
 	return blame(groups, errors.Join(
@@ -149,6 +150,7 @@ func (k *Kernel) prepare(groups []*group) error {
 		k.ports.stopResponder(g)
 		if now >= g.leaseUntil {
 			fresh = append(fresh, g)
+			g.unannounced.Store(true)
 		}
 	}
 	if len(closed) == 0 {

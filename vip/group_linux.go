@@ -37,6 +37,7 @@ type group struct {
 	widened bool          // opened has a subject that the previous permit did not cover
 
 	announceUntil atomic.Int64  // the permit's end; read without the lock
+	unannounced   atomic.Bool   // the addresses have come up, and Announce is still to come
 	adoptedUntil  time.Duration // Sweep adopted the group; it needs no permit until then
 	openUntil     time.Duration // the guard is certainly open until then; 0: closed
 	leaseUntil    time.Duration // end of the last armed permit; connections may last until then
@@ -71,9 +72,17 @@ func (g *group) until() time.Duration { return max(g.permit.Until(), g.adoptedUn
 // mayBeUp reports whether a permit or an adoption allows the addresses to be up.
 func (g *group) mayBeUp(now time.Duration) bool { return g.permit.Valid(now) || now < g.adoptedUntil }
 
+// permitted reports whether the group has a valid permit. It needs no lock.
+func (g *group) permitted(now time.Duration) bool { return now < time.Duration(g.announceUntil.Load()) }
+
+// serves reports whether the group has a valid permit, and has been announced. It needs no lock.
+func (g *group) serves(now time.Duration) bool { return g.permitted(now) && !g.unannounced.Load() }
+
 // allow makes p the group's permit, and ends an adoption.
 func (g *group) allow(p claim.Permit) {
-	g.choose(p)
+	if g.choose(p); p.Until() == 0 {
+		g.unannounced.Store(true) // the next permit comes before the addresses are up
+	}
 	g.permit, g.adoptedUntil = p, 0
 	g.announceUntil.Store(int64(p.Until()))
 }
@@ -153,15 +162,19 @@ type groupTable struct {
 	all       []*group // sorted by name
 	byName    map[string]*group
 	byAddress map[subject.Key]*group
+	byVIP     map[netip.Addr][]*group // protected VIPs; only a link-local one can be in several groups
 }
 
 func newGroupTable(o Options) *groupTable {
-	t := &groupTable{byName: map[string]*group{}, byAddress: map[subject.Key]*group{}}
+	t := &groupTable{byName: map[string]*group{}, byAddress: map[subject.Key]*group{}, byVIP: map[netip.Addr][]*group{}}
 	for _, name := range groupNames(o.Addresses) {
 		g := newGroup(name, o)
 		t.all, t.byName[name] = append(t.all, g), g
 		for _, a := range g.addrs {
 			t.byAddress[a.subject()] = g
+			if hasClients(a) && !slices.Contains(t.byVIP[a.IP()], g) {
+				t.byVIP[a.IP()] = append(t.byVIP[a.IP()], g)
+			}
 		}
 	}
 	return t

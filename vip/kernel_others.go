@@ -55,6 +55,12 @@ func (*Kernel) HoldOnly(string, []uint16, time.Duration) error { return errNotLi
 // Refuse fails: see Kernel.
 func (*Kernel) Refuse(string, uint16) error { return errNotLinux }
 
+// ServerPort returns a control that fails: see Kernel.
+func (*Kernel) ServerPort(string, uint16) ServerPort { return ServerPort{} }
+
+// Clients returns a part that fails: see Kernel.
+func (*Kernel) Clients() *Clients { return nil }
+
 // Release fails: see Kernel.
 func (*Kernel) Release(string) error { return errNotLinux }
 

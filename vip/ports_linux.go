@@ -21,11 +21,12 @@ type portControl struct {
 	log     *slog.Logger
 	rules   *guard.Ports
 	sockets *conns.Sockets
-	tickler *conns.Tickler    // nil if byGroup is empty
+	tickler *conns.Tickler
 	byGroup map[string]uint16 // the ports that may be held
 
-	responders map[*group]context.CancelFunc // each stops the ICMP replies of one refusal
-	running    sync.WaitGroup                // the responders' goroutines
+	responders  map[*group]context.CancelFunc // each stops the ICMP replies of one refusal
+	suspensions map[*group]*suspension
+	running     sync.WaitGroup // the goroutines of both
 }
 
 func (p *portControl) hold(g *group, port uint16) error { return p.rules.Hold(port, ipsOf(g.addrs)) }
@@ -125,16 +126,31 @@ func (p *portControl) resetNodePorts(groups []*group) (err error) {
 	return err
 }
 
-// stopResponder stops the ICMP replies for a group, if there are any.
+// endSuspension lets the recording of a group that has gone down run on for a while, because
+// clients send their SYNs here until the next holder has announced the addresses.
+func (p *portControl) endSuspension(g *group) {
+	if s := p.suspensions[g]; s != nil {
+		time.AfterFunc(refuseTime, s.stop)
+	}
+}
+
+// stopResponder stops the ICMP replies for a group, or the recording of its connection attempts.
 func (p *portControl) stopResponder(g *group) {
+	if s := p.suspensions[g]; s != nil {
+		s.stop()
+		delete(p.suspensions, g)
+	}
 	if stop := p.responders[g]; stop != nil {
 		stop()
 		delete(p.responders, g)
 	}
 }
 
-// stopResponders stops all ICMP replies, and waits for their goroutines.
+// stopResponders stops all of those, and waits for their goroutines.
 func (p *portControl) stopResponders() {
+	for g := range p.suspensions {
+		p.stopResponder(g)
+	}
 	for g := range p.responders {
 		p.stopResponder(g)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"time"
 
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
@@ -26,7 +27,10 @@ const (
 	diagInode      = 68  // idiag_inode in an inet_diag_msg
 	diagMessageLen = 72  // attributes follow
 	diagInfo       = 2   // INET_DIAG_INFO, the attribute with a tcp_info
-	infoBytesAcked = 120 // tcpi_bytes_acked in a tcp_info
+	infoLastSent   = 44  // tcpi_last_data_sent in a tcp_info
+	infoLastRead   = 52  // tcpi_last_data_recv
+	infoBytesAcked = 120 // tcpi_bytes_acked
+	infoSegmentsIn = 152 // tcpi_data_segs_in
 )
 
 // connected are the states of sockets with a peer (net/tcp_states.h). Listeners and unconnected UDP
@@ -42,6 +46,10 @@ type Socket struct {
 	Queued        uint32 // bytes that the peer has not acknowledged
 	Delivered     uint64 // bytes that it has acknowledged
 	Inode         uint32 // as /proc/PID/fd shows it
+	// Requests counts the segments with data that it has received.
+	Requests uint32
+	// Idle is the time since it last sent or received data.
+	Idle time.Duration
 	// HalfOpen says that it awaits the handshake's last segment. Its peer gets no reset.
 	HalfOpen bool
 
@@ -124,25 +132,27 @@ func decode(protocol byte, message []byte) (s Socket, whole bool) {
 		return Socket{}, false
 	}
 	family, id := message[0], message[diagMessageID:diagMessageID+diagIDLen]
-	return Socket{
+	s = Socket{
 		family: family, protocol: protocol, id: id, HalfOpen: message[1] == synReceived,
-		Local:     netip.AddrPortFrom(address(family, id[diagSource:]), binary.BigEndian.Uint16(id)),
-		Remote:    netip.AddrPortFrom(address(family, id[diagTarget:]), binary.BigEndian.Uint16(id[2:])),
-		Link:      int(binary.NativeEndian.Uint32(id[diagLink:])),
-		Queued:    binary.NativeEndian.Uint32(message[diagQueued:]),
-		Inode:     binary.NativeEndian.Uint32(message[diagInode:]),
-		Delivered: delivered(message[diagMessageLen:]),
-	}, true
+		Link:   int(binary.NativeEndian.Uint32(id[diagLink:])),
+		Queued: binary.NativeEndian.Uint32(message[diagQueued:]),
+		Inode:  binary.NativeEndian.Uint32(message[diagInode:]),
+	}
+	s.Local, s.Remote = ends(message)
+	s.decodeInfo(message[diagMessageLen:])
+	return s, true
 }
 
-func delivered(attributes []byte) uint64 {
-	all, _ := netlink.UnmarshalAttributes(attributes) // without them nothing counts as delivered
+// decodeInfo leaves the fields zero if the attributes have no tcp_info.
+func (s *Socket) decodeInfo(attributes []byte) {
+	all, _ := netlink.UnmarshalAttributes(attributes)
 	for _, a := range all {
-		if a.Type == diagInfo && len(a.Data) >= infoBytesAcked+8 {
-			return binary.NativeEndian.Uint64(a.Data[infoBytesAcked:])
+		if a.Type == diagInfo && len(a.Data) >= infoSegmentsIn+4 {
+			field := func(offset int) uint32 { return binary.NativeEndian.Uint32(a.Data[offset:]) }
+			s.Delivered, s.Requests = binary.NativeEndian.Uint64(a.Data[infoBytesAcked:]), field(infoSegmentsIn)
+			s.Idle = time.Duration(min(field(infoLastSent), field(infoLastRead))) * time.Millisecond
 		}
 	}
-	return 0
 }
 
 func address(family byte, field []byte) netip.Addr {

@@ -2,6 +2,6 @@
 // their entries in netfilter's connection tracking. A connection outlives its address. It would
 // otherwise resume when the address comes back, and deliver what was written to it in between.
 //
-// The package also resets or wakes the connections at one TCP port. It drops no packets: that is
-// the guard's job.
+// The package also resets or wakes the connections at one TCP port, and tickles those that another
+// node had. It drops no packets: that is the guard's job.
 package conns

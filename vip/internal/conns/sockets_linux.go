@@ -66,6 +66,19 @@ func (s *Sockets) Reset(addrs []netip.Addr, port uint16) error {
 	}
 }
 
+// A login has fewer requests than loginRequests, even with TLS, and shorter pauses than loginPause.
+const (
+	loginRequests = 12
+	loginPause    = 100 * time.Millisecond
+)
+
+// LoggingIn reports whether a connection at one port of some addresses may be in the middle of a
+// login.
+func (s *Sockets) LoggingIn(addrs []netip.Addr, port uint16) bool {
+	all, _ := s.at(addrs, port) // without a list there is nothing to wait for
+	return slices.ContainsFunc(all, func(c sockdiag.Socket) bool { return c.Requests < loginRequests && c.Idle < loginPause })
+}
+
 // at lists the TCP connections at one port of some addresses.
 func (s *Sockets) at(addrs []netip.Addr, port uint16) ([]sockdiag.Socket, error) {
 	return s.conn.List(unix.IPPROTO_TCP, func(c sockdiag.Socket) bool { return c.Local.Port() == port && slices.Contains(addrs, c.Local.Addr()) })

@@ -37,6 +37,12 @@ func DialTickler(sockets *Sockets) (*Tickler, error) {
 	if six, noIPv6 := unix.Socket(unix.AF_INET6, kind, unix.IPPROTO_RAW); noIPv6 == nil {
 		t.six = six
 	}
+	// Segments for a client that is gone stay in the buffer until ARP gives up, after 3 s. They must
+	// not keep back the others.
+	const buffer = 8 << 20
+	for _, fd := range []int{t.four, t.six} {
+		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUFFORCE, buffer) // the default serves a few such clients
+	}
 	return t, nil
 }
 
@@ -55,28 +61,51 @@ func (t *Tickler) Tickle(addrs []netip.Addr, port uint16, held []uint16) error {
 }
 
 func (t *Tickler) send(c sockdiag.Socket) error {
-	from, to := c.Local.Addr(), c.Remote.Addr()
-	segment := tickleSegment(c.Local, c.Remote)
+	var flags byte = header.ACK
+	if subject.IsNodePort(c.Local.Addr()) {
+		flags |= header.SYN // NAT skips a segment outside the window, unless it looks like a repeated SYN-ACK
+	}
+	return t.write(c.Local.Addr(), c.Remote.Addr(), c.Link, tickleSegment(c.Local, c.Remote, flags, 0), nil)
+}
+
+// TickleForeign sends a tickle on a connection that another node had, from an address that this node
+// has now. The kernel answers the client's acknowledgement with a reset. A client that still
+// waits for the reply to its first SYN repeats that at once instead (Linux 5.6, tcp_input.c); ack is
+// then that SYN's sequence number, and otherwise 0. The link matters for link-local addresses.
+//
+// The tickle looks like a repeated SYN-ACK, which the client acknowledges too (RFC 5961 section
+// 4.2). Netfilter on the client lets that pass whatever its window. On this node a plain tickle
+// would create a tracked connection, which would make the client's next SYN from that port invalid.
+func (t *Tickler) TickleForeign(local, remote netip.AddrPort, link int, ack uint32) error {
+	// Without the source address, routing would skip the rules that match it.
+	var source []byte
+	if from := local.Addr(); from.Is4() {
+		source = unix.PktInfo4(&unix.Inet4Pktinfo{Spec_dst: from.As4()})
+	} else {
+		source = unix.PktInfo6(&unix.Inet6Pktinfo{Addr: from.As16(), Ifindex: uint32(link)})
+	}
+	return t.write(local.Addr(), remote.Addr(), link, tickleSegment(local, remote, header.SYN|header.ACK, ack), source)
+}
+
+func (t *Tickler) write(from, to netip.Addr, link int, segment, control []byte) error {
 	const hops = 64
 	if to.Is4() { // the kernel fills in length, identification and checksum
 		ip := []byte{4<<4 | header.IP4Length/4, 0, 0, 0, 0, 0, 0, 0, hops, unix.IPPROTO_TCP, 0, 0}
-		return unix.Sendto(t.four, slices.Concat(ip, from.AsSlice(), to.AsSlice(), segment), 0, &unix.SockaddrInet4{Addr: to.As4()})
+		packet := slices.Concat(ip, from.AsSlice(), to.AsSlice(), segment)
+		return unix.Sendmsg(t.four, packet, control, &unix.SockaddrInet4{Addr: to.As4()}, 0)
 	}
 	ip := []byte{6 << 4, 0, 0, 0, 0, header.TCPLength, unix.IPPROTO_TCP, hops}
-	return unix.Sendto(t.six, slices.Concat(ip, from.AsSlice(), to.AsSlice(), segment), 0, &unix.SockaddrInet6{Addr: to.As16(), ZoneId: uint32(c.Link)})
+	packet := slices.Concat(ip, from.AsSlice(), to.AsSlice(), segment)
+	return unix.Sendmsg(t.six, packet, control, &unix.SockaddrInet6{Addr: to.As16(), ZoneId: uint32(link)}, 0)
 }
 
-// tickleSegment builds a segment whose sequence number, acknowledgement and window are 0.
-func tickleSegment(from, to netip.AddrPort) []byte {
+// tickleSegment builds a segment whose sequence number and window are 0.
+func tickleSegment(from, to netip.AddrPort, flags byte, ack uint32) []byte {
 	segment := make([]byte, header.TCPLength)
 	binary.BigEndian.PutUint16(segment[header.TCPSourcePort:], from.Port())
 	binary.BigEndian.PutUint16(segment[header.TCPTargetPort:], to.Port())
-	segment[header.TCPDataOffset], segment[header.TCPFlags] = header.TCPLength/4<<4, header.ACK
-	if subject.IsNodePort(from.Addr()) {
-		// NAT skips a segment outside the window, unless it looks like a repeated SYN-ACK. The
-		// client acknowledges that one, too (RFC 5961 section 4.2).
-		segment[header.TCPFlags] |= header.SYN
-	}
+	binary.BigEndian.PutUint32(segment[header.TCPAcknowledgement:], ack)
+	segment[header.TCPDataOffset], segment[header.TCPFlags] = header.TCPLength/4<<4, flags
 	pseudoHeader := slices.Concat(from.Addr().AsSlice(), to.Addr().AsSlice(), []byte{0, unix.IPPROTO_TCP, 0, header.TCPLength})
 	binary.BigEndian.PutUint16(segment[header.TCPChecksum:], header.Checksum(append(pseudoHeader, segment...)))
 	return segment

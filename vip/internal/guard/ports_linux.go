@@ -126,11 +126,20 @@ func (p *Ports) StandbyLeft(port uint16) (left bool) {
 
 // DropSYNs starts a refusal. PassSYNs with the same name ends it.
 func (p *Ports) DropSYNs(name string, addrs []netip.Addr, port uint16) error {
+	return p.dropSYNs(name, addrs, port, false)
+}
+
+// DropRemoteSYNs is like DropSYNs, but lets this node's own programs connect.
+func (p *Ports) DropRemoteSYNs(name string, addrs []netip.Addr, port uint16) error {
+	return p.dropSYNs(name, addrs, port, true)
+}
+
+func (p *Ports) dropSYNs(name string, addrs []netip.Addr, port uint16, exceptLocal bool) error {
 	if intact, err := p.baseline.intact(); !intact {
 		return err // the next renewal repairs the tables
 	}
 	var b batch
-	ruleWriter{p.layout, &b}.addSYNRules(port, addrs)
+	ruleWriter{p.layout, &b}.addSYNRules(port, addrs, exceptLocal)
 	if err := p.commit(p.layout.input, &b); err != nil {
 		return err
 	}

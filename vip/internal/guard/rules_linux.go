@@ -277,9 +277,16 @@ func (w ruleWriter) addNarrowRule(port uint16) {
 }
 
 // addSYNRules queues one rule for each address, which stops connection attempts to a port.
-func (w ruleWriter) addSYNRules(port uint16, addrs []netip.Addr) {
+func (w ruleWriter) addSYNRules(port uint16, addrs []netip.Addr, exceptLocal bool) {
 	to := tcpPort(header.TCPTargetPort, port)
 	syn := tcpBits(header.TCPFlags, header.SYN|header.ACK, expr.CmpOpEq, header.SYN)
+	if exceptLocal {
+		const loopback = 1 // its index in every namespace
+		to = append([]expr.Any{
+			&expr.Meta{Key: expr.MetaKeyIIF, Register: firstRegister},
+			&expr.Cmp{Op: expr.CmpOpNeq, Register: firstRegister, Data: binary.NativeEndian.AppendUint32(nil, loopback)},
+		}, to...)
+	}
 	for _, a := range addrs {
 		if subject.IsNodePort(a) {
 			w.reset(w.layout.input, addressedTo(a), to, syn)

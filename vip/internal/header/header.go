@@ -17,6 +17,7 @@ const (
 	ARPOperation, ARPSender, ARPTarget = 6, 14, 24 // RFC 826, for Ethernet and IPv4
 
 	TCPSourcePort, TCPTargetPort         = 0, 2 // RFC 9293 section 3.1
+	TCPSequence, TCPAcknowledgement      = 4, 8
 	TCPDataOffset, TCPFlags, TCPChecksum = 12, 13, 16
 )
 

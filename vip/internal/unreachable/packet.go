@@ -1,11 +1,13 @@
-// Package unreachable answers TCP connection attempts with ICMP "port unreachable", as a router or a
-// firewall does. A client then fails at once, where TCP would wait a second to repeat its SYN.
+// Package unreachable handles TCP connection attempts that the guard drops. It either reports them,
+// or answers them with ICMP "port unreachable", as a router or a firewall does. A client then fails
+// at once, where TCP would wait a second to repeat its SYN.
 //
 // It sends from the node's own address, answers no ARP, and accepts no connection. So it may go on
 // for an address that the node has given up. It drops nothing: that is the guard's work.
 package unreachable
 
 import (
+	"encoding/binary"
 	"net/netip"
 
 	"golang.org/x/net/bpf"
@@ -56,6 +58,26 @@ func (f family) ends(packet []byte) (from, to netip.Addr) {
 		to, _ = netip.AddrFromSlice(packet[f.source+f.length:][:f.length])
 	}
 	return from, to
+}
+
+// Attempt is a client's SYN.
+type Attempt struct {
+	From, To netip.AddrPort
+	Sequence uint32
+}
+
+// attempt decodes a SYN that has passed the filter.
+func (f family) attempt(packet []byte) (a Attempt, whole bool) {
+	from, to := f.ends(packet)
+	start := ipv6.HeaderLen
+	if to.Is4() {
+		start = int(packet[0]&0xf) * 4
+	}
+	if !to.IsValid() || len(packet) < start+8 {
+		return Attempt{}, false
+	}
+	tcp, order := packet[start:], binary.BigEndian
+	return Attempt{netip.AddrPortFrom(from, order.Uint16(tcp)), netip.AddrPortFrom(to, order.Uint16(tcp[2:])), order.Uint32(tcp[4:])}, true
 }
 
 // answer is the ICMP message about a packet. For IPv6 the kernel adds the checksum.

@@ -26,20 +26,35 @@ func Start(ctx context.Context, running *sync.WaitGroup, addrs []netip.Addr, por
 		if !slices.ContainsFunc(addrs, f.has) {
 			continue
 		}
-		in, err := f.listen(port)
-		if err != nil {
-			return fmt.Errorf("packet socket: %w", err)
-		}
 		out, err := net.ListenIP(f.network, nil)
 		if err != nil {
-			return errors.Join(err, in.Close())
+			return err
 		}
-		running.Go(func() { f.respond(ctx, in, out, addrs) })
+		if err := f.watch(ctx, running, addrs, port, func(packet []byte, link int) { f.respond(out, packet, link) }); err != nil {
+			return errors.Join(err, out.Close())
+		}
 		running.Go(func() {
 			<-ctx.Done()
 			out.Close()
-			in.Close()
 		})
+	}
+	return nil
+}
+
+// Watch is like Start, but only reports each attempt, with the sequence number of its SYN.
+func Watch(ctx context.Context, running *sync.WaitGroup, addrs []netip.Addr, port uint16, report func(Attempt)) error {
+	for _, f := range families {
+		if !slices.ContainsFunc(addrs, f.has) {
+			continue
+		}
+		err := f.watch(ctx, running, addrs, port, func(packet []byte, _ int) {
+			if a, whole := f.attempt(packet); whole {
+				report(a)
+			}
+		})
+		if err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -63,25 +78,41 @@ func (f family) listen(port uint16) (*socket.Conn, error) {
 	return in, nil
 }
 
-// respond ends when its socket is closed.
-func (f family) respond(ctx context.Context, in *socket.Conn, out *net.IPConn, addrs []netip.Addr) {
-	limit, packet := rate.NewLimiter(mostPerSecond, mostPerSecond/10), make([]byte, quoted)
-	for limit.Wait(ctx) == nil {
-		n, sender, err := in.Recvfrom(context.Background(), packet, 0)
-		link, known := sender.(*unix.SockaddrLinklayer)
-		if err != nil || !known || ctx.Err() != nil {
-			return
+// watch passes the SYNs for a port of some addresses to handle, until ctx ends.
+func (f family) watch(
+	ctx context.Context, running *sync.WaitGroup, addrs []netip.Addr, port uint16, handle func(packet []byte, link int),
+) error {
+	in, err := f.listen(port)
+	if err != nil {
+		return fmt.Errorf("packet socket: %w", err)
+	}
+	running.Go(func() {
+		<-ctx.Done()
+		in.Close()
+	})
+	running.Go(func() {
+		limit, packet := rate.NewLimiter(mostPerSecond, mostPerSecond/10), make([]byte, quoted)
+		for limit.Wait(ctx) == nil {
+			n, sender, err := in.Recvfrom(context.Background(), packet, 0)
+			link, known := sender.(*unix.SockaddrLinklayer)
+			if err != nil || !known || ctx.Err() != nil {
+				return
+			}
+			if from, to := f.ends(packet[:n]); slices.Contains(addrs, to) && (from.IsGlobalUnicast() || from.IsLinkLocalUnicast()) {
+				handle(packet[:n], link.Ifindex)
+			}
 		}
-		from, to := f.ends(packet[:n])
-		if !slices.Contains(addrs, to) || !from.IsGlobalUnicast() && !from.IsLinkLocalUnicast() {
-			continue
-		}
-		client := &net.IPAddr{IP: from.AsSlice()}
-		if from.Is6() && from.IsLinkLocalUnicast() {
-			client.Zone = strconv.Itoa(link.Ifindex)
-		}
-		if answer, err := f.answer(packet[:n]); err == nil {
-			_, _ = out.WriteToIP(answer, client) // without it the client repeats its SYN
-		}
+	})
+	return nil
+}
+
+func (f family) respond(out *net.IPConn, packet []byte, link int) {
+	from, _ := f.ends(packet)
+	client := &net.IPAddr{IP: from.AsSlice()}
+	if from.Is6() && from.IsLinkLocalUnicast() {
+		client.Zone = strconv.Itoa(link)
+	}
+	if answer, err := f.answer(packet); err == nil {
+		_, _ = out.WriteToIP(answer, client) // without it the client repeats its SYN
 	}
 }
