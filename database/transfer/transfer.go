@@ -7,6 +7,7 @@ package transfer
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -41,7 +42,9 @@ type Options struct {
 	Origin func(ctx context.Context, group string) (any, error)
 	// Admit answers a node's message about a group's replication account. It may be nil.
 	Admit func(ctx context.Context, group, node string, seen netip.Addr, m account.Message) (account.Message, error)
-	Log   *slog.Logger
+	// Protocols serve the connections that select their ALPN name. They must authenticate the caller.
+	Protocols map[string]func(context.Context, *tls.Conn)
+	Log       *slog.Logger
 }
 
 // Service gives and gets copies.
@@ -72,6 +75,16 @@ func New(o Options) *Service {
 // Serve gives copies on a listener until the service is closed.
 func (s *Service) Serve(ln net.Listener) error {
 	s.server.TLSConfig = s.o.TLS.Server.Clone()
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	s.server.TLSNextProto = map[string]func(*http.Server, *tls.Conn, http.Handler){}
+	for name, serve := range s.o.Protocols {
+		s.server.TLSConfig.NextProtos = append(s.server.TLSConfig.NextProtos, name)
+		s.server.TLSNextProto[name] = func(_ *http.Server, c *tls.Conn, _ http.Handler) {
+			s.server.ConnState(c, http.StateActive) // it no longer counts as a handshake
+			serve(ctx, c)
+		}
+	}
 	err := s.server.ServeTLS(ln, "", "")
 	if errors.Is(err, http.ErrServerClosed) {
 		return nil

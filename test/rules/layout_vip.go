@@ -4,7 +4,7 @@ package rules
 var vipArea = area{
 	rows: map[string]row{
 		"vip": {
-			may: append(belowVIP("address", "conns", "events", "guard", "neighbour", "reach", "route", "rtnl", "subject", "sysctl", "unreachable", "vmac"), "claim", "internal/host/thread"),
+			may: append(belowVIP("address", "conns", "events", "guard", "neighbour", "reach", "route", "rtnl", "subject", "sysctl", "unreachable", "vmac"), "claim", "internal/host/sockdiag", "internal/host/thread"),
 			why: adapter + "; of claim it wants the Permit",
 		},
 		"vip/internal/address":     {may: belowVIP("nlraw", "rtnl", "subject", "sysctl"), why: "the core keeps the order between guard and address"},

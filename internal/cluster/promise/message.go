@@ -37,6 +37,8 @@ type Options struct {
 	TLS     *cert.TLS
 	// Check answers a member's [Client.Check]. It may be nil.
 	Check func(ctx context.Context, member string) error
+	// Others serve the connections to [Server.Serve] that select their ALPN name.
+	Others map[string]func(context.Context, *tls.Conn)
 }
 
 func (o Options) tlsConfig() *tls.Config {

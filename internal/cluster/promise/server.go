@@ -5,8 +5,10 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -42,6 +44,7 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) {
 	defer ln.Close()
 	defer context.AfterFunc(ctx, func() { ln.Close() })()
 	config := s.opt.tlsConfig()
+	config.NextProtos = append(slices.Sorted(maps.Keys(s.opt.Others)), Protocol)
 	// The members' addresses have their own limit, so that other senders can't lock them out.
 	members, others := &limit.Pool{Max: limit.MaxHandshakes, PreferNew: true}, &limit.Pool{Max: limit.MaxHandshakes}
 	for ctx.Err() == nil {
@@ -65,7 +68,12 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) {
 			conn := tls.Server(raw, config)
 			err := errors.Join(raw.SetDeadline(time.Now().Add(serverLimit)), conn.HandshakeContext(ctx))
 			handshakes.Remove(raw)
-			if err == nil {
+			if err != nil {
+				return
+			}
+			if other := s.opt.Others[conn.ConnectionState().NegotiatedProtocol]; other != nil {
+				other(ctx, conn)
+			} else {
 				s.ServeConn(ctx, conn)
 			}
 		})

@@ -85,6 +85,16 @@ func NewPort(cfg *nodeconf.Config, o Options) *Port {
 	if o.TLS != nil && o.TLS.Server != nil {
 		p.tls = o.TLS.Server.Clone()
 		p.tls.NextProtos = slices.Sorted(maps.Keys(o.Protocols))
+		// A caller of another protocol learns that from the completed handshake, which would otherwise fail.
+		p.tls.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			served := func(name string) bool { return o.Protocols[name] != nil }
+			if len(hello.SupportedProtos) == 0 || slices.ContainsFunc(hello.SupportedProtos, served) {
+				return nil, nil
+			}
+			plain := o.TLS.Server.Clone()
+			plain.NextProtos = nil
+			return plain, nil
+		}
 	}
 	return p
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/balancing"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/checks"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/clients"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/databases"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/failsafe"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/fencing"
@@ -44,6 +45,7 @@ type Wiring struct {
 	listener  net.Listener     // nil if no metrics are served
 	binding   *ledgers.Binding // nil without a ledger
 	failsafe  *failsafe.Port   // nil if failsafe is off
+	clients   clients.Ports
 }
 
 // New returns a wiring that has started nothing.
@@ -88,8 +90,8 @@ func (w *Wiring) Options(ctx context.Context, boot arbiter.Boot, fail context.Ca
 func (w *Wiring) openLedger(ctx context.Context, o *daemon.Options, fail context.CancelCauseFunc) (err error) {
 	ctx, hurry := context.WithCancel(ctx)
 	defer hurry()
-	w.failsafe = failsafe.Start(w.env, w.certs, o, hurry)
-	w.binding, err = ledgers.Open(ctx, w.env, w.certs, w.failsafe.Protocols(), o, fail)
+	w.failsafe = failsafe.Start(w.env, w.certs, o, w.clients.Cluster, hurry)
+	w.binding, err = ledgers.Open(ctx, w.env, w.certs, w.failsafe.Protocols(w.clients.Cluster), o, fail)
 	return err
 }
 
@@ -144,7 +146,7 @@ func (w *Wiring) addGroups(ctx context.Context, o *daemon.Options) (err error) {
 		if kernel, err = network.OpenKernel(w.env); err != nil {
 			return err
 		}
-		o.Kernel = kernel
+		o.Kernel, w.clients = kernel, clients.Start(w.env, w.certs, kernel.Clients())
 		startup.AddProblems(o, kernel.WaitingRoutes)
 		ports := network.NodePorts(w.env.Conf, w.env.Node)
 		startup.AddProblems(o, func() []problem.Problem { return network.TakenPorts(ports, w.env.Node) })
@@ -162,7 +164,7 @@ func (w *Wiring) addGroups(ctx context.Context, o *daemon.Options) (err error) {
 	}
 	w.sockets.WatchInterfaces()
 	startup.AddProblems(o, b.checks.Problems)
-	o.Copies, err = b.databases.Serve(ctx)
+	o.Copies, err = b.databases.Serve(ctx, w.clients.Copies)
 	return err
 }
 

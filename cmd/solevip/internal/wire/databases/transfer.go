@@ -3,6 +3,7 @@ package databases
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -19,13 +20,14 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// Serve answers the other members at the copy port. If the port is taken, the daemon runs on
-// without serving copies.
-func (b *Builder) Serve(ctx context.Context) (_ daemon.Copies, err error) {
+// Serve answers the other members at the copy port, also in other protocols. If the port is taken,
+// the daemon runs on without serving copies.
+func (b *Builder) Serve(ctx context.Context, others map[string]func(context.Context, *tls.Conn)) (_ daemon.Copies, err error) {
 	if len(b.servers) == 0 {
 		return nil, nil
 	}
 	o := b.transferOptions()
+	o.Protocols = others
 	self, _ := b.env.Conf.Node(b.env.Node)
 	if files := b.env.Conf.Cluster.TLS; files != (config.TLS{}) {
 		if o.TLS, err = certs.Load(certs.Cluster, b.certs.Files(certs.Cluster, files)); err != nil {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
@@ -41,8 +43,8 @@ type Port struct {
 }
 
 // Start lets the daemon ask its heirs, and opens the port unless that is the embedded Raft's.
-// Requests wait for [Port.Attach], and each of them calls asked first.
-func Start(env *startup.Env, store *certs.Store, o *daemon.Options, asked func()) *Port {
+// Requests wait for [Port.Attach], and each of them calls asked first. The port also serves others.
+func Start(env *startup.Env, store *certs.Store, o *daemon.Options, others raftnode.Protocols, asked func()) *Port {
 	conf := env.Conf
 	if !conf.Ledger.Failsafe || len(conf.Heirs(env.Node)) == 0 {
 		return nil
@@ -55,7 +57,7 @@ func Start(env *startup.Env, store *certs.Store, o *daemon.Options, asked func()
 		return nil
 	}
 	p := &Port{env: env, log: env.Log.With("component", "failsafe"), asked: asked, attached: make(chan struct{})}
-	opt.Check = p.check
+	opt.Check, opt.Others = p.check, others
 	p.client, p.server = promise.NewClient(opt), promise.NewServer(opt, p.answer)
 	env.OnStop("failsafe connections", func() error { p.client.Close(); return nil })
 	o.AskHeir = p.client.Ask
@@ -72,21 +74,33 @@ func Start(env *startup.Env, store *certs.Store, o *daemon.Options, asked func()
 }
 
 func options(conf config.Config, node string, store *certs.Store) (o promise.Options, err error) {
-	o = promise.Options{Cluster: conf.Cluster.Name, Peers: map[string]netip.AddrPort{}}
+	o = promise.Options{Cluster: conf.Cluster.Name, Peers: Members(conf, node, conf.Cluster.Port)}
+	o.TLS, err = Certificates(conf, node, store)
+	return o, err
+}
+
+// Members returns a port of each member other than node.
+func Members(conf config.Config, node string, port uint16) map[string]netip.AddrPort {
+	all := map[string]netip.AddrPort{}
 	for _, n := range conf.Cluster.Nodes {
 		if n.Name != node && n.Role != config.Arbiter && n.Address.IsValid() {
-			o.Peers[n.Name] = address(conf, n.Name)
+			all[n.Name] = netip.AddrPortFrom(n.Address, port)
 		}
 	}
+	return all
+}
+
+// Certificates loads what a member shows to the others at the cluster port.
+func Certificates(conf config.Config, node string, store *certs.Store) (t *cert.TLS, err error) {
 	if len(conf.Ledger.Arbiters) > 0 {
-		o.TLS, err = store.Load(certs.Ledger, conf.Ledger.TLS)
+		t, err = store.Load(certs.Ledger, conf.Ledger.TLS)
 	} else {
-		o.TLS, err = store.Load(certs.Cluster, conf.Cluster.TLS)
+		t, err = store.Load(certs.Cluster, conf.Cluster.TLS)
 	}
-	if err == nil && o.TLS.Node() != node {
-		err = fmt.Errorf("the certificate is for node %q", o.TLS.Node())
+	if err == nil && t.Node() != node {
+		err = fmt.Errorf("the certificate is for node %q", t.Node())
 	}
-	return o, err
+	return t, err
 }
 
 func address(conf config.Config, node string) netip.AddrPort {
@@ -94,12 +108,14 @@ func address(conf config.Config, node string) netip.AddrPort {
 	return netip.AddrPortFrom(n.Address, conf.Cluster.Port)
 }
 
-// Protocols returns what the embedded Raft must serve on its port.
-func (p *Port) Protocols() raftnode.Protocols {
+// Protocols returns what the embedded Raft must serve on its port, including others.
+func (p *Port) Protocols(others raftnode.Protocols) raftnode.Protocols {
 	if p == nil {
-		return nil
+		return others
 	}
-	return raftnode.Protocols{promise.Protocol: p.server.ServeConn}
+	all := raftnode.Protocols{promise.Protocol: p.server.ServeConn}
+	maps.Copy(all, others)
+	return all
 }
 
 // Attach passes the requests to the daemon from now on, and begins to probe the heirs.
