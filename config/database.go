@@ -34,6 +34,8 @@ type Database struct {
 	// HoldAnswers makes the guard hold back answers to clients while commits wait for a silent
 	// partner.
 	HoldAnswers bool `mapstructure:"hold_answers" default:"true"`
+	// RefuseDuringMove makes new connections to the VIPs fail in a planned move, instead of waiting.
+	RefuseDuringMove bool `mapstructure:"refuse_during_move" default:"false" json:",omitempty"`
 	// RebuildOnMissingLog rebuilds a replica automatically when the primary no longer has the log that it
 	// needs.
 	RebuildOnMissingLog bool `mapstructure:"rebuild_on_missing_log" default:"false" json:",omitempty"`

@@ -53,7 +53,7 @@ func (g *group) addKeeper(o *Options, client *ledger.Client, changed func()) {
 		Guard: g.o.Database.Guard, Agree: agreeForKeeper(client, rundir.Detached(o.RunDir, g.o.Name)), Clock: o.Clock, Log: o.Log.With("component", "database"),
 		Copy: copyFrom(o.Copies, g.o.Name), DownAfter: g.o.Database.DownAfter,
 		Changed: changed, Unfenced: arbiter.Unfenced(g.o.Protection, g.o.Accept),
-		RebuildOnMissingLog: g.o.Database.RebuildOnMissingLog,
+		RebuildOnMissingLog: g.o.Database.RebuildOnMissingLog, Admission: g.o.Database.Admission,
 	})
 	if in := g.inherited(); in != nil {
 		k.Inherit(in.Epoch)

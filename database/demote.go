@@ -40,6 +40,8 @@ func (k *Keeper) demote(ctx context.Context, limit time.Duration, s *switchover)
 	defer func() {
 		if failed == nil { // a server that may still be writable stays under watch
 			k.hold.end()
+		} else {
+			k.o.Admission.Resume()
 		}
 	}()
 	if k.o.Unfenced && k.Report().At == 0 { // the daemon has just started
@@ -58,6 +60,7 @@ func (k *Keeper) demote(ctx context.Context, limit time.Duration, s *switchover)
 	case control.LeaveAsIs:
 		return nil
 	case control.Kill:
+		k.o.Admission.Close()
 		return k.kill(ctx)
 	case control.Drain:
 		return s.demoteOrUndo(ctx, a.Epoch)
@@ -66,6 +69,7 @@ func (k *Keeper) demote(ctx context.Context, limit time.Duration, s *switchover)
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	k.o.Admission.Close()
 	return k.forceReadOnly(ctx)
 }
 

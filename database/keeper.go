@@ -32,6 +32,8 @@ type Options struct {
 	// Guard holds back answers to clients while commits wait for a silent standby. It may be nil,
 	// and needs a Server that is a [Meter].
 	Guard Guard
+	// Admission stops new connections during a demotion. It may be nil.
+	Admission Admission
 	// Agree has the ledger agree to a command. An error means that it was refused, or that nobody
 	// knows.
 	Agree func(context.Context, arbiter.Command) error
@@ -80,6 +82,9 @@ func NewKeeper(o Options) *Keeper {
 	}
 	if o.Changed == nil {
 		o.Changed = func() {}
+	}
+	if o.Admission == nil {
+		o.Admission = openAdmission{}
 	}
 	o.Log = o.Log.With("group", o.Group)
 	k := &Keeper{

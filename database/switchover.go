@@ -143,6 +143,7 @@ func (s *switchover) demoteOrUndo(ctx context.Context, epoch uint64) error {
 		k.o.Log.Warn("shutdown can't wait any longer; disconnecting clients", "reason", err)
 		last, cancel := context.WithTimeout(ctx, 2*killLimit)
 		defer cancel()
+		k.o.Admission.Close()
 		return k.forceReadOnly(last)
 	}
 	again, cancel := context.WithTimeout(ctx, killLimit)
@@ -156,11 +157,32 @@ func (s *switchover) demoteOrUndo(ctx context.Context, epoch uint64) error {
 }
 
 func (s *switchover) drainAndDemote(ctx context.Context) error {
+	admission := s.k.o.Admission
+	var deadline time.Time
+	err := whileSuspended(ctx, admission, func() error {
+		deadline = time.Now().Add(s.limit)
+		return s.drain(ctx)
+	})
+	if err != nil {
+		return err
+	}
+	limit := time.Until(deadline)
+	if s.mover != nil { // the waits are over, and a demotion that times out half-way may be irreversible
+		limit = max(limit, killLimit)
+	}
+	last, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	admission.Close()
+	return s.k.makeReadOnly(last, true)
+}
+
+// drain ends the writes, and waits until the standby has them.
+func (s *switchover) drain(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, s.limit)
 	defer cancel()
 	s.k.endHeartbeat(limited)
 	if s.mover == nil {
-		return s.k.makeReadOnly(limited, true)
+		return nil
 	}
 	if err := s.mover.Drain(limited); err != nil {
 		return err
@@ -172,16 +194,10 @@ func (s *switchover) drainAndDemote(ctx context.Context) error {
 		}
 	}
 	s.k.hold.awaitRelease(limited)
-	if !s.forced() { // a rewind may have begun since the preparation
-		if err := s.checkNoRewind(ctx); err != nil {
-			return err
-		}
+	if s.forced() {
+		return nil
 	}
-	// The waits are over. A demotion that times out half-way may be irreversible.
-	deadline, _ := limited.Deadline()
-	last, cancel := context.WithTimeout(ctx, max(time.Until(deadline), killLimit))
-	defer cancel()
-	return s.k.makeReadOnly(last, true)
+	return s.checkNoRewind(ctx) // a rewind may have begun since the preparation
 }
 
 // whyBehind is the reason for a standby that has not applied something.

@@ -105,6 +105,7 @@ groups:
       down_after: 30s
       close_within: 20s
       hold_answers: false
+      refuse_during_move: true
       rebuild_on_missing_log: true
       node_port: 5000
       replication_tls: {mode: verify-full, ca_file: /etc/ssl/db-ca.crt, cert_file: /etc/ssl/db.crt, key_file: /etc/ssl/db.key}

@@ -64,8 +64,8 @@ func (b *Builder) ForGroup(g config.Group, kernel *vip.Kernel) (*daemon.Database
 	kind, _ := dbkind.Lookup(c.Kind) // config has refused an unknown kind
 	s.options = &daemon.Database{
 		Product: kind.Title, Peers: serversOf(g), AloneAfter: c.Alone, Never: c.Never, DownAfter: c.DownAfter, CloseWithin: c.CloseWithin,
-		Refuse: func() error { return kernel.Refuse(g.Name, c.Port) },
 	}
+	setAdmission(s.options, g, kernel, b.env.Log)
 	s.options.RebuildOnMissingLog = c.RebuildOnMissingLog
 	if r := c.RebuildCommand; r.Path != "" {
 		s.options.Rebuild = &database.RestoreCommand{Path: r.Path, Args: r.Args, User: r.User}
