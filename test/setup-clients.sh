@@ -7,8 +7,9 @@ umask 022
 need_root "the client drivers"
 finish_dpkg
 missing=
-for need in bin/javac=default-jdk-headless share/java/HikariCP.jar=libhikaricp-java share/java/slf4j-nop.jar=libslf4j-java \
-	share/java/postgresql.jar=libpostgresql-jdbc-java share/java/mariadb-java-client.jar=libmariadb-java \
+for need in bin/javac=default-jdk-headless share/java/HikariCP.jar=libhikaricp-java \
+	share/java/slf4j-nop.jar=libslf4j-java share/java/postgresql.jar=libpostgresql-jdbc-java \
+	share/java/mariadb-java-client.jar=libmariadb-java \
 	lib/python3/dist-packages/psycopg2=python3-psycopg2 lib/python3/dist-packages/pymysql=python3-pymysql \
 	lib/python3/dist-packages/cryptography=python3-cryptography; do
 	[ -e "/usr/${need%%=*}" ] || missing="$missing ${need#*=}"

@@ -57,7 +57,8 @@ func (s Site) Start(run Runner, d Driver, r Route) (*App, error) {
 	first := strconv.FormatInt(firstID+started.Add(1)*idsPerApp, 10)
 	ctx, kill := context.WithCancel(context.Background())
 	a.kill = kill
-	if err := a.start(ctx, run(ctx, slices.Concat(program, []string{d.id, line, s.Table, first, longQuery})...)); err != nil {
+	argv := slices.Concat(program, []string{d.id, line, s.Table, first, longQuery})
+	if err := a.start(ctx, run(ctx, argv...)); err != nil {
 		kill()
 		return nil, fmt.Errorf("start of %v: %w", a, err)
 	}

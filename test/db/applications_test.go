@@ -18,7 +18,7 @@ import (
 	"github.com/solevip/solevip/test/tier"
 )
 
-var playApplications = flag.Bool("db.clients", false, "run real drivers through a switchover, a power cut and a pulled cable")
+var playApplications = flag.Bool("db.clients", false, "run the manual's lines with real drivers through three faults")
 
 // applicationFault moves the primary. Its bounds count from the VIP's return, and hold on all
 // routes. Without help a connection would wait for its keepalives, which take 15 s in Go and hours
