@@ -293,6 +293,9 @@ func (d *statements) Close(ctx context.Context, patient bool) error {
 	defer cancel()
 	s := d.s
 	d.p.tell("begins to close", func() { s.closing = true; s.judgeUpkeepEnded(d.p) })
+	if patient {
+		d.p.tell("database", s.judgeAdmission)
+	}
 	err := d.readOnly(polite, "close")
 	if err == nil || patient || errors.Is(ctx.Err(), context.Canceled) { // the rule of demote.OrKill
 		return err

@@ -49,7 +49,10 @@ func (d *statements) Drain(ctx context.Context) error {
 	err := d.now(ctx, "drain", func() error {
 		s, w := d.s, d.s.n.w
 		looked, partner := cmp.Or(s.watchedAt, w.now), s.data.named(s.data.record.Data.Partner)
-		s.watchedAt = 0
+		if s.watchedAt = 0; s.drainFails {
+			s.drainFails = false
+			return errDown
+		}
 		refusable := s.writable && !d.p.stopping && !d.Stopped().Ordered
 		if refusable && partner != nil && partner.blocked != 0 && partner.blocked < looked && w.now < partner.stuck {
 			w.fail("planned move", "%s closes its server, and the applier of %s has been blocked for %v", s.n.name, partner.n.name, w.now-partner.blocked)
@@ -69,6 +72,7 @@ var handOverStories = []story{
 	{"the partner of a writer on standby goes away", spoilable(), restsAndLosesPartner},
 	{"a writer on standby is reloaded without a partner", spoilable(), restsThroughReload},
 	{"a sound switchover waits for no heartbeat's turn", spoilable(), movesAtOnce},
+	{"a switchover is cancelled in its drain", spoilable(), drainFails},
 }
 
 func TestHandOverStories(t *testing.T) { playAll(t, handOverStories, *seeds/10) }

@@ -450,6 +450,9 @@ func (a *Audit) unwell() string {
 		if n := a.w.machine(g.Holder); n == nil || !g.Suspect.IsZero() || !n.answers(name) {
 			return fmt.Sprintf("%s is held by %v (suspect %v) and up on %v", name, g.Holder, g.Suspect, a.w.upOn(name))
 		}
+		if a.w.machine(g.Holder).kernel.up[name].suspended {
+			return "new connections to " + name + " still wait"
+		}
 		if why := a.itemsUnwell(name, a.w.machine(g.Holder)); why != "" {
 			return why
 		}

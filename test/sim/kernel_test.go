@@ -25,6 +25,8 @@ type address struct {
 	boot  arbiter.Boot // that brought them up
 	epoch uint64
 	until time.Duration // by the node's clock: when the dead-man takes it
+
+	suspended bool // new connections wait
 }
 
 var errKernel = errors.New("netlink: no buffer space")
@@ -42,7 +44,11 @@ func (k *Kernel) bind(by *Process, p claim.Permit) error {
 	}
 	w.audit.bound(by, group)
 	by.permits[p.Group()] = p
-	k.bringUp(group, address{name: p.Group(), boot: by.boot, epoch: p.Epoch(), until: p.Until()})
+	a := address{name: p.Group(), boot: by.boot, epoch: p.Epoch(), until: p.Until()}
+	if was := k.up[group]; was != nil {
+		a.suspended = was.suspended
+	}
+	k.bringUp(group, a)
 	return nil
 }
 
@@ -104,7 +110,7 @@ func (l *netlink) Sweep(keep []string) (kept []string, err error) {
 		for group, a := range k.up {
 			if slices.Contains(keep, a.name) && k.n.read() < a.until {
 				k.n.w.audit.kept(l.p, a)
-				kept = append(kept, a.name)
+				kept, a.suspended = append(kept, a.name), false
 				continue
 			}
 			delete(k.up, group)

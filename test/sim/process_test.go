@@ -211,6 +211,7 @@ func (p *Process) group(i int, name string) daemon.Group {
 	if s := w.serverOf(n, name); s != nil {
 		g.Database = &daemon.Database{Server: &statements{p: p, s: s}, AloneAfter: w.plan.aloneAfter(), Never: w.plan.Never, CloseWithin: w.plan.closeWithin()}
 		g.Database.RebuildOnMissingLog = w.plan.RebuildsOnMissingLog
+		g.Database.Admission = admission{p, name}
 		if w.plan.TimeOuts {
 			holdAnswers(g.Database)
 		}

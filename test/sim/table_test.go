@@ -322,4 +322,7 @@ var adapterMistakes = []struct {
 	{mistake{name: "the pool's timer is renewed for some of its members", edits: []edit{{
 		"vip/internal/guard/pool_linux.go", "case l.poolRead, first >= 0", "case planted && renewed > 0:\ncase l.poolRead, first >= 0",
 	}}}, "TestPoolFollowsEveryPermit"},
+	{mistake{name: "a tickle needs no announced permit", edits: []edit{{
+		"vip/clients_linux.go", "if !g.serves(cl.k.clock()) {", "if !planted && !g.serves(cl.k.clock()) {",
+	}}}, "TestOnlyAnAnnouncedAddressWithAPermitTickles"},
 }
