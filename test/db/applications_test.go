@@ -25,6 +25,7 @@ var playApplications = flag.Bool("db.clients", false, "run the manual's lines wi
 // elsewhere, and PgBouncer would wait 15 s after a refused login.
 type applicationFault struct {
 	name   string
+	rounds int
 	begin  func(b *bed, primary string)
 	repair func(b *bed, primary string)
 	// A connection must get an error or an acknowledgement within notice, and the latter within write.
@@ -33,17 +34,18 @@ type applicationFault struct {
 
 var applicationFaults = []applicationFault{
 	{
-		name: "switchover", notice: 5 * time.Second, write: 8 * time.Second,
+		// A login that races with the shutdown shows only in some rounds.
+		name: "switchover", rounds: 3, notice: 5 * time.Second, write: 8 * time.Second,
 		begin:  func(b *bed, primary string) { b.switchover(lab.Other(primary)) },
 		repair: func(*bed, string) {},
 	},
 	{
-		name: "power cut", notice: 8 * time.Second, write: 12 * time.Second,
+		name: "power cut", rounds: 1, notice: 8 * time.Second, write: 12 * time.Second,
 		begin:  func(b *bed, primary string) { b.must(b.PowerOff(primary)) },
 		repair: func(b *bed, primary string) { b.must(b.PowerOn(primary)) },
 	},
 	{
-		name: "pulled cable", notice: 8 * time.Second, write: 12 * time.Second,
+		name: "pulled cable", rounds: 1, notice: 8 * time.Second, write: 12 * time.Second,
 		begin:  func(b *bed, primary string) { b.must(b.SetPorts(false, primary)) },
 		repair: func(b *bed, primary string) { b.must(b.SetPorts(true, primary)) },
 	},
@@ -69,7 +71,9 @@ func TestApplications(t *testing.T) {
 			b.must(by.paired(b))
 			all := b.startAllApps(b.appSite(o.kind(), b.writer()), by.written)
 			for _, fault := range applicationFaults {
-				b.playForApps(fault, all)
+				for range fault.rounds {
+					b.playForApps(fault, all)
+				}
 			}
 		})
 	}
