@@ -173,6 +173,21 @@ func (k *Keeper) Waiting(c Connection) {
 	k.wakeSenders()
 }
 
+// lingerTime is about as long as a promotion takes.
+const lingerTime = 500 * time.Millisecond
+
+// Linger delays the end of a daemon that has just handed over, if clients have been waiting. More
+// will send their SYNs here until the next holder has announced the VIP.
+func (k *Keeper) Linger() {
+	k.mu.Lock()
+	k.waiting.expire(time.Now())
+	needed := len(k.waiting) > 0 && len(k.senders) > 0
+	k.mu.Unlock()
+	if needed {
+		time.Sleep(lingerTime)
+	}
+}
+
 // surrender removes up to limit connections of some VIPs from all lists, and returns them.
 func (k *Keeper) surrender(addrs map[netip.Addr]bool, limit int) []Connection {
 	all := k.own.take(addrs, limit)

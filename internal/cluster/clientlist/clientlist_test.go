@@ -348,6 +348,18 @@ func TestAWaitingSYNIsTickledOnceByTheNextHolder(t *testing.T) {
 	})
 }
 
+func TestADaemonLingersOnlyForWaitingClients(t *testing.T) {
+	inCluster(t, func(a, _, _ *member) {
+		for _, want := range []time.Duration{0, lingerTime} {
+			began := time.Now()
+			if a.keeper.Linger(); time.Since(began) != want {
+				t.Errorf("lingered for %v, want %v", time.Since(began), want)
+			}
+			a.keeper.Waiting(client(vip, 1))
+		}
+	})
+}
+
 func TestALateClaimTakesNothingFromALaterHolder(t *testing.T) {
 	inCluster(t, func(a, b, c *member) {
 		a.cut(true)

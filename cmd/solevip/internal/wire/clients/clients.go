@@ -42,6 +42,12 @@ func Start(env *startup.Env, store *certs.Store, kernel *vip.Clients) (ports Por
 	k := clientlist.New(o)
 	kernel.Observe(observer{k})
 	env.Go("lists of connections", k.Run)
+	env.OnStop("reports of waiting clients", func() error {
+		if env.Stopped() { // a reload must not wait
+			k.Linger()
+		}
+		return nil
+	})
 	if port != nil {
 		*port = Protocols{clientlist.Protocol: func(ctx context.Context, c *tls.Conn) { link.Serve(ctx, k, c) }}
 	}
