@@ -118,7 +118,7 @@ func TestWhatLocksClientsOut(t *testing.T) {
 		{"two intermediates of one root", serving(east.server("db1"), east),
 			serving(west.server("db2"), root, west), nil},
 		{"TLS off on the standby", one, serving(),
-			[]string{"db2", "require TLS", "root@10.0.0.1 'cat /d/s.key'", "&& load"}},
+			[]string{"db2", "require TLS", "root@10.0.0.1 'sed -n /-BEGIN/,/-END/p /d/s.key'", "&& load"}},
 		{"TLS off on the primary", serving(), two, []string{"db1", "require TLS", "root@10.0.0.2"}},
 		{"one temporary certificate", one, ephemeral(), []string{"db2", "temporary", "install"}},
 		{"snakeoil", oil, serving(self.server("db2")),
@@ -211,6 +211,7 @@ func TestPastedCommandsChangeAllFilesOrNone(t *testing.T) {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
+	key := func(name string) string { return "-----BEGIN KEY-----\n" + name + "\n-----END KEY-----\n" }
 	stored := func(name string, served ...party) Facts {
 		f, text := serving(served...), []byte{}
 		for _, c := range served {
@@ -221,7 +222,7 @@ func TestPastedCommandsChangeAllFilesOrNone(t *testing.T) {
 		var err error
 		f.Owner, err = DataDir(dir).Owner()
 		err = errors.Join(err, os.WriteFile(f.Cert.Path, text, 0o644))
-		if err := errors.Join(err, os.WriteFile(f.Key.Path, []byte(name+"\n"), 0o600)); err != nil {
+		if err := errors.Join(err, os.WriteFile(f.Key.Path, []byte(key(name)+"\x00"), 0o600)); err != nil {
 			t.Fatal(err)
 		}
 		return f
@@ -240,12 +241,12 @@ func TestPastedCommandsChangeAllFilesOrNone(t *testing.T) {
 	if err := os.Rename(db1.Cert.Path, db1.Cert.Path+".away"); err != nil || paste(w) == nil {
 		t.Fatalf("the command succeeded without its source: %v", err)
 	}
-	holds(db2.Key.Path, "db2\n")
+	holds(db2.Key.Path, key("db2")+"\x00")
 	if err := errors.Join(os.Rename(db1.Cert.Path+".away", db1.Cert.Path), paste(w)); err != nil {
 		t.Fatal(err)
 	}
-	holds(db2.Key.Path, "db1\n")
-	holds(db2.Key.Path+".~1~", "db2\n")
+	holds(db2.Key.Path, key("db1"))
+	holds(db2.Key.Path+".~1~", key("db2")+"\x00")
 
 	east := party{}.ca("Company").ca("East")
 	leaf := east.server("db2")

@@ -19,7 +19,7 @@ type transfer struct {
 
 const (
 	private, public = "600", "644"
-	addCA           = "add the CA's certificate to the file that ssl_ca names"
+	addCA           = "put the CA's certificate into the file that ssl_ca names"
 )
 
 // run ends a warning with a command and with the one that puts it into force.
@@ -61,7 +61,9 @@ func (w Warning) copy(m, from member, what string, files []transfer, load string
 		if f.from.Path == from.Key.Path { // one file may hold both the certificate and the key
 			f.mode = private
 		}
-		fetch = append(fetch, fmt.Sprintf("f%d=$(%s)", i+1, ssh(from, "cat", f.from.Path)))
+		// MySQL ends its files with a zero byte, about which bash would warn.
+		read := ssh(from, "sed", "-n", "/-BEGIN/,/-END/p", f.from.Path)
+		fetch = append(fetch, fmt.Sprintf("f%d=$(%s)", i+1, read))
 		install = append(install, fmt.Sprintf(`echo "$f%d" | %s`, i+1,
 			problem.Command("install", "--backup=t", "-o", m.Owner, "-m", f.mode, "/dev/stdin", f.to)))
 	}
