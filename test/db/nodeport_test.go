@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -137,6 +138,24 @@ func TestHAProxyFollowsTheNodePort(t *testing.T) {
 		b.leadsTo(appHost, zoneAddress[standby]+":5001", standby)
 		return standby
 	})
+}
+
+// HAProxy lets two sections bind one port, and would then divide the clients between the clusters.
+func TestHAProxyRefusesTwoClustersOnOnePort(t *testing.T) {
+	tier.Long(t)
+	program, err := postgres.HAProxy()
+	need.Available(t, err)
+	const script = `"$0" init --cluster "$1" --group "$1" --members a=10.0.1.5,b=10.0.2.5,c=10.0.3.5 --node-port 5000 \
+		--database mysql --protection lease >/dev/null && cat "$1/haproxy.cfg" >>all.cfg && "$2" -c -f all.cfg`
+	dir := t.TempDir()
+	for i, cluster := range []string{"orders", "billing"} {
+		cmd := exec.CommandContext(t.Context(), "sh", "-c", script, solevip, cluster, program)
+		cmd.Dir = dir
+		out, err := cmd.CombinedOutput()
+		if i == 0 && err != nil || i == 1 && !strings.Contains(string(out), "same custom id") {
+			t.Errorf("with %s: %v\n%s", cluster, err, out)
+		}
+	}
 }
 
 // MariaDB and MySQL block a host after 100 connections that end without a login.

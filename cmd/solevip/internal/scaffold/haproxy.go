@@ -23,7 +23,10 @@ defaults
     option dontlog-normal
 
 listen %[1]s
+    # For a second cluster on this machine, change both numbers. HAProxy refuses an id that is taken,
+    # but with a port that is taken it would send clients to either cluster.
     bind %[2]s
+    id %[5]d
     mode tcp
     # HAProxy's longest timeouts, so that long queries and idle pools stay connected.
     timeout client 24d
@@ -43,11 +46,11 @@ listen %[1]s
 `
 
 // haproxyAddress is where HAProxy listens. A member can't listen on the node port.
-func (s *setup) haproxyAddress() string {
+func (s *setup) haproxyAddress() netip.AddrPort {
 	if s.nodePort == 6000 {
-		return "127.0.0.1:6001"
+		return netip.MustParseAddrPort("127.0.0.1:6001")
 	}
-	return "127.0.0.1:6000"
+	return netip.MustParseAddrPort("127.0.0.1:6000")
 }
 
 // renderHAProxy returns HAProxy's configuration for the node port.
@@ -58,5 +61,6 @@ func (s *setup) renderHAProxy(ttl time.Duration) []byte {
 		ip := netip.MustParseAddr(m.Address)
 		fmt.Fprintf(&servers, "    server %s %s check\n", m.Name, netip.AddrPortFrom(ip, s.nodePort))
 	}
-	return fmt.Appendf(nil, haproxyText, s.Group, s.haproxyAddress(), silenceLimit(ttl), &servers)
+	address := s.haproxyAddress()
+	return fmt.Appendf(nil, haproxyText, s.Group, address, silenceLimit(ttl), &servers, address.Port())
 }
