@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"os/signal"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -75,10 +78,8 @@ func newDBProbe() *cobra.Command {
 			return cli.UsageError(err)
 		}
 		report, err := f.run(c, target)
-		if err == nil && f.output == "json" {
-			err = cli.PrintJSON(c.OutOrStdout(), report)
-		} else if err == nil {
-			_, err = fmt.Fprint(c.OutOrStdout(), "\n", report)
+		if err == nil {
+			err = f.print(c, report)
 		}
 		if err != nil {
 			complain(c.ErrOrStderr(), err)
@@ -99,7 +100,7 @@ func (f probeFlags) target(url string) (*dbprobe.Target, error) {
 	if err != nil || f.passwordFile == "" {
 		return target, err
 	}
-	content, err := input.Read(f.passwordFile, 64<<10)
+	content, err := input.Read(f.passwordFile, 1<<20)
 	if err != nil {
 		return nil, fmt.Errorf("--password-file: %w", err)
 	}
@@ -111,42 +112,76 @@ func (f probeFlags) target(url string) (*dbprobe.Target, error) {
 	return target, nil
 }
 
+// print falls back on standard error, because Ctrl-C also ends a tee or jq behind the probe.
+func (f probeFlags) print(c *cobra.Command, report dbprobe.Report) (err error) {
+	if f.output == "json" {
+		err = cli.PrintJSON(c.OutOrStdout(), report)
+	} else {
+		_, err = fmt.Fprint(c.OutOrStdout(), "\n", report)
+	}
+	if err != nil {
+		fmt.Fprint(c.ErrOrStderr(), "\n", report)
+	}
+	if errors.Is(err, syscall.EPIPE) {
+		return nil
+	}
+	return err
+}
+
+// run also checks the rows and drops the table when the terminal or the output's reader has gone.
 func (f probeFlags) run(c *cobra.Command, target *dbprobe.Target) (dbprobe.Report, error) {
+	signals.OutliveReaders()
+	writing, stop := context.WithCancel(c.Context())
+	defer stop()
+	if f.Progress = (watchedWriter{c.OutOrStdout(), stop}); f.output == "json" {
+		f.Progress = watchedWriter{c.ErrOrStderr(), stop}
+	}
 	p, err := f.start(c, target)
 	if err != nil {
 		return dbprobe.Report{}, err
 	}
-	writing, stop := context.WithCancel(c.Context())
-	defer stop()
 	if f.duration > 0 {
 		defer time.AfterFunc(f.duration, stop).Stop()
 	}
-	p.Write(writing)
-	checking := c.Context()
-	if checking.Err() != nil { // the first Ctrl-C ended only the writes
-		checking, stop = nextInterrupt()
-		defer stop()
+	if !signal.Ignored(syscall.SIGHUP) { // as under nohup
+		var release context.CancelFunc
+		writing, release = signal.NotifyContext(writing, syscall.SIGHUP)
+		defer release()
 	}
-	return p.Finish(checking, f.checkTimeout), nil
+	ctx, giveUp := context.WithCancel(context.WithoutCancel(c.Context()))
+	defer giveUp()
+	defer context.AfterFunc(c.Context(), func() { awaitNextInterrupt(); giveUp() })()
+	p.Write(ctx, writing)
+	return p.Finish(ctx, f.checkTimeout), nil
 }
 
-// nextInterrupt ends with a further signal. It skips a repetition of the first one, because
-// timeout(1) sends its signal twice.
-func nextInterrupt() (context.Context, context.CancelFunc) {
-	repeated, stop := signals.Context()
-	select {
-	case <-repeated.Done():
-	case <-time.After(200 * time.Millisecond):
+// watchedWriter calls failed after an error.
+type watchedWriter struct {
+	io.Writer
+	failed func()
+}
+
+func (w watchedWriter) Write(b []byte) (int, error) {
+	n, err := w.Writer.Write(b)
+	if err != nil {
+		w.failed()
 	}
+	return n, err
+}
+
+// awaitNextInterrupt skips a repetition of the first signal, because timeout(1) sends it twice.
+// The wait ends with the process.
+func awaitNextInterrupt() {
+	_, stop := signals.Context()
+	time.Sleep(100 * time.Millisecond)
 	stop()
-	return signals.Context()
+	next, stop := signals.Context()
+	defer stop()
+	<-next.Done()
 }
 
 // start asks for a password only if a server wants one.
 func (f probeFlags) start(c *cobra.Command, target *dbprobe.Target) (*dbprobe.Probe, error) {
-	if f.Progress = c.OutOrStdout(); f.output == "json" {
-		f.Progress = c.ErrOrStderr()
-	}
 	p, err := dbprobe.Start(c.Context(), target, f.Options)
 	if !errors.Is(err, dbprobe.ErrLoginRejected) || target.HasPassword() {
 		return p, err

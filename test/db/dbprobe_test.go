@@ -13,11 +13,15 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/creack/pty"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/postgres"
 	"github.com/solevip/solevip/test/tier"
 )
 
@@ -37,6 +41,7 @@ type probeReport struct {
 	LongestPauseMS int                         `json:"longest_pause_ms"`
 	TableGone      bool                        `json:"table_gone"`
 	Pauses         []struct{ Open bool }
+	Waiting        *struct{}
 }
 
 // startProbe runs the command with one more variable, and waits until it has made its table.
@@ -118,6 +123,76 @@ func (b *bed) probeAccounts(o options, primary string) (url, variable string) {
 	return "postgresql://%s@%s/postgres?" + params, "PGPASSWORD"
 }
 
+// The probe must leave a database as it found it, however it ends.
+func TestDBProbeDoesNoHarm(t *testing.T) {
+	tier.Long(t)
+	playBehindHAProxy(t, func(b *bed, o options, primary string) string {
+		b.load.end()
+		format, variable := b.probeAccounts(o, primary)
+		address := zoneAddress[primary] + ":5000"
+		url, password := fmt.Sprintf(format, "prober", address+","+address), variable+"=let me:in"
+		if o.postgresql {
+			b.mustDo(primary, "CREATE PUBLICATION everything FOR ALL TABLES")
+			b.probeCannotStart(fmt.Sprintf(format, "boss", address), "the publication everything")
+			b.mustDo(primary, "DROP PUBLICATION everything")
+			b.probeBehindPgBouncer(primary, password)
+		} else {
+			b.mustDo(primary, "CREATE USER blind", "GRANT CREATE, INSERT, DROP ON shop.* TO blind")
+			b.probeCannotStart(fmt.Sprintf(format, "blind", address), "SELECT command denied")
+		}
+
+		p := b.startProbe(password, nil, url)
+		p.writesTo(primary)
+		b.must(p.Process.Signal(syscall.SIGHUP))
+		p.ends(0)
+
+		reader, writer, err := os.Pipe()
+		b.must(err)
+		reader.Close()
+		defer writer.Close()
+		var stderr strings.Builder
+		piped := b.On(b.t.Context(), appHost, "env", password, b.Binary, "db", "probe", url)
+		piped.Stdout, piped.Stderr = writer, &stderr
+		if err := piped.Run(); err != nil || !strings.Contains(stderr.String(), "missing:") {
+			b.t.Errorf("without a reader of its output: %v\n%s", err, &stderr)
+		}
+
+		const tables = "SELECT COUNT(*) FROM information_schema.tables WHERE table_name LIKE 'solevip_probe_%'"
+		if n := b.mustDo(primary, tables); n != "0" {
+			b.t.Errorf("%s tables were left behind", n)
+		}
+
+		p = b.startProbe(password, nil, url, "--timeout", "1h", "--check-timeout", "1h")
+		b.shell(zoneRouter, `ip route add blackhole "$0"`, zoneAddress[appHost])
+		defer b.shell(zoneRouter, `ip route del blackhole "$0"`, zoneAddress[appHost])
+		go func() {
+			for p.Process.Signal(os.Interrupt) == nil {
+				time.Sleep(300 * time.Millisecond)
+			}
+		}()
+		if r := p.ends(2); r.Missing != nil {
+			b.t.Error("want no verdict after a second Ctrl-C")
+		}
+		return primary
+	})
+}
+
+// probeBehindPgBouncer has one server connection, which a waiting client would take from the writes.
+func (b *bed) probeBehindPgBouncer(primary, password string) {
+	program, err := postgres.PgBouncer()
+	need.Available(b.t, err)
+	config := fmt.Sprintf("[databases]\npostgres = host=%s port=5000 pool_size=1\n[pgbouncer]\npool_mode = transaction\n"+
+		"listen_addr = 127.0.0.1\nunix_socket_dir =\nauth_file = %s/users\n", zoneAddress[primary], private)
+	b.must(os.WriteFile(b.file(appHost, "pool.ini"), []byte(config), 0o644))
+	b.must(os.WriteFile(b.file(appHost, "users"), []byte(`"prober" "let me:in"`+"\n"), 0o644))
+	b.serveOnAppHost("6432", program, "--user", postgres.Owner(), private+"/pool.ini")
+	pooled := b.startProbe(password, nil, "postgresql://prober@127.0.0.1:6432/postgres", "--timeout", "20s")
+	pooled.writesTo(primary)
+	if pooled.interrupt(0).Waiting != nil {
+		b.t.Error("a waiting client occupied the pool")
+	}
+}
+
 func TestDBProbe(t *testing.T) {
 	tier.Long(t)
 	playBehindHAProxy(t, func(b *bed, o options, primary string) string {
@@ -169,6 +244,8 @@ func TestDBProbe(t *testing.T) {
 
 		if r := whole.interrupt(0); *r.Missing != 0 || len(r.Pauses) < 2 || r.LongestPauseMS < 1000 {
 			b.t.Error("want two pauses, and no missing row")
+		} else if r.Waiting == nil {
+			b.t.Error("want a waiting client")
 		}
 		if _, err := b.do(standby, "SELECT COUNT(*) FROM "+whole.table); err == nil {
 			b.t.Error("the table was left behind")

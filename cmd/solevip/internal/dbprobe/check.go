@@ -3,57 +3,49 @@ package dbprobe
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"strconv"
 	"time"
 )
 
-const (
-	// pageRows is how many rows one statement reads.
-	pageRows = 10000
-	// slowStatement is the least timeout for the check's statements, whose speed isn't measured.
-	slowStatement = 10 * time.Second
-)
-
-// Finish looks for the acknowledged rows, and waits as long as patience for a server that takes
+// Finish looks for the acknowledged rows, and waits as long as patience for one server that takes
 // writes. It drops the table unless rows are missing or unchecked.
 func (p *Probe) Finish(ctx context.Context, patience time.Duration) Report {
 	r := &p.report
-	waiting, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	p.printf("checking the rows; another Ctrl-C gives up")
-	p.failure.Store(nil)
-	var found comparison
-	err := p.retry(waiting, func() (err error) {
-		found, err = p.compare(ctx)
-		return err
-	})
+	defer p.disconnect()
+	p.printf("checking the rows; a second Ctrl-C gives up")
+	found, err := p.check(ctx, patience)
 	switch {
 	case errors.Is(err, errNoTable):
 		r.TableGone, found = true, comparison{acked: p.acked}
 		found.end()
 	case err != nil:
-		r.CheckError, r.TableKept = p.lastFailure(), true
+		r.CheckError, r.TableKept = p.target.describe(err), true
 		return *r
 	default:
-		defer p.conn.close()
-		r.TableKept = found.missing > 0 || p.dropTable(ctx) != nil
+		r.TableKept = found.missing > 0 || !p.dropTable(ctx)
 	}
 	r.Checked, r.Missing, r.UnansweredCommitted = true, &found.missing, &found.extra
 	r.MissingRows = append(r.MissingRows, found.missingRows...)
 	return *r
 }
 
-func (p *Probe) dropTable(ctx context.Context) error {
-	err := p.target.checkWritable(ctx, p.conn)
-	if err == nil {
-		_, err = p.conn.run(ctx, "DROP TABLE "+p.report.Table)
+// check compares on a new connection, because a proxy may have left the old one on a former primary.
+func (p *Probe) check(ctx context.Context, patience time.Duration) (found comparison, err error) {
+	for began := time.Now(); ; sleep(ctx, retryDelay(time.Since(began))) {
+		p.disconnect()
+		if p.conn, err = p.target.connectToOnly(ctx, p.o.Timeout); err == nil {
+			found, err = p.compare(ctx)
+		}
+		switch {
+		case err == nil || errors.Is(err, errNoTable):
+			return found, err
+		case ctx.Err() != nil:
+			return found, errors.New("the check was interrupted")
+		case time.Since(began) >= patience:
+			return found, err
+		}
 	}
-	if err != nil {
-		p.printf("the table was not dropped: %s", p.target.describe(err))
-	}
-	return err
 }
 
 // compare reads the rows in a transaction that also writes one. Its commit shows that the rows came
@@ -69,8 +61,7 @@ func (p *Probe) compare(ctx context.Context) (comparison, error) {
 		return c, err
 	}
 	for more := true; more; {
-		const page = "SELECT n FROM %s WHERE n > %d ORDER BY n LIMIT %d"
-		rows, err := p.conn.run(ctx, fmt.Sprintf(page, p.report.Table, c.last, pageRows))
+		rows, err := p.rowsAbove(ctx, c.last)
 		if err != nil {
 			return c, err
 		}

@@ -35,7 +35,9 @@ func mySQLTarget(l location) (*Target, error) {
 	}
 	t := &Target{dialect: dialect{
 		readOnly: "SELECT @@global.read_only", sleep: "SELECT SLEEP(1)", tableOptions: " ENGINE=InnoDB",
-		schema: "SELECT CONCAT('`', REPLACE(DATABASE(), '`', '``'), '`')",
+		schema:   "SELECT CONCAT('`', REPLACE(DATABASE(), '`', '``'), '`')",
+		grant:    "GRANT CREATE, INSERT, SELECT, DROP ON %s.* TO ACCOUNT",
+		identity: "SELECT CONCAT_WS(' ', @@server_id, @@hostname, @@port)",
 	}}
 	for _, host := range l.hosts {
 		m := hostSyntax.FindStringSubmatch(host)
@@ -125,6 +127,8 @@ func (s mySQLSession) query(ctx context.Context, statement string) (column []str
 	}
 	return column, mySQLError(rows.Err())
 }
+
+func (mySQLSession) pooled(context.Context) bool { return false }
 
 func (s mySQLSession) close() {
 	s.conn.Close()

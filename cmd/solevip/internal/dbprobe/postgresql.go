@@ -27,6 +27,9 @@ func postgreSQLTarget(l location) (*Target, error) {
 	l.params.Set("target_session_attrs", "read-write") // for a list in PGHOST, which pgconn tries itself
 	t := &Target{dialect: dialect{
 		readOnly: "SHOW transaction_read_only", schema: "SELECT quote_ident(current_schema())", sleep: "SELECT pg_sleep(1)",
+		grant:        "GRANT CREATE ON SCHEMA %s TO ACCOUNT",
+		identity:     "SELECT extract(epoch FROM pg_postmaster_start_time())",
+		publications: "SELECT pubname FROM pg_publication_tables WHERE tablename = '%s'",
 	}}
 	for _, host := range l.hosts { // each has its own line in .pgpass
 		config, err := parsePostgreSQL(host, l.params)
@@ -91,6 +94,12 @@ func (s postgreSQLSession) query(ctx context.Context, statement string) (column 
 		}
 	}
 	return column, postgreSQLError(err)
+}
+
+// pooled relies on a pooler's making up the process ID that a client gets at its login.
+func (s postgreSQLSession) pooled(ctx context.Context) bool {
+	pid, err := s.query(ctx, "SELECT pg_backend_pid()")
+	return err == nil && strings.Join(pid, "") != fmt.Sprint(s.PID())
 }
 
 func (s postgreSQLSession) close() {

@@ -2,11 +2,9 @@ package dbprobe
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,8 +17,8 @@ const (
 	shortestPause = 250 * time.Millisecond
 	// sleepTime is how long the waiting connection's statement takes.
 	sleepTime = time.Second
-	// maxRanges bounds the memory: a probe ends after so many interruptions.
-	maxRanges = 1 << 20
+	// slowStatement is the least timeout for the statements whose speed isn't measured.
+	slowStatement = 10 * time.Second
 )
 
 // Options are the settings of a [Probe].
@@ -37,6 +35,7 @@ type Probe struct {
 	conn   *conn // nil after an error
 	last   int64 // the highest number sent; none is sent twice
 	acked  []Range
+	pooled bool // the URL leads to a pooler
 	report Report
 
 	failure atomic.Pointer[error] // the latest one of the current write
@@ -44,15 +43,21 @@ type Probe struct {
 
 // Start connects, and creates the table.
 func Start(ctx context.Context, t *Target, o Options) (*Probe, error) {
-	c, err := t.connectInOrder(ctx, o.Timeout)
-	if err != nil {
+	c, err := t.connectToOnly(ctx, o.Timeout)
+	if errors.Is(err, errTwoPrimaries) {
+		return nil, hint.With(err, "make the replicas read-only, or name only the primary's address")
+	} else if err != nil {
 		return nil, described{"connect to a server that takes writes: " + t.describe(err), err}
 	}
+	c.timeout = max(o.Timeout, slowStatement)
 	p := &Probe{target: t, o: o, conn: c, report: Report{Pauses: []Pause{}, MissingRows: []Range{}}}
 	if err := p.createTable(ctx); err != nil {
 		c.close()
 		return nil, err
 	}
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	p.pooled, c.timeout = c.pooled(ctx), o.Timeout
 	fmt.Fprintf(o.Progress, "writing to %s on %s; Ctrl-C ends the probe\n", p.report.Table, c.address)
 	return p, nil
 }
@@ -66,58 +71,39 @@ type described struct {
 func (d described) Error() string { return d.text }
 func (d described) Unwrap() error { return d.cause }
 
-// createTable fails if the name is taken, so the probe never writes to or drops another's table.
-func (p *Probe) createTable(ctx context.Context) error {
-	rows, err := p.conn.run(ctx, p.target.schema)
-	if err != nil {
-		return errors.New(p.target.describe(err))
-	}
-	schema := strings.Join(rows, "")
-	if schema == "" || strings.EqualFold(strings.Trim(schema, "`"), "solevip") {
-		return hint.With(errors.New("the probe's table needs a schema other than solevip"),
-			"use an application's account and database")
-	}
-	p.report.Table = schema + ".solevip_probe_" + strings.ToLower(rand.Text()[:10])
-	_, err = p.conn.run(ctx, "CREATE TABLE "+p.report.Table+" (n bigint PRIMARY KEY)"+p.target.tableOptions)
-	if err == nil {
-		return nil
-	}
-	remedy := "drop that table if it exists, and try again"
-	if errors.Is(err, errRefused) {
-		remedy = "the account must be able to create, write, read and drop a table"
-	}
-	return hint.With(fmt.Errorf("create %s: %s", p.report.Table, p.target.describe(err)), remedy)
-}
-
-// Write inserts rows until ctx ends, or the table is gone.
-func (p *Probe) Write(ctx context.Context) {
-	ctx, cancel := context.WithCancel(ctx)
+// Write inserts rows until writing ends, or the table is gone. A statement that has begun may then
+// finish, so that no commit is left unanswered. The end of ctx interrupts that too.
+func (p *Probe) Write(ctx, writing context.Context) {
+	writing, cancel := context.WithCancel(writing)
 	var waiting sync.WaitGroup
 	defer waiting.Wait()
 	defer cancel()
-	waiting.Go(func() { p.report.Waiting = p.wait(ctx) })
-	began := time.Now()
-	for ctx.Err() == nil && len(p.acked) < maxRanges && p.timeWrite(ctx) {
-		sleep(ctx, p.o.Interval)
+	if !p.pooled { // its statement would delay a pooler's PAUSE, and so lengthen the pause
+		waiting.Go(func() { p.report.Waiting = p.wait(writing) })
 	}
-	if len(p.acked) == maxRanges {
-		p.printf("ending after %d interruptions", maxRanges)
+	began := time.Now()
+	for writing.Err() == nil && p.timeWrite(func() error { return p.writeRow(ctx, writing) }) {
+		sleep(writing, p.o.Interval)
 	}
 	p.report.DurationMS = time.Since(began).Milliseconds()
 }
 
-// timeWrite gets one row acknowledged, and records how long that took. It reports its success.
-func (p *Probe) timeWrite(ctx context.Context) bool {
+// timeWrite records how long a write takes, and reports its success.
+func (p *Probe) timeWrite(write func() error) bool {
 	began := time.Now()
 	p.failure.Store(nil)
+	var took time.Duration
 	done := make(chan error)
-	go func() { done <- p.writeRow(ctx) }()
+	go func() {
+		err := write()
+		took = time.Since(began) // here, because a pager or Ctrl-S can block printf
+		done <- err
+	}()
 	for {
 		select {
 		case <-time.After(max(time.Second, time.Since(began)/5)):
 			p.printf("no write for %s: %s", seconds(time.Since(began).Milliseconds()), p.lastFailure())
 		case err := <-done:
-			took := time.Since(began)
 			p.report.LongestPauseMS = max(p.report.LongestPauseMS, took.Milliseconds())
 			if took >= shortestPause || p.failure.Load() != nil && !errors.Is(err, errNoTable) {
 				pause := Pause{Began: began, DurationMS: took.Milliseconds(), Open: err != nil}
@@ -142,47 +128,45 @@ func (p *Probe) lastFailure() string {
 	return "waiting for an answer"
 }
 
-// retry calls do on a server that takes writes, until it succeeds, the table is gone, or ctx ends.
-// A call that has begun may finish, so that Ctrl-C leaves no commit unanswered.
-func (p *Probe) retry(ctx context.Context, do func() error) error {
-	for began := time.Now(); ; {
-		if p.conn == nil {
-			if p.conn = p.target.reconnect(ctx, p.o.Timeout, p.failed); p.conn == nil {
-				return context.Cause(ctx)
-			}
-		}
-		err := p.target.checkWritable(context.WithoutCancel(ctx), p.conn)
-		if err == nil {
-			if err = do(); err == nil {
-				return nil
-			}
-		}
-		p.failed(err)
+func (p *Probe) disconnect() {
+	if p.conn != nil {
 		p.conn.close()
-		if p.conn = nil; errors.Is(err, errNoTable) {
-			return err
-		}
-		sleep(ctx, retryDelay(time.Since(began)))
+		p.conn = nil
 	}
 }
 
-func (p *Probe) writeRow(ctx context.Context) error {
-	return p.retry(ctx, func() error {
-		p.last++
-		err := p.insert(context.WithoutCancel(ctx), p.last)
-		switch {
-		case err == nil:
-			p.report.Acknowledged++
-			p.acked = extend(p.acked, Range{p.last, p.last})
-		case !errors.Is(err, errRefused) && !errors.Is(err, errNoTable):
-			p.report.Unanswered++
+// writeRow tries until a row is acknowledged, the table is gone, or writing ends.
+func (p *Probe) writeRow(ctx, writing context.Context) error {
+	for began := time.Now(); ; sleep(writing, retryDelay(time.Since(began))) {
+		if p.conn == nil {
+			if p.conn = p.target.reconnect(writing, p.o.Timeout, p.failed); p.conn == nil {
+				return context.Cause(writing)
+			}
 		}
-		return err
-	})
+		err := p.insertNext(ctx)
+		if err == nil {
+			return nil
+		}
+		p.failed(err)
+		if p.disconnect(); errors.Is(err, errNoTable) {
+			return err
+		}
+	}
 }
 
-func (p *Probe) insert(ctx context.Context, n int64) error {
-	_, err := p.conn.run(ctx, fmt.Sprintf("INSERT INTO %s VALUES (%d)", p.report.Table, n))
+func (p *Probe) insertNext(ctx context.Context) error {
+	if err := p.target.checkWritable(ctx, p.conn); err != nil {
+		return err
+	}
+	p.last++
+	err := p.insert(ctx, p.last)
+	switch {
+	case err == nil:
+		p.report.Acknowledged++
+		p.acked = extend(p.acked, Range{p.last, p.last})
+	case !errors.Is(err, errRefused) && !errors.Is(err, errNoTable):
+		p.report.Unanswered++
+	}
 	return err
 }
 

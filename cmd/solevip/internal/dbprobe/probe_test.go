@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -28,7 +29,8 @@ func (s *fakeServer) set(change func()) {
 	change()
 }
 
-func (s *fakeServer) close() {}
+func (s *fakeServer) close()                      {}
+func (s *fakeServer) pooled(context.Context) bool { return false }
 
 func (s *fakeServer) query(ctx context.Context, statement string) ([]string, error) {
 	if statement == "sleep" {
@@ -52,6 +54,8 @@ func (s *fakeServer) answer(statement string) (rows []string, answered bool) {
 		return []string{"ON"}, true
 	case statement == "read-only":
 		return []string{"0"}, true
+	case statement == "identity":
+		return []string{fmt.Sprintf("%p", s)}, true
 	case statement == "schema":
 		return []string{"shop"}, true
 	case words[0] == "DROP":
@@ -71,24 +75,32 @@ func (s *fakeServer) answer(statement string) (rows []string, answered bool) {
 	return rows, true
 }
 
+var testOptions = Options{Interval: 90 * time.Millisecond, Timeout: 2 * time.Second, Progress: io.Discard}
+
+func targetOf(servers ...*fakeServer) *Target {
+	target := &Target{dialect: dialect{readOnly: "read-only", schema: "schema", identity: "identity", sleep: "sleep"}}
+	for _, s := range servers {
+		open := func(context.Context, string) (session, error) { return s, nil }
+		target.servers = append(target.servers, server{address: "db", open: open})
+	}
+	return target
+}
+
 // play probes a primary and a replica for 20 s. The fault begins after 5 s.
 func play(t *testing.T, fault func(a, b *fakeServer), check func(r Report, shown string, a, b *fakeServer)) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := new(fakeServer), &fakeServer{readOnly: true}
-		target := &Target{dialect: dialect{readOnly: "read-only", schema: "schema", sleep: "sleep"}}
-		for _, s := range []*fakeServer{a, b} {
-			open := func(context.Context, string) (session, error) { return s, nil }
-			target.servers = append(target.servers, server{address: "db", open: open})
-		}
 		var shown strings.Builder
-		p, err := Start(t.Context(), target, Options{Interval: 90 * time.Millisecond, Timeout: 2 * time.Second, Progress: &shown})
+		o := testOptions
+		o.Progress = &shown
+		p, err := Start(t.Context(), targetOf(a, b), o)
 		if err != nil {
 			t.Fatal(err)
 		}
 		time.AfterFunc(5*time.Second, func() { fault(a, b) })
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
-		p.Write(ctx)
+		p.Write(t.Context(), ctx)
 		r := p.Finish(t.Context(), 30*time.Second)
 		if check(r, shown.String(), a, b); t.Failed() {
 			t.Log(shown.String(), r)
@@ -148,9 +160,84 @@ func TestAnUnansweredCommitIsNotAcknowledged(t *testing.T) {
 		time.Sleep(time.Second)
 		a.set(func() { a.mute = false })
 	}, func(r Report, _ string, a, _ *fakeServer) {
-		const checksOwnRow = 1
-		if r.Unanswered != 1 || *r.UnansweredCommitted != 1 || r.Lost() || int(r.Acknowledged)+1+checksOwnRow != len(a.rows) {
+		const ownRows = 2 // of the start and of the check
+		if r.Unanswered != 1 || *r.UnansweredCommitted != 1 || r.Lost() || int(r.Acknowledged)+1+ownRows != len(a.rows) {
 			t.Error("want one unanswered commit")
+		}
+	})
+}
+
+func TestAReplicaThatTakesWritesGetsNone(t *testing.T) {
+	a, b := new(fakeServer), new(fakeServer)
+	if _, err := Start(t.Context(), targetOf(b, a), testOptions); !errors.Is(err, errTwoPrimaries) || len(b.rows) > 0 {
+		t.Errorf("got %v and the rows %v", err, b.rows)
+	}
+	if _, err := Start(t.Context(), targetOf(a, a), testOptions); err != nil {
+		t.Errorf("two addresses of one server: %v", err)
+	}
+}
+
+func TestTwoPrimariesGiveNoVerdict(t *testing.T) {
+	promote := func(_, b *fakeServer) { b.set(func() { b.readOnly = false }) }
+	play(t, promote, func(r Report, _ string, a, _ *fakeServer) {
+		if r.Checked || a.dropped || !strings.Contains(r.CheckError, "both take writes") {
+			t.Error("want no verdict")
+		}
+	})
+}
+
+// HAProxy on its defaults leaves established connections on a former primary.
+func TestTheCheckFollowsAProxy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		target := targetOf(new(fakeServer))
+		p, err := Start(t.Context(), target, testOptions)
+		if err != nil {
+			t.Fatal(err)
+		}
+		target.servers = targetOf(new(fakeServer)).servers
+		writing, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		p.Write(t.Context(), writing)
+		if r := p.Finish(t.Context(), time.Second); !r.Lost() {
+			t.Errorf("want the former primary's rows missing:\n%s", r)
+		}
+	})
+}
+
+func TestGivingUpWaitsForNoServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := new(fakeServer)
+		p, err := Start(t.Context(), targetOf(a), testOptions)
+		if err != nil {
+			t.Fatal(err)
+		}
+		a.dead = true
+		began := time.Now()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		p.Write(ctx, ctx)
+		if r := p.Finish(ctx, time.Minute); r.Checked || time.Since(began) != time.Second {
+			t.Errorf("ended after %v:\n%s", time.Since(began), r)
+		}
+	})
+}
+
+// pager takes 10 s for the first line about a write.
+type pager struct{ sync.Once }
+
+func (p *pager) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), "no write") {
+		p.Do(func() { time.Sleep(10 * time.Second) })
+	}
+	return len(line), nil
+}
+
+func TestBlockedOutputIsNoPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &Probe{o: Options{Progress: new(pager)}}
+		p.timeWrite(func() error { time.Sleep(1500 * time.Millisecond); return nil })
+		if p.report.LongestPauseMS != 1500 {
+			t.Errorf("got %d ms", p.report.LongestPauseMS)
 		}
 	})
 }

@@ -21,7 +21,7 @@ type Report struct {
 	LongestPauseMS int64    `json:"longest_pause_ms"` // without a pause, the slowest write
 	PauseCount     int64    `json:"pause_count"`
 	Pauses         []Pause  `json:"pauses"`  // the last maxListed
-	Waiting        *Waiting `json:"waiting"` // nil if that connection never logged in
+	Waiting        *Waiting `json:"waiting"` // nil behind a pooler, or if that connection never logged in
 
 	Acknowledged int64 `json:"acknowledged"`
 	Unanswered   int64 `json:"unanswered"` // commits whose outcome the client didn't learn

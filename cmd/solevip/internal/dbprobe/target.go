@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -16,16 +17,18 @@ import (
 var ErrLoginRejected = errors.New("login rejected")
 
 var (
-	errReadOnly = errors.New("the server is read-only")
-	errNoTable  = errors.New("the probe's table is gone")
-	errRefused  = errors.New("refused") // so the statement had no effect
-	errNoAnswer = errors.New("no answer")
+	errReadOnly     = errors.New("the server is read-only")
+	errNoTable      = errors.New("the probe's table is gone")
+	errRefused      = errors.New("refused") // so the statement had no effect
+	errTwoPrimaries = errors.New("both take writes")
 )
 
 // session is a connection to a server.
 type session interface {
 	// query runs a statement, and returns the first column of its rows.
 	query(ctx context.Context, statement string) ([]string, error)
+	// pooled reports whether a pooler lends the connection's server process.
+	pooled(ctx context.Context) bool
 	close()
 }
 
@@ -40,6 +43,9 @@ type server struct {
 type dialect struct {
 	readOnly     string // returns 0 or off if the server takes writes
 	schema       string // returns the schema of new tables
+	identity     string // differs between servers
+	publications string // returns those that include the table %s, if the database has any
+	grant        string // lets an account have a table in the schema %s
 	sleep        string // takes sleepTime
 	tableOptions string
 }
@@ -111,7 +117,7 @@ func (c *conn) limited(ctx context.Context, do func(context.Context) error) erro
 		return nil
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("%w within %v", errNoAnswer, c.timeout)
+		err = fmt.Errorf("no answer within %v", c.timeout)
 	}
 	return fmt.Errorf("%s: %w", c.address, err)
 }
@@ -143,20 +149,39 @@ func (t *Target) connect(ctx context.Context, s server, timeout time.Duration) (
 	return c, nil
 }
 
-// connectInOrder tries each server once.
-func (t *Target) connectInOrder(ctx context.Context, timeout time.Duration) (*conn, error) {
-	var all error
-	for _, s := range t.servers {
-		c, err := t.connect(ctx, s, timeout)
-		if err == nil {
-			return c, nil
-		}
-		if all != nil {
-			err = fmt.Errorf("%w; %w", all, err)
-		}
-		all = err
+// connectToOnly tries each server once, and fails if different servers take writes. One of those is
+// a replica that a write would damage, or a former primary whose rows prove nothing.
+func (t *Target) connectToOnly(ctx context.Context, timeout time.Duration) (only *conn, err error) {
+	n := len(t.servers)
+	conns, identities, errs := make([]*conn, n), make([][]string, n), make([]error, n)
+	var attempts sync.WaitGroup
+	for i, s := range t.servers {
+		attempts.Go(func() {
+			if conns[i], errs[i] = t.connect(ctx, s, timeout); errs[i] == nil && n > 1 {
+				identities[i], errs[i] = conns[i].run(ctx, t.identity)
+			}
+		})
 	}
-	return nil, all
+	attempts.Wait()
+	first := slices.Index(errs, nil)
+	for i := range n {
+		switch {
+		case first < 0 && err != nil:
+			err = fmt.Errorf("%w; %w", err, errs[i])
+		case first < 0:
+			err = errs[i]
+		case errs[i] == nil && !slices.Equal(identities[i], identities[first]):
+			err = fmt.Errorf("%s and %s %w", conns[first].address, conns[i].address, errTwoPrimaries)
+		}
+	}
+	for i, c := range conns {
+		if i == first && err == nil {
+			only = c
+		} else if c != nil {
+			c.close()
+		}
+	}
+	return only, err
 }
 
 // reconnect waits until a server takes writes, and returns nil if ctx ends first. It tries all

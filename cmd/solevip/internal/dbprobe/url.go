@@ -15,7 +15,7 @@ var ErrPasswordGiven = hint.With(errors.New("other users can read a password on 
 
 var (
 	errNoURL = hint.With(errors.New("the argument is not a database URL"),
-		"write postgresql://USER@HOST:PORT/DATABASE, or the same with mysql:// or mariadb://")
+		"write postgresql://USER@HOST:PORT/DATABASE, or the same with mysql://; put an IPv6 address in brackets")
 
 	// A password may contain any character, so every colon before an at sign counts.
 	passwordInURL = regexp.MustCompile(`(?is)://.*:.*@|(password|passwd|pwd)\d?\s*=`)
