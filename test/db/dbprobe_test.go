@@ -181,8 +181,9 @@ func TestDBProbeDoesNoHarm(t *testing.T) {
 func (b *bed) probeBehindPgBouncer(primary, password string) {
 	program, err := postgres.PgBouncer()
 	need.Available(b.t, err)
-	config := fmt.Sprintf("[databases]\npostgres = host=%s port=5000 pool_size=1\n[pgbouncer]\npool_mode = transaction\n"+
-		"listen_addr = 127.0.0.1\nunix_socket_dir =\nauth_file = %s/users\n", zoneAddress[primary], private)
+	config := fmt.Sprintf("[databases]\npostgres = host=%s port=5000 pool_size=1\n[pgbouncer]\n"+
+		"pool_mode = transaction\nlisten_addr = 127.0.0.1\nunix_socket_dir =\nauth_file = %s/users\n",
+		zoneAddress[primary], private)
 	b.must(os.WriteFile(b.file(appHost, "pool.ini"), []byte(config), 0o644))
 	b.must(os.WriteFile(b.file(appHost, "users"), []byte(`"prober" "let me:in"`+"\n"), 0o644))
 	b.serveOnAppHost("6432", program, "--user", postgres.Owner(), private+"/pool.ini")
