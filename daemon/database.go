@@ -214,8 +214,12 @@ func (g *group) databaseStage(r arbiter.Record, done string, log *slog.Logger) f
 // refuseClients resets the clients' connections. That only shortens the outage, so the move goes on
 // if it fails.
 func (g *group) refuseClients(log *slog.Logger) {
-	if db := g.o.Database; db != nil && db.Refuse != nil {
-		if err := db.Refuse(); err != nil {
+	refuse := g.o.Refuse
+	if g.o.Database != nil {
+		refuse = g.o.Database.Refuse
+	}
+	if refuse != nil {
+		if err := refuse(); err != nil {
 			log.Warn("could not reset client connections; clients may wait for a timeout", "group", g.o.Name, "error", err)
 		}
 	}

@@ -67,9 +67,9 @@ func (k *Keeper) demote(ctx context.Context, limit time.Duration, s *switchover)
 	case control.ForceQuickly:
 		limit = min(limit, control.CheckEvery)
 	}
+	k.o.Admission.Close()
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	k.o.Admission.Close()
 	return k.forceReadOnly(ctx)
 }
 

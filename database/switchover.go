@@ -150,6 +150,7 @@ func (s *switchover) demoteOrUndo(ctx context.Context, epoch uint64) error {
 	defer cancel()
 	g := k.view().Standing()
 	if replaced := g.Taken || g.Data.Epoch > epoch; replaced || k.o.Server.Reopen(again) != nil { // as after a pause
+		k.o.Admission.Close()
 		return k.forceReadOnly(again)
 	}
 	k.Inherit(epoch)

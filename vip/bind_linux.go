@@ -191,6 +191,10 @@ func (k *Kernel) tryArm(groups []*group, entries []guard.Entry) (late []*group, 
 		k.timing.recordLateness(over)
 		g.openUntil, g.leaseUntil = before+timeout-guard.Jitter, g.permit.Until()
 		g.conns.MarkUsed()
+		g.closesAt.Store(int64(g.openUntil))
+		if slices.ContainsFunc(g.addrs, hasClients) {
+			k.lastReset.schedule(g.openUntil) // all protected groups share one lease
+		}
 	}
 	k.timing.adjust(committed-before, len(late) > 0)
 	return late, nil

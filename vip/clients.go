@@ -16,6 +16,9 @@ type ClientObserver interface {
 	Announced(addrs []netip.Addr)
 	// Waiting is called for each connection attempt that [ServerPort.Suspend] makes wait.
 	Waiting(Connection)
+	// Stranded is asked just before a permit expires. It reports whether the next holder can't learn
+	// of a connection, which is then reset while the guard still lets the reset pass.
+	Stranded(Connection) bool
 }
 
 // Suspension says which new connections [ServerPort.Suspend] stops, beyond those at the VIPs.

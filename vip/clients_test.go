@@ -43,6 +43,9 @@ func observe(k *Kernel) clientEvents {
 func (e clientEvents) Announced(addrs []netip.Addr) { e.announced <- addrs }
 func (e clientEvents) Waiting(c Connection)         { e.waiting <- c }
 
+// Stranded is true for the clients of port 81.
+func (clientEvents) Stranded(c Connection) bool { return c.Local.Port() == 81 }
+
 func (s *stage) connections(k *Kernel) (all []Connection, listed bool) {
 	s.t.Helper()
 	listed, err := k.Clients().Connections(func(c Connection) { all = append(all, c) })
@@ -265,15 +268,55 @@ func TestOnlyANewClientIsLoggingIn(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel()
 	s.takeOver(k)
-	port := k.ServerPort("db", heldPort)
+	loggingIn := func() (is bool) {
+		s.inside(s.nodeFile, func() { is = k.ServerPort("db", heldPort).LoggingIn() })
+		return is
+	}
 	within(t, patience, "a new client is logging in", func() bool {
 		s.connect(s.clientFile, vip4, heldPort)
-		return port.LoggingIn()
+		return loggingIn()
 	})
 	busy := s.connect(s.clientFile, vip4, heldPort)
 	within(t, patience, "neither an idle nor a busy client is", func() bool {
 		_, err := busy.client.Write([]byte("x"))
 		s.must(err)
-		return !port.LoggingIn()
+		return !loggingIn()
+	})
+}
+
+func TestASuspensionEndsEvenAfterALateRenewal(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	s := newStage(t)
+	k := s.kernel()
+	s.takeOver(k)
+	s.suspend(k, Suspension{})
+	k.mu.Lock()
+	k.groups.byName["db"].openUntil = 0 // as just before the permit ends
+	k.mu.Unlock()
+	s.bind(k, "db", time.Minute)
+	s.must(k.ServerPort("db", heldPort).Resume())
+	s.must(s.attempt(vip4, heldPort, patience))
+}
+
+// A busy machine may miss the moment, and gets several tries.
+func TestOnlyStrandedClientsAreResetBeforeTheGuardCloses(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	s := newStage(t)
+	k := s.kernel()
+	observe(k)
+	within(t, 3*patience, "the stranded clients are reset", func() bool {
+		s.must(k.Unbind("db"))
+		s.takeOver(k)
+		known, four, six := s.connect(s.clientFile, vip4, 80), s.connect(s.clientFile, vip4, 81), s.connect(s.clientFile, vip6, 81)
+		s.answer(four)
+		s.arrives(patience, four)
+		_ = k.Bind(s.permit("db", 500*time.Millisecond)) // the last renewal
+		reset := errors.Is(four.read(time.Second), syscall.ECONNRESET) && errors.Is(six.read(time.Second), syscall.ECONNRESET)
+		if errors.Is(known.read(100*time.Millisecond), syscall.ECONNRESET) {
+			t.Errorf("%s is reset, although a late renewal could have saved it", known.name)
+		}
+		return reset
 	})
 }

@@ -37,6 +37,7 @@ type group struct {
 	widened bool          // opened has a subject that the previous permit did not cover
 
 	announceUntil atomic.Int64  // the permit's end; read without the lock
+	closesAt      atomic.Int64  // openUntil as of the last renewal; read without the lock
 	unannounced   atomic.Bool   // the addresses have come up, and Announce is still to come
 	adoptedUntil  time.Duration // Sweep adopted the group; it needs no permit until then
 	openUntil     time.Duration // the guard is certainly open until then; 0: closed

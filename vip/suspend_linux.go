@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/solevip/solevip/vip/internal/conns"
 	"github.com/solevip/solevip/vip/internal/subject"
 	"github.com/solevip/solevip/vip/internal/unreachable"
 )
@@ -83,27 +84,26 @@ func (p ServerPort) suspend(g *group, s Suspension) (err error) {
 func vipsOf(g *group) []netip.Addr { return slices.DeleteFunc(ipsOf(g.allowed), subject.IsNodePort) }
 
 // LoggingIn reports whether a client of the VIPs has only just connected, and may still be logging in.
-func (p ServerPort) LoggingIn() (some bool) {
-	_ = p.k.ifUp(p.group, func(g *group) error {
-		vips := vipsOf(g)
-		some = len(vips) > 0 && p.k.ports.sockets.LoggingIn(vips, p.port)
-		return nil
-	})
-	return some
+func (p ServerPort) LoggingIn() bool {
+	var vips []netip.Addr
+	_ = p.k.ifUp(p.group, func(g *group) error { vips = vipsOf(g); return nil })
+	return len(vips) > 0 && conns.LoggingIn(vips, p.port)
 }
 
 // Resume undoes Suspend. The clients that have waited connect at once.
-func (p ServerPort) Resume() error {
-	var waiting []Connection
-	_ = p.k.ifUp(p.group, func(g *group) error {
-		if s := p.k.ports.suspensions[g]; s != nil {
-			p.k.ports.rules.PassSYNs(g.name)
-			waiting = s.all()
-			p.k.ports.stopResponder(g)
-		}
-		return nil
-	})
-	return p.k.clients.Tickle(waiting)
+func (p ServerPort) Resume() error { return p.k.clients.Tickle(p.resume()) }
+
+// resume also works while the guard is closed, because a late renewal may open it again.
+func (p ServerPort) resume() (waiting []Connection) {
+	p.k.mu.Lock()
+	defer p.k.mu.Unlock()
+	p.k.ports.rules.PassSYNs(p.group)
+	g := p.k.groups.byName[p.group]
+	if s := p.k.ports.suspensions[g]; s != nil {
+		waiting = s.all()
+		p.k.ports.stopResponder(g)
+	}
+	return waiting
 }
 
 // Disconnect resets the connections. New ones wait at a VIP, and are refused at a node port.

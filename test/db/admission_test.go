@@ -3,6 +3,7 @@
 package db_test
 
 import (
+	"net/netip"
 	"context"
 	"errors"
 	"fmt"
@@ -23,8 +24,12 @@ import (
 func TestPlannedMovesRefuseNoLogin(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	playOn(t, onAll, onPostgreSQL, builtIn{}, scenario{name: "switchover and stops", o: options{moderate: true}, befall: inTurn(
+	playOn(t, onAll, onPostgreSQL, withReaders{}, scenario{name: "switchover and stops", o: options{moderate: true}, befall: inTurn(
 		whileLoggingIn("a switchover", func(b *bed, _, standby string) { b.switchover(standby) }),
+		whileLoggingIn("a switchover, for readers", func(b *bed, primary, standby string) {
+			b.switchover(standby)
+			b.readersAreOn(primary)
+		}, lab.VIP.Next()),
 		whileLoggingIn("a stop of the daemon", func(b *bed, primary, _ string) { b.halt(primary) }),
 		whileLoggingIn("a stop of the server", func(b *bed, primary, _ string) {
 			b.mustAsk(primary, "db", "leave", group, "--stopping") // as the server's unit does
@@ -35,9 +40,11 @@ func TestPlannedMovesRefuseNoLogin(t *testing.T) {
 	)})
 }
 
-// whileLoggingIn checks that no login fails during a move.
-func whileLoggingIn(what string, move befall) befall {
+// whileLoggingIn checks that no login fails during a move, at the VIP or at another address.
+func whileLoggingIn(what string, move befall, other ...netip.Addr) befall {
+	at := append(other, lab.VIP)[0]
 	return func(b *bed, primary, standby string) {
+		b.readersAreOn(standby)
 		var logins sync.WaitGroup
 		var longest atomic.Int64
 		moving, moved := context.WithCancel(b.t.Context())
@@ -47,7 +54,7 @@ func whileLoggingIn(what string, move befall) befall {
 			for ticks := time.Tick(25 * time.Millisecond); moving.Err() == nil; <-ticks {
 				logins.Go(func() {
 					began := time.Now()
-					if err := b.logIn(); err != nil {
+					if err := b.logIn(at); err != nil {
 						b.t.Errorf("in %s, a login at %s fails: %v", what, began.Format(time.StampMilli), err)
 					}
 					longest.Store(max(longest.Load(), int64(time.Since(began))))
@@ -63,13 +70,13 @@ func whileLoggingIn(what string, move befall) befall {
 }
 
 // logIn also fails if database/sql hides a failure by connecting again.
-func (b *bed) logIn() error {
+func (b *bed) logIn(at netip.Addr) error {
 	ctx, cancel := context.WithTimeout(b.t.Context(), b.patience())
 	defer cancel()
 	dials := 0
 	db := b.engine.open("app", func(context.Context) (net.Conn, error) {
 		dials++
-		return b.Dial(ctx, appHost, net.JoinHostPort(lab.VIP.String(), b.engine.port()))
+		return b.Dial(ctx, appHost, net.JoinHostPort(at.String(), b.engine.port()))
 	})
 	defer db.Close()
 	conn, err := db.Conn(ctx)

@@ -45,31 +45,48 @@ func TestWaitingClientsAreReleased(t *testing.T) {
 				c.must(err)
 			}
 			holder := c.holder()
-			clients := c.waitingClients(holder)
+			clients := c.waitingClients(holder, 7000, lab.VIP, lab.VIP6)
 			time.Sleep(min(tier.Limit(2*time.Second), 4*time.Second)) // until the connections are covered
 			c.must(c.Cut(c.FromAll(holder)...))
 			if c.Protection == "fence" {
 				c.must(c.PowerOff(holder))
 			}
 			c.answers(lab.Other(holder))
-			deadline := time.Now().Add(tier.Limit(2 * time.Second))
-			for _, conn := range clients {
-				c.must(conn.SetReadDeadline(deadline))
-				if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
-					t.Errorf("a client of %v gets %v", conn.RemoteAddr(), err)
-				}
-			}
+			c.areReset(clients)
 		})
 	}
 }
 
-// waitingClients connects to each of a holder's addresses.
-func (c *cluster) waitingClients(holder string) (all []net.Conn) {
+// TestClientsOfAHolderWithoutPeersAreReleased also has clients that connect after the cut.
+func TestClientsOfAHolderWithoutPeersAreReleased(t *testing.T) {
+	tier.Long(t)
+	c := newCluster(t, func(o *lab.Options) { o.Protection, o.TTL = "lease", 5*time.Second })
+	holder := c.holder()
+	clients := c.waitingClients(holder, 7000, lab.VIP)
+	time.Sleep(2 * time.Second)
+	c.must(c.Cut(c.FromPeers(holder)...))
+	clients = append(clients, c.waitingClients(holder, 7001, lab.VIP)...)
+	c.answers(lab.Other(holder))
+	c.areReset(clients)
+}
+
+func (c *cluster) areReset(clients []net.Conn) {
 	c.t.Helper()
-	const port = 7000
+	deadline := time.Now().Add(tier.Limit(2 * time.Second))
+	for _, conn := range clients {
+		c.must(conn.SetReadDeadline(deadline))
+		if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
+			c.t.Errorf("a client of %v gets %v", conn.RemoteAddr(), err)
+		}
+	}
+}
+
+// waitingClients connects to each of a holder's addresses.
+func (c *cluster) waitingClients(holder string, port uint16, vips ...netip.Addr) (all []net.Conn) {
+	c.t.Helper()
 	ctx, cancel := c.within()
 	defer cancel()
-	for _, vip := range []netip.Addr{lab.VIP, lab.VIP6} {
+	for _, vip := range vips {
 		at := netip.AddrPortFrom(vip, port).String()
 		server, err := c.Listen(holder, at)
 		c.must(err)

@@ -6,7 +6,7 @@
 // copies, and what the other members still have. Package vip sends those tickles, and only under
 // the permit.
 //
-// The lists are only hints. They are bounded and kept in memory, no other part waits for them, and
+// The lists are only hints. They are bounded, no other part waits for them, and
 // an entry that is out of date costs a few packets.
 package clientlist
 
@@ -14,6 +14,7 @@ import (
 	"context"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -47,7 +48,9 @@ type Options struct {
 	Successors []string
 	Link       Link
 	TTL        time.Duration // of a lease
-	Log        *slog.Logger
+	// File keeps the copies of members that have gone silent, for the next daemon. It may be "".
+	File string
+	Log  *slog.Logger
 }
 
 const (
@@ -61,6 +64,8 @@ type Keeper struct {
 	o       Options
 	limiter *rate.Limiter // of all tickles
 	wake    chan struct{} // signals new batches
+
+	saved int // connections in the file
 
 	mu      sync.Mutex
 	own     *ownList
@@ -84,6 +89,7 @@ func New(o Options) *Keeper {
 	for _, node := range o.Successors {
 		k.senders = append(k.senders, newSender(k, node))
 	}
+	k.load()
 	return k
 }
 
@@ -143,6 +149,7 @@ func (k *Keeper) scanRegularly(ctx context.Context) {
 			k.wakeSenders() // also without news, to notice a member that has restarted
 		}
 		k.mu.Unlock()
+		k.save()
 	}
 }
 
@@ -173,6 +180,14 @@ func (k *Keeper) Waiting(c Connection) {
 	k.wakeSenders()
 }
 
+// Stranded reports whether no successor knows of a connection, and none can be reached.
+func (k *Keeper) Stranded(c Connection) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	e := k.own.entries[c]
+	return len(k.senders) > 0 && !slices.ContainsFunc(k.senders, (*sender).reaches) && (e == nil || !e.reported)
+}
+
 // lingerTime is about as long as a promotion takes.
 const lingerTime = 500 * time.Millisecond
 
@@ -201,7 +216,7 @@ func (k *Keeper) surrender(addrs map[netip.Addr]bool, limit int) []Connection {
 // node fails before it has reached their clients.
 func (k *Keeper) adopt(all []Connection) {
 	if all = k.own.adopt(time.Now(), all); len(all) > 0 {
-		k.start(batch{all: all, rounds: connectionRounds, logged: true})
+		k.start(batch{all: all, rounds: connectionRounds(all), logged: true})
 	}
 }
 

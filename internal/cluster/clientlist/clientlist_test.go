@@ -7,6 +7,8 @@ import (
 	"maps"
 	"net"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
@@ -33,6 +35,7 @@ type cluster struct {
 	t       *testing.T
 	mu      sync.Mutex
 	members map[string]*member
+	dir     string
 }
 
 // member is a node's kernel and link. The cluster's lock protects it.
@@ -53,7 +56,7 @@ type member struct {
 
 func inCluster(t *testing.T, test func(a, b, c *member)) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &cluster{t: t, members: map[string]*member{}}
+		c := &cluster{t: t, dir: t.TempDir(), members: map[string]*member{}}
 		for _, name := range []string{"a", "b", "c"} {
 			c.members[name] = &member{c: c, name: name}
 		}
@@ -73,7 +76,10 @@ func (m *member) locked(f func()) {
 
 func (m *member) start() {
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(m.c.members)), func(n string) bool { return n == m.name })
-	k := New(Options{Kernel: m, Link: m, Successors: others, TTL: 3 * time.Second, Log: slog.New(slog.DiscardHandler)})
+	k := New(Options{
+		Kernel: m, Link: m, Successors: others, TTL: 3 * time.Second, File: filepath.Join(m.c.dir, m.name),
+		Log: slog.New(slog.DiscardHandler),
+	})
 	m.locked(func() {
 		m.ctx, m.stop = context.WithCancel(context.Background())
 		m.keeper, m.up, m.open, m.tickled = k, map[netip.Addr]bool{}, nil, map[Connection][]time.Time{}
@@ -199,6 +205,16 @@ func TestTheNextHolderTicklesTheClients(t *testing.T) {
 			a.crash()
 			return b
 		},
+		"the only standby reloads while the failover is blocked": func(a, b, c *member) *member {
+			a.crash()
+			c.crash()
+			for range 2 {
+				time.Sleep(4 * time.Second)
+				b.crash()
+				b.start()
+			}
+			return b
+		},
 		"only the third member has the list": func(a, b, _ *member) *member {
 			a.crash()
 			b.crash()
@@ -234,6 +250,10 @@ func TestTheNextHolderTicklesTheClients(t *testing.T) {
 				next := story(a, b, c)
 				next.take(vip)
 				next.tickles(soon, one)
+				time.Sleep(2 * time.Second)
+				if _, err := os.Stat(next.keeper.o.File); err == nil {
+					t.Error("the file of the lists is left")
+				}
 			})
 		})
 	}
@@ -360,6 +380,33 @@ func TestADaemonLingersOnlyForWaitingClients(t *testing.T) {
 	})
 }
 
+func TestOnlyANewClientOfAHolderThatIsCutOffIsStranded(t *testing.T) {
+	inCluster(t, func(a, b, _ *member) {
+		old, recent := client(vip, 1), client(vip, 2)
+		stranded := func(when string, want bool) {
+			t.Helper()
+			if a.keeper.Stranded(old) || a.keeper.Stranded(recent) != want {
+				t.Errorf("%s: want only the recent client, and %v", when, want)
+			}
+		}
+		a.take(vip)
+		a.serve(old)
+		stranded("with working links", false)
+		b.crash()
+		a.serve(old)
+		stranded("with one member left", false)
+		a.cut(true)
+		a.serve(old, recent)
+		stranded("when cut off", true)
+	})
+}
+
+func TestAHostWithManyConnectionsGetsMoreRounds(t *testing.T) {
+	if few, many := len(connectionRounds(clients(10))), len(connectionRounds(clients(10000))); few != 6 || many*answersPerSecond < 10000 {
+		t.Errorf("%d and %d rounds", few, many)
+	}
+}
+
 func TestALateClaimTakesNothingFromALaterHolder(t *testing.T) {
 	inCluster(t, func(a, b, c *member) {
 		a.cut(true)
@@ -394,6 +441,6 @@ func TestAnIdleHolderAndAnOlderReleaseCostFewDials(t *testing.T) {
 		b.locked(func() { b.old = true })
 		b.cut(false)
 		a.serve(client(vip, 1))
-		dials(time.Minute, 7)
+		dials(time.Minute, 35)
 	})
 }

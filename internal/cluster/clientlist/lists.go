@@ -27,6 +27,7 @@ type ownList struct {
 type entry struct {
 	scan           uint64    // the last one that found it
 	opened, closed time.Time // when a scan first found it, and first missed it; may be zero
+	reported       bool      // a successor has confirmed it
 }
 
 func newOwnList(ttl time.Duration, changed func(Connection)) *ownList {
@@ -110,6 +111,7 @@ type copiedList struct {
 	// renewed has the VIPs that the current session has reported. A session begins with the whole
 	// list, but a restarted daemon knows nothing of the VIPs that it has lost.
 	renewed map[netip.Addr]bool
+	heard   time.Time
 	end     func() // ends the current session
 }
 

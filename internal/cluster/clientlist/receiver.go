@@ -49,6 +49,7 @@ func (k *Keeper) apply(session context.Context, list *copiedList, m message) (r 
 	if session.Err() != nil {
 		return r
 	}
+	list.heard = time.Now()
 	if claims := slices.DeleteFunc(m.Claims, k.o.Kernel.Serves); len(claims) > 0 {
 		r.Claimed = k.surrender(setOf(claims), perMessage)
 	}

@@ -16,7 +16,7 @@ const (
 	// exchangeTime limits a dial, and the wait for a reply.
 	exchangeTime = 3 * time.Second
 	// These are the pauses after a failure, and after a member has said that it keeps no lists.
-	retryPause, unsupportedPause = time.Second / 2, 20 * time.Second
+	retryPause, unsupportedPause = time.Second / 2, 2 * time.Second
 )
 
 // message goes from a node to a member that may take over. Each gets one reply.
@@ -39,9 +39,10 @@ type sender struct {
 	wake chan struct{}
 	conn net.Conn // nil between sessions; only run uses it
 
-	changes map[Connection]bool // not sent yet; nil between sessions, because each begins with the whole list
-	waiting attempts
-	claims  map[netip.Addr]bool
+	changes    map[Connection]bool // not sent yet; nil between sessions, because each begins with the whole list
+	waiting    attempts
+	unanswered time.Time // since when the member has owed a reply; zero if it owes none
+	claims     map[netip.Addr]bool
 }
 
 func newSender(k *Keeper, node string) *sender {
@@ -64,7 +65,9 @@ func (s *sender) run(ctx context.Context) {
 		case <-s.wake:
 		}
 		dialled := s.conn == nil
+		s.noteUnanswered(true)
 		err := s.exchange(ctx)
+		s.noteUnanswered(err != nil && !errors.Is(err, ErrUnsupported))
 		if err != nil {
 			s.hangUp()
 			s.k.o.Log.Debug("the list of connections was not sent", "member", s.node, "error", err)
@@ -79,6 +82,21 @@ func (s *sender) run(ctx context.Context) {
 			signal(s.wake)
 		}
 	}
+}
+
+func (s *sender) noteUnanswered(is bool) {
+	s.k.mu.Lock()
+	defer s.k.mu.Unlock()
+	if !is {
+		s.unanswered = time.Time{}
+	} else if s.unanswered.IsZero() {
+		s.unanswered = time.Now()
+	}
+}
+
+// reaches reports whether the member answers in good time.
+func (s *sender) reaches() bool {
+	return s.unanswered.IsZero() || time.Since(s.unanswered) < retryPause
 }
 
 func (s *sender) hangUp() {
@@ -165,6 +183,11 @@ func (s *sender) next() (m message) {
 func (s *sender) answered(m message, r reply) {
 	s.k.mu.Lock()
 	defer s.k.mu.Unlock()
+	for _, c := range m.Opened {
+		if e := s.k.own.entries[c]; e != nil {
+			e.reported = true
+		}
+	}
 	for _, c := range m.Waiting {
 		if len(s.waiting) > 0 && s.waiting[0].Connection == c { // it may have expired meanwhile
 			s.waiting = s.waiting[1:]

@@ -2,6 +2,7 @@ package clientlist
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -15,17 +16,27 @@ const (
 	announceTime = 10 * time.Millisecond
 )
 
-// These are the pauses before each round of tickles.
-var (
-	// Linux answers on one connection only every 0.5 s, and before version 6.0 on about 1,000
-	// connections a second. The late rounds follow the second burst of announcements, and the expiry
-	// of an ARP entry that ignored both.
-	connectionRounds = []time.Duration{
-		announceTime, 600 * time.Millisecond, time.Second, 5 * time.Second, 15 * time.Second, 45 * time.Second,
+// attemptRounds has one round, because only the first tickle hurries a SYN.
+var attemptRounds = []time.Duration{announceTime}
+
+// Before version 6.0, Linux answers only 500 to 1,500 tickles a second (tcp_challenge_ack_limit).
+const answersPerSecond, maxExtraRounds = 500, 40
+
+// connectionRounds returns the pause before each round of tickles. Linux answers on one connection
+// only every 0.5 s. The late rounds follow the second burst of announcements, and the expiry of an
+// ARP entry that ignored both.
+func connectionRounds(all []Connection) []time.Duration {
+	most, perHost := 0, map[netip.Addr]int{}
+	for _, c := range all {
+		perHost[c.Remote.Addr()]++
+		most = max(most, perHost[c.Remote.Addr()])
 	}
-	// Only the first tickle hurries a SYN.
-	attemptRounds = []time.Duration{announceTime}
-)
+	return slices.Concat(
+		[]time.Duration{announceTime, 600 * time.Millisecond},
+		slices.Repeat([]time.Duration{time.Second}, 1+min(most/answersPerSecond, maxExtraRounds)),
+		[]time.Duration{5 * time.Second, 15 * time.Second, 45 * time.Second},
+	)
+}
 
 // batch is connections that are tickled together.
 type batch struct {

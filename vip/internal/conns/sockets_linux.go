@@ -48,6 +48,15 @@ func (s *Sockets) DestroyAt(addrs []netip.Addr, port uint16) error {
 	return err
 }
 
+// DestroyIf destroys the matching TCP connections, and returns their number.
+func (s *Sockets) DestroyIf(matches func(local, remote netip.AddrPort) bool) (int, error) {
+	all, err := s.conn.List(unix.IPPROTO_TCP, func(c sockdiag.Socket) bool { return matches(c.Local, c.Remote) })
+	if err != nil {
+		return 0, err
+	}
+	return s.conn.Destroy(all)
+}
+
 // handshakeTime is how long Reset waits for half-open connections, which can't be reset yet.
 const handshakeTime = 10 * time.Millisecond
 
@@ -73,10 +82,17 @@ const (
 )
 
 // LoggingIn reports whether a connection at one port of some addresses may be in the middle of a
-// login.
-func (s *Sockets) LoggingIn(addrs []netip.Addr, port uint16) bool {
-	all, _ := s.at(addrs, port) // without a list there is nothing to wait for
-	return slices.ContainsFunc(all, func(c sockdiag.Socket) bool { return c.Requests < loginRequests && c.Idle < loginPause })
+// login. It looks in the network namespace of the calling thread.
+func LoggingIn(addrs []netip.Addr, port uint16) bool {
+	conn, err := sockdiag.Dial()
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	all, _ := conn.At(port) // without a list there is nothing to wait for
+	return slices.ContainsFunc(all, func(c sockdiag.Socket) bool {
+		return c.Requests < loginRequests && c.Idle < loginPause && slices.Contains(addrs, c.Local.Addr())
+	})
 }
 
 // at lists the TCP connections at one port of some addresses.

@@ -57,6 +57,9 @@ func (b groupBuilder) build(g config.Group, arbiterNode bool) (daemon.Group, err
 		if out.Database, err = b.databases.ForGroup(g, b.kernel.Kernel); err != nil {
 			out.Fault = err.Error()
 		}
+		if read, _ := b.env.Conf.Group(g.Reads); read.Database != nil && b.kernel.Kernel != nil {
+			out.Refuse = databases.Refuse(b.kernel.Kernel, g.Name, read.Database)
+		}
 	}
 	if g.NodePort != 0 {
 		out.NodePort, out.Addresses, out.Unique = g.NodePort, []string{}, []string{network.NodePortKey(g)}

@@ -5,6 +5,7 @@ package clients
 import (
 	"context"
 	"crypto/tls"
+	"path/filepath"
 	"slices"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
@@ -32,7 +33,10 @@ func Start(env *startup.Env, store *certs.Store, kernel *vip.Clients) (ports Por
 	if !slices.ContainsFunc(conf.Groups, hasVIP) {
 		return ports
 	}
-	o := clientlist.Options{Kernel: adapter{kernel}, TTL: conf.Timing.TTL, Log: env.Log.With("component", "clients")}
+	o := clientlist.Options{
+		Kernel: adapter{kernel}, TTL: conf.Timing.TTL, File: filepath.Join(env.Paths.RunDir, "clients.json"),
+		Log: env.Log.With("component", "clients"),
+	}
 	link, port := chooseLink(env, store, &ports)
 	if port != nil {
 		o.Link, o.Successors = link, slices.DeleteFunc(conf.Heirs(env.Node), func(node string) bool {
@@ -93,3 +97,5 @@ func (a adapter) Tickle(all []clientlist.Connection) error {
 type observer struct{ *clientlist.Keeper }
 
 func (o observer) Waiting(c vip.Connection) { o.Keeper.Waiting(clientlist.Connection(c)) }
+
+func (o observer) Stranded(c vip.Connection) bool { return o.Keeper.Stranded(clientlist.Connection(c)) }

@@ -11,16 +11,23 @@ import (
 	"github.com/solevip/solevip/vip"
 )
 
+// Refuse returns the function that ends the connections at a group's addresses, to the port of a
+// database. That is the group's own, or the one that it reads.
+func Refuse(kernel *vip.Kernel, group string, db *config.Database) func() error {
+	if db.RefuseDuringMove {
+		return func() error { return kernel.Refuse(group, db.Port) }
+	}
+	return kernel.ServerPort(group, db.Port).Disconnect
+}
+
 // setAdmission chooses what happens to new connections in a planned move.
 func setAdmission(o *daemon.Database, g config.Group, kernel *vip.Kernel, log *slog.Logger) {
-	if g.Database.RefuseDuringMove {
-		o.Refuse = func() error { return kernel.Refuse(g.Name, g.Database.Port) }
-		return
+	if o.Refuse = Refuse(kernel, g.Name, g.Database); !g.Database.RefuseDuringMove {
+		o.Admission = admission{
+			port: kernel.ServerPort(g.Name, g.Database.Port), log: log.With("group", g.Name),
+			exceptLocal: g.Hooks.Demote.Path != "", // that hook runs before Refuse, and may connect to the VIP
+		}
 	}
-	port := kernel.ServerPort(g.Name, g.Database.Port)
-	o.Refuse = port.Disconnect
-	// The demote hook runs before Refuse, and may connect to the group's addresses.
-	o.Admission = admission{port: port, exceptLocal: g.Hooks.Demote.Path != "", log: log.With("group", g.Name)}
 }
 
 // admission stops one group's new connections in the kernel.
