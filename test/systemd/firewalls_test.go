@@ -58,6 +58,7 @@ func TestFirewalls(t *testing.T) {
 		do   func(*site)
 	}{
 		{"README behind firewalld and ufw", func(s *site) { s.setUp("db1", firewalld); s.setUp("db2", ufw); s.followREADME() }},
+		{"waiting clients", (*site).releaseWaitingClients},
 		{"firewalld", func(s *site) { s.reloadAndReboot("db1", firewalld) }},
 		{"ufw", func(s *site) { s.reloadAndReboot("db2", ufw) }},
 		{"netfilter-persistent", func(s *site) {
@@ -102,6 +103,22 @@ func (s *site) reloadAndReboot(node string, f firewall) {
 	s.reboot(node)
 	s.hold(node)
 	s.expectFirewall(node)
+}
+
+// releaseWaitingClients moves the VIP to each of the two firewalls, while a client behind ufw waits.
+// Without a database, only the new holder's tickle can end that connection.
+func (s *site) releaseWaitingClients() {
+	s.run(nspawn.Client, ufw.install)
+	s.run("db1", "firewall-cmd --add-port=8081/tcp")
+	s.run("db2", "ufw allow 8081/tcp")
+	for _, move := range [][2]string{{"db1", "db2"}, {"db2", "db1"}} {
+		s.hold(move[0])
+		s.run(move[0], "systemd-run --unit waited-for python3 -m http.server 8081")
+		s.await("the server listens", func() error { return s.onAll(move[:1], "ss -Hltn | grep :8081") })
+		s.run(nspawn.Client, "systemd-run --collect --unit waiting bash -c 'cat </dev/tcp/10.0.0.100/8081'; sleep 3; systemctl is-active waiting")
+		s.hold(move[1])
+		s.await("the client is released", func() error { return s.onAll([]string{nspawn.Client}, "! systemctl -q is-active waiting") })
+	}
 }
 
 // saveRuleset saves the holder's ruleset the usual way, with the guard in it.
