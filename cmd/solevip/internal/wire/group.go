@@ -58,7 +58,7 @@ func (b groupBuilder) build(g config.Group, arbiterNode bool) (daemon.Group, err
 			out.Fault = err.Error()
 		}
 		if read, _ := b.env.Conf.Group(g.Reads); read.Database != nil && b.kernel.Kernel != nil {
-			out.Refuse = databases.Refuse(b.kernel.Kernel, g.Name, read.Database)
+			out.Refuse = databases.RefuseReaders(g, read.Database, b.kernel.Kernel, b.env.Log)
 		}
 	}
 	if g.NodePort != 0 {

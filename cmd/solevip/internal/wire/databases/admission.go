@@ -7,27 +7,36 @@ import (
 
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/vip"
 )
 
-// Refuse returns the function that ends the connections at a group's addresses, to the port of a
-// database. That is the group's own, or the one that it reads.
-func Refuse(kernel *vip.Kernel, group string, db *config.Database) func() error {
-	if db.RefuseDuringMove {
-		return func() error { return kernel.Refuse(group, db.Port) }
-	}
-	return kernel.ServerPort(group, db.Port).Disconnect
-}
-
 // setAdmission chooses what happens to new connections in a planned move.
 func setAdmission(o *daemon.Database, g config.Group, kernel *vip.Kernel, log *slog.Logger) {
-	if o.Refuse = Refuse(kernel, g.Name, g.Database); !g.Database.RefuseDuringMove {
-		o.Admission = admission{
-			port: kernel.ServerPort(g.Name, g.Database.Port), log: log.With("group", g.Name),
-			exceptLocal: g.Hooks.Demote.Path != "", // that hook runs before Refuse, and may connect to the VIP
+	o.Admission, o.Refuse = admissionOf(g, g.Database, kernel, log)
+}
+
+// RefuseReaders returns the function that ends the connections of a group that reads a database.
+// That server keeps running, so logins that have begun can end first.
+func RefuseReaders(g config.Group, read *config.Database, kernel *vip.Kernel, log *slog.Logger) func() error {
+	a, refuse := admissionOf(g, read, kernel, log)
+	return func() error {
+		if a != nil {
+			a.Suspend(context.Background())
 		}
+		return refuse()
 	}
+}
+
+// admissionOf returns no admission if new connections are refused instead.
+func admissionOf(g config.Group, db *config.Database, kernel *vip.Kernel, log *slog.Logger) (_ database.Admission, refuse func() error) {
+	if db.RefuseDuringMove {
+		return nil, func() error { return kernel.Refuse(g.Name, db.Port) }
+	}
+	port := kernel.ServerPort(g.Name, db.Port)
+	// The demote hook runs before the connections are reset, and may connect to the VIP.
+	return admission{port: port, exceptLocal: g.Hooks.Demote.Path != "", log: log.With("group", g.Name)}, port.Disconnect
 }
 
 // admission stops one group's new connections in the kernel.
