@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -204,6 +205,9 @@ func (p Process) KillCommand() string {
 	return fmt.Sprintf("kill -9 %d", p.ID)
 }
 
+// replicaSockets spares the kernel a search of all sockets at each call of Streams.
+var replicaSockets sockdiag.Tracker
+
 // Streams measures the connections from a server's port to those of its replicas.
 func Streams(port string, replicas []string) (all []dbstate.Stream, err error) {
 	kernel, err := sockdiag.Dial()
@@ -217,7 +221,7 @@ func Streams(port string, replicas []string) (all []dbstate.Stream, err error) {
 		if invalid != nil { // a replica on a Unix socket has no port
 			continue
 		}
-		sockets, failed := kernel.Between(uint16(local), uint16(remote))
+		sockets, failed := replicaSockets.Between(kernel, time.Now(), uint16(local), uint16(remote))
 		err = errors.Join(err, failed)
 		for _, s := range sockets {
 			all = append(all, dbstate.Stream{To: s.Remote, Delivered: s.Delivered, Queued: s.Queued})
