@@ -52,15 +52,18 @@ func (c *clientBed) connectionCost() {
 		return cost
 	}
 	none := cost()
-	conns := make([]net.Conn, idleConnections)
+	address, conns := net.JoinHostPort(lab.VIP.String(), idlePort), make([]net.Conn, idleConnections)
 	for i := range conns {
-		conn, err := b.Dial(b.t.Context(), appHost, net.JoinHostPort(lab.VIP.String(), idlePort))
+		conn, err := b.Dial(b.t.Context(), appHost, address)
 		b.must(err)
 		defer conn.Close()
 		b.must(conn.(*net.TCPConn).SetKeepAlive(false)) // Go's default would end the wait by itself
 		conns[i] = conn
 	}
 	many := cost()
+	stopVisits := b.connectRegularly(address)
+	visited := cost()
+	stopVisits()
 	const prefix, judged = "10,000 idle connections: ", "extra share on the primary"
 	note := func(row, figure string) { c.results.note(prefix+row, c.column, figure) }
 	percent := func(share float64) string { return fmt.Sprintf("%.2f %%", share) }
@@ -68,6 +71,7 @@ func (c *clientBed) connectionCost() {
 	note("share of a core on the primary, without and with them", percent(none.Active)+"; "+percent(many.Active))
 	note(judged, figures.Judged(percent(extra), extra < 1))
 	c.results.note(prefix+judged, "goal", "< 1 %")
+	note("the same while other clients come and go", percent(visited.Active-none.Active))
 	note("extra share on the standby", percent(many.Standby-none.Standby))
 	note("extra memory on the primary", fmt.Sprintf("%.1f MB", many.Resident-none.Resident))
 
@@ -94,4 +98,22 @@ func (c *clientBed) connectionCost() {
 		b.t.Fatalf("a connection ended %v before the crash", b.from.Sub(first))
 	}
 	note("from the VIP's return to the last reset", ms(slices.MaxFunc(ended, time.Time.Compare).Sub(back)))
+}
+
+// connectRegularly opens and closes two connections a second, so that the daemon can skip no scan.
+func (b *bed) connectRegularly(address string) (stop func()) {
+	ctx, cancel := context.WithCancel(b.t.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		for ; ctx.Err() == nil; time.Sleep(500 * time.Millisecond) {
+			if conn, err := b.Dial(ctx, appHost, address); err == nil {
+				conn.Close()
+			} else if ctx.Err() == nil {
+				b.t.Error(err)
+			}
+		}
+	})
+	stop = func() { cancel(); running.Wait() }
+	b.t.Cleanup(stop)
+	return stop
 }
