@@ -27,7 +27,10 @@ func (in *installer) logins(ctx context.Context) (logincheck.Facts, error) {
 		dir = filepath.Dir(options)
 	}
 	f.NewCert, f.NewKey = filepath.Join(dir, "server-cert.pem"), filepath.Join(dir, "server-key.pem")
-	if options != "" && f.Restart != "" {
+	f.NewNeedsRoot = options != "" && !logincheck.DataDir(in.o.Data).SharesOwner(dir)
+	if f.Chain != nil && f.Cert.Path == f.NewCert && f.Key.Path == f.NewKey {
+		f.Load = f.Reload
+	} else if options != "" && f.Restart != "" {
 		f.Load = fmt.Sprintf("%s | %s && %s",
 			problem.Command("printf", `%s\n`, "[mariadbd]", "ssl", "ssl_cert="+f.NewCert, "ssl_key="+f.NewKey),
 			problem.Command("install", "--backup=t", "-m", "644", "/dev/stdin", filepath.Join(dir, "zz-tls.cnf")),

@@ -156,7 +156,8 @@ func (v verifying) addMissingName(s *site) {
 	}
 	key := regexp.MustCompile(`/\S+\.(key|pem)`).FindString(f.Command)
 	s.run("db2", "cp "+key+" /mnt/used.key")
-	s.withOpenSSL(strings.Replace(f.Command, key, "used.key", 1) + " | " + byCompany + " >renewed.crt")
+	_, request, _ := strings.Cut(f.Command, " -- ") // the host has no such user
+	s.withOpenSSL(strings.Replace(request, key, "used.key", 1) + " | " + byCompany + " >renewed.crt")
 	s.run("db2", "cp /mnt/renewed.crt "+steps[1])
 	if f = s.loginWarnings("db1", 1)[0]; f.Command != steps[2] {
 		s.t.Fatalf("the server has not loaded the file, but doctor says: %+v", f)

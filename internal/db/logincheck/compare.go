@@ -15,7 +15,7 @@ import (
 // Group is what the comparison needs to know beside the servers' facts.
 type Group struct {
 	Name    string
-	Primary string // "" if there is none yet
+	Primary string
 	VIPs    []netip.Addr
 	// ReplicationVerifies says that the members check each other's certificates. A copied certificate
 	// or CA could then stop replication, so no fix copies one.
@@ -72,6 +72,11 @@ func (g Group) Compare(now time.Time) (out []Warning) {
 		c.members = slices.Insert(c.members, at, member{m, chainOf(m.Chain)})
 		c.known = append(c.known, parseAll(m.CA.Certificates)...)
 	}
+	// Without the primary's facts, a fix could overwrite the very files that match the primary's.
+	if len(c.members) > 1 && c.members[0].Node != g.Primary {
+		what := "certificates and keys were not compared, because the primary " + g.Primary + " did not answer"
+		return []Warning{{Code: problem.NotChecked, Node: g.Primary, What: what, Remedy: "try again when it does"}}
+	}
 	for _, m := range c.members {
 		certificate, copiesCA := c.certificate(m)
 		found := []Warning{certificate, c.versions(m), c.rsaKeys(m), c.listening(m)}
@@ -96,6 +101,9 @@ func (c comparison) first(fits func(member) bool) (member, bool) {
 
 // model returns the member whose certificate the others should match.
 func (c comparison) model() (member, bool) {
+	if c.members[0].HandshakeError != "" { // nobody knows what the clients trust
+		return member{}, false
+	}
 	valid := func(m member) bool { return m.hasCertificate() && m.chain.invalid(c.now) == nil }
 	if m, found := c.first(func(m member) bool { return valid(m) && m.issued() }); found {
 		return m, true

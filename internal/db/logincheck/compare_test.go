@@ -19,6 +19,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 var now = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -118,19 +120,29 @@ func TestWhatLocksClientsOut(t *testing.T) {
 		{"two intermediates of one root", serving(east.server("db1"), east),
 			serving(west.server("db2"), root, west), nil},
 		{"TLS off on the standby", one, serving(),
-			[]string{"db2", "require TLS", "root@10.0.0.1 'sed -n /-BEGIN/,/-END/p /d/s.key'", "&& load"}},
+			[]string{"db2", "require TLS", "root@10.0.0.1 'runuser -u db -- sed -n /-BEGIN/,/-END/p /d/s.key'",
+				"&& load"}},
+		{"a company's certificate that isn't in use", one, two.with(func(f *Facts) { f.Chain = nil }),
+			[]string{"db2", "require TLS", "turn TLS on"}},
+		{"new files in root's directory", oil, serving().with(func(f *Facts) { f.NewNeedsRoot = true }),
+			[]string{"db2", "| install --backup=t -o db -m 600 /dev/stdin /d/s.key"}},
 		{"TLS off on the primary", serving(), two, []string{"db1", "require TLS", "root@10.0.0.2"}},
 		{"one temporary certificate", one, ephemeral(), []string{"db2", "temporary", "install"}},
 		{"snakeoil", oil, serving(self.server("db2")),
 			[]string{"db2", "another CA", "verify the name db2", "-m 600 /dev/stdin /d/s.key"}},
-		{"snakeoil on the primary", oil, two, []string{"db1", "first make the clients trust"}},
+		{"snakeoil on the primary", oil, two, []string{"db1", "first make the clients trust", "-- openssl req"}},
 		{"generated CAs of one name", generated(), generated(), []string{"db2", "another CA", "/dev/stdin /d/ca.pem"}},
 		{"MySQL would refuse a copy without its CA", one, generated(), []string{"db2", "another CA", addCA}},
 		{"company CAs of one name", one, serving(namesake.server("db2")), []string{"db2", "another CA", "openssl req"}},
 		{"an intermediate isn't sent", serving(east.server("db1"), east), serving(east.server("db2")),
-			[]string{"db2", "CN=East", ">>/d/s.crt"}},
+			[]string{"db2", "CN=East", "-m 644 /dev/stdin /d/s.crt"}},
+		{"an intermediate for a shared file", serving(east.server("db1"), east),
+			serving(east.server("db2")).with(func(f *Facts) { f.Cert.Replaceable = false }),
+			[]string{"db2", "append that certificate to /d/s.crt"}},
 		{"the primary sends none", serving(east.server("db1")), serving(east.server("db2"), east),
 			[]string{"db1", "CN=East"}},
+		{"a certificate that other programs share", oil.with(func(f *Facts) { f.Cert.Path = "/etc/ssl/oil.pem" }), two,
+			[]string{"db1", "save that as a new file"}},
 		{"expired", one, serving(expired), []string{"db2", "to 2029-12-31", "subjectAltName=DNS:db2"}},
 		{"a file that isn't loaded", oil, serving(self.server()).with(func(f *Facts) { f.Cert = oil.Cert }),
 			[]string{"db2", "not loaded", "reload"}},
@@ -182,10 +194,20 @@ func TestAMemberThatDoesNotAnswerIsNoDifference(t *testing.T) {
 	}
 }
 
+func TestNoStandbyIsTheModelWhileThePrimaryIsUnknown(t *testing.T) {
+	standbys := []Member{{"db2", "", serving(party{}.server("db2"))}, {"db3", "", serving(party{}.server("db3"))}}
+	for _, primary := range [][]Member{nil, {{"db1", "", Facts{HandshakeError: "EOF"}}}} {
+		got := Group{Primary: "db1", Members: slices.Concat(standbys, primary)}.Compare(now)
+		if len(got) != 1 || got[0].Code != problem.NotChecked || got[0].Command != "" {
+			t.Errorf("got %+v", got)
+		}
+	}
+}
+
 func TestNoCopyStopsVerifiedReplication(t *testing.T) {
 	g := pair(serving(party{}.server("10.0.0.1")), serving(party{}.server("10.0.0.2")))
 	g.ReplicationVerifies = true
-	if got := g.Compare(now); len(got) != 1 || !strings.HasPrefix(got[0].Command, "openssl req") {
+	if got := g.Compare(now); len(got) != 1 || !strings.HasPrefix(got[0].Command, "runuser -u db -- openssl req") {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -202,7 +224,7 @@ func TestANameThatResolvesToTheMachineIsItsOwn(t *testing.T) {
 	}
 }
 
-// The shell function stands in for the network alone: it runs the remote command here.
+// Shell functions stand in for the network and for the change of user.
 func TestPastedCommandsChangeAllFilesOrNone(t *testing.T) {
 	if _, err := os.Stat("/proc/self"); err != nil {
 		t.Skip("the commands are for Linux")
@@ -228,7 +250,7 @@ func TestPastedCommandsChangeAllFilesOrNone(t *testing.T) {
 		return f
 	}
 	paste := func(w Warning) error {
-		return exec.Command("sh", "-c", `ssh() { sh -c "$3"; }; `+w.Command).Run()
+		return exec.Command("sh", "-c", `ssh() { eval "$3"; }; runuser() { shift 3; "$@"; }; `+w.Command).Run()
 	}
 	holds := func(path, want string) {
 		t.Helper()

@@ -35,6 +35,8 @@ type Facts struct {
 	// NewCert and NewKey are where another certificate belongs, and Load makes the server use it.
 	NewCert string `json:"new_cert,omitempty"`
 	NewKey  string `json:"new_key,omitempty"`
+	// NewNeedsRoot says that both are in root's directory. No setting of the server may have named it.
+	NewNeedsRoot bool `json:"new_needs_root,omitempty"`
 
 	RSAKeys []RSAKey `json:"rsa_keys,omitempty"`
 	// CachesLogins says that a login without TLS or an RSA key works only after one with either.

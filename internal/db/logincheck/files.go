@@ -14,14 +14,14 @@ import (
 	"github.com/solevip/solevip/internal/db/confine"
 )
 
-// File is a PEM file that a server's settings name. The server's user can choose that name, so a
-// command for root copies only a Valid file, and overwrites only a Replaceable one.
+// File is a PEM file that a server's settings name. A fix copies only a Valid file, and overwrites
+// only a Replaceable one.
 type File struct {
 	Path         string   `json:"path,omitempty"`
 	Certificates [][]byte `json:"certificates,omitempty"` // in DER
 	Valid        bool     `json:"valid,omitempty"`        // the server's user can read PEM from it
 	Encrypted    bool     `json:"encrypted,omitempty"`    // another server would not start without the passphrase
-	// Replaceable says that the file serves only this server, and that a rebuild keeps it.
+	// Replaceable says that the file is in a directory of the server's user, and survives a rebuild.
 	Replaceable bool `json:"replaceable,omitempty"`
 }
 
@@ -62,9 +62,16 @@ func (d DataDir) Read(path string) File {
 	if name, outside := filepath.Rel(string(d), f.Path); outside == nil && filepath.IsLocal(name) {
 		f.Replaceable = kept.MatchString(name) && (f.Valid || errors.Is(err, fs.ErrNotExist))
 	} else {
-		f.Replaceable = f.Valid && !machineWide.MatchString(f.Path)
+		f.Replaceable = f.Valid && !machineWide.MatchString(f.Path) && d.SharesOwner(filepath.Dir(f.Path))
 	}
 	return f
+}
+
+// SharesOwner reports whether another directory belongs to the server's user, too.
+func (d DataDir) SharesOwner(dir string) bool {
+	user, _, err1 := confine.To(string(d)).IDs()
+	owner, err2 := confine.OwnerNow(dir)
+	return err1 == nil && err2 == nil && owner == user
 }
 
 // Owner returns the name of the server's system user, or else its number.

@@ -42,8 +42,27 @@ func (w Warning) then(m member, change, load string) Warning {
 	return w
 }
 
-func ssh(m member, words ...string) string {
-	return problem.Command("ssh", "-n", "root@"+m.Host, problem.Command(words...))
+// asOwner is a command with the rights of the server's user. That user chooses the paths of the
+// server's files and can turn them into links, so root must not open them.
+func (m member) asOwner(words ...string) string {
+	return problem.Command(append([]string{"runuser", "-u", m.Owner, "--"}, words...)...)
+}
+
+// pemBlocks is a script for sed. MySQL ends its files with a zero byte, about which bash would warn.
+const pemBlocks = "/-BEGIN/,/-END/p"
+
+// fetch is a command for another member that prints a part of one of this member's files.
+func (m member) fetch(script, path string) string {
+	return problem.Command("ssh", "-n", "root@"+m.Host, m.asOwner("sed", "-n", script, path))
+}
+
+// store is a command that saves its input as a file of the server's user, and keeps a backup.
+func (m member) store(path, mode string) string {
+	install := []string{"install", "--backup=t", "-m", mode, "/dev/stdin", path}
+	if m.NewNeedsRoot && (path == m.NewCert || path == m.NewKey) {
+		return problem.Command(slices.Insert(install, 2, "-o", m.Owner)...)
+	}
+	return m.asOwner("sh", "-c", "cat | "+problem.Command(install...)) // the user can't reopen root's pipe
 }
 
 // copy fetches all files before it replaces the first, and keeps the old ones as backups.
@@ -61,11 +80,8 @@ func (w Warning) copy(m, from member, what string, files []transfer, load string
 		if f.from.Path == from.Key.Path { // one file may hold both the certificate and the key
 			f.mode = private
 		}
-		// MySQL ends its files with a zero byte, about which bash would warn.
-		read := ssh(from, "sed", "-n", "/-BEGIN/,/-END/p", f.from.Path)
-		fetch = append(fetch, fmt.Sprintf("f%d=$(%s)", i+1, read))
-		install = append(install, fmt.Sprintf(`echo "$f%d" | %s`, i+1,
-			problem.Command("install", "--backup=t", "-o", m.Owner, "-m", f.mode, "/dev/stdin", f.to)))
+		fetch = append(fetch, fmt.Sprintf("f%d=$(%s)", i+1, from.fetch(pemBlocks, f.from.Path)))
+		install = append(install, fmt.Sprintf(`echo "$f%d" | %s`, i+1, m.store(f.to, f.mode)))
 	}
 	command := "(" + strings.Join(slices.Concat(fetch, install), " && ") + ")"
 	return w.run(m, "copy the "+what+" of "+from.Node, command, load)
@@ -88,9 +104,18 @@ func (w Warning) reload(m member) Warning {
 func (c comparison) replace(m, model member, what string) (w Warning, copiesCA bool) {
 	w.What = what
 	lost := slices.DeleteFunc(m.chain.names(), model.chain.covers)
+	inUse := m.Node == c.Primary && m.hasCertificate()
 	switch {
 	case m.unloaded():
 		return w.reload(m), false
+	case len(m.chain) == 0 && (member{chain: chainOf(m.Cert.Certificates)}).issued():
+		w.Remedy = fmt.Sprintf("%s has a certificate in %s; turn TLS on there, or see in the server's log "+
+			"why the file was not loaded", m.Node, m.Cert.Path)
+		return w, false
+	case inUse && model.hasCertificate() && !sameCA(m.chain, model.chain, c.known):
+		w = c.request(m, model, w) // a copy would lock out the clients that work now
+		w.Remedy = "first make the clients trust the CA of " + model.Node + "; then " + w.Remedy
+		return w, false
 	case m.hasCertificate() && (!model.hasCertificate() || c.ReplicationVerifies || m.issued() && len(lost) > 0):
 		return c.request(m, model, w), false
 	case model.unloaded(): // a copy of its files would still differ
@@ -111,9 +136,6 @@ func (c comparison) replace(m, model member, what string) (w Warning, copiesCA b
 	}
 	if len(lost) > 0 && !m.Ephemeral {
 		w.Remedy = "if clients verify the name " + lost[0] + ", get all certificates from one CA; otherwise, " + w.Remedy
-	}
-	if m.Node == c.Primary && m.hasCertificate() {
-		w.Remedy = "first make the clients trust the CA of " + model.Node + "; then, " + w.Remedy
 	}
 	return w, copiesCA
 }
@@ -142,12 +164,15 @@ func (c comparison) request(m, model member, w Warning) Warning {
 		ca = fmt.Sprintf("the CA of %s (%q)", model.Node, model.chain[0].Issuer)
 	}
 	target := m.Cert.Path
+	if machineWide.MatchString(target) {
+		target = "a new file (other programs may use " + target + "), name that file in the server's settings"
+	}
 	if m.VerifiesItself && !(model.issued() && sameCA(m.chain, model.chain, c.known)) {
 		target += ", " + addCA
 	}
 	w.Remedy = fmt.Sprintf("have %s sign a new certificate, save that as %s, and load it with %s; "+
 		"to print the request, run on %s", ca, target, m.Reload, m.Node)
-	w.Command = problem.Command("openssl", "req", "-new", "-key", cmp.Or(m.Key.Path, m.Cert.Path),
+	w.Command = m.asOwner("openssl", "req", "-new", "-key", cmp.Or(m.Key.Path, m.Cert.Path),
 		"-subj", "/CN="+names[0], "-addext", "subjectAltName="+strings.Join(alternatives, ","))
 	return w
 }
@@ -155,10 +180,16 @@ func (c comparison) request(m, model member, w Warning) Warning {
 // appendIntermediates copies the certificates that follow the other member's own in its file.
 func appendIntermediates(m, other member, what string) Warning {
 	w := Warning{What: what}
-	if len(other.Cert.Certificates) < 2 || !m.Cert.Valid {
+	if len(other.Cert.Certificates) < 2 || !m.Cert.Valid || !m.Cert.Replaceable {
 		return w.then(m, "append that certificate to "+m.Cert.Path, m.Reload)
 	}
-	fetch := ssh(other, "sed", "-n", "1,/END CERTIFICATE/d; /BEGIN CERTIFICATE/,/END CERTIFICATE/p", other.Cert.Path)
-	command := fmt.Sprintf(`(f=$(%s) && printf '\n%%s\n' "$f" >>%s)`, fetch, problem.Command(m.Cert.Path))
+	mode := public
+	if m.Cert.Path == m.Key.Path {
+		mode = private
+	}
+	command := fmt.Sprintf(`(f1=$(%s) && f2=$(%s) && printf '%%s\n' "$f1" "$f2" | %s)`,
+		m.asOwner("sed", "-n", pemBlocks, m.Cert.Path),
+		other.fetch("1,/END CERTIFICATE/d; /BEGIN CERTIFICATE/,/END CERTIFICATE/p", other.Cert.Path),
+		m.store(m.Cert.Path, mode))
 	return w.run(m, "append it to the server's file", command, m.Reload)
 }
