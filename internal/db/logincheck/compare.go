@@ -79,7 +79,7 @@ func (g Group) Compare(now time.Time) (out []Warning) {
 	}
 	for _, m := range c.members {
 		certificate, copiesCA := c.certificate(m)
-		found := []Warning{certificate, c.versions(m), c.rsaKeys(m), c.listening(m)}
+		found := []Warning{certificate, c.rsaKeys(m), c.listening(m)}
 		if !copiesCA {
 			found = append(found, c.clientCA(m))
 		}
@@ -168,16 +168,6 @@ func (c comparison) clientCA(m member) Warning {
 		return w.then(m, change, m.Reload)
 	}
 	return w.copy(m, model, "CA file", []transfer{{model.CA, m.CA.Path, public}}, m.Reload)
-}
-
-func (c comparison) versions(m member) Warning {
-	model := c.members[0]
-	if len(m.Versions) == 0 || len(model.Versions) == 0 || slices.Equal(m.Versions, model.Versions) {
-		return Warning{}
-	}
-	w := Warning{What: fmt.Sprintf("%s accepts %s, but %s accepts %s", m.Node, strings.Join(m.Versions, " and "),
-		model.Node, strings.Join(model.Versions, " and "))}
-	return w.run(m, "copy the primary's settings", problem.Solevip("db", "init", c.Name), m.Restart)
 }
 
 func (c comparison) rsaKeys(m member) Warning {

@@ -162,9 +162,6 @@ func TestWhatLocksClientsOut(t *testing.T) {
 		{"other CAs that nobody uses", one.with(trusting(east, true)), two.with(trusting(west, true)), nil},
 		{"one RSA key", rsa("a"), rsa("a"), nil},
 		{"two RSA keys", rsa("a"), rsa("b"), []string{"db2", "RSA", "-m 600 /dev/stdin /d/priv.pem", "&& restart"}},
-		{"TLS versions", one.with(func(f *Facts) { f.Versions = []string{"TLS 1.2", "TLS 1.3"} }),
-			two.with(func(f *Facts) { f.Versions = []string{"TLS 1.3"} }),
-			[]string{"db2", "solevip db init orders && restart"}},
 		{"only one listens on the VIP", listening("10.0.0.1", vip), listening("10.0.0.2"),
 			[]string{"db2", "doesn't listen"}},
 		{"only one listens on IPv4", listening("::"), listening("*"), []string{"db1", "doesn't listen"}},
@@ -304,7 +301,7 @@ func TestWhichFilesMayBeReplaced(t *testing.T) {
 	}
 }
 
-func TestHandshakeFindsTheVersions(t *testing.T) {
+func TestHandshakeFindsTheServedCertificate(t *testing.T) {
 	leaf := party{}.server("db1")
 	server, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{MinVersion: tls.VersionTLS13,
 		Certificates: []tls.Certificate{{Certificate: [][]byte{leaf.Raw}, PrivateKey: leaf.key}}})
@@ -326,7 +323,7 @@ func TestHandshakeFindsTheVersions(t *testing.T) {
 		}
 		return err
 	})
-	if !slices.Equal(f.Versions, []string{"TLS 1.3"}) || len(f.Chain) != 1 || f.HandshakeError != "" {
+	if len(f.Chain) != 1 || f.HandshakeError != "" {
 		t.Errorf("got %+v", f)
 	}
 }

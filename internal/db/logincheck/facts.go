@@ -1,7 +1,8 @@
 // Package logincheck finds what would keep a client that works on one member from logging in at
-// another: certificates, RSA keys, TLS versions and listen addresses. Package drift compares the
-// plain settings. This comparison runs only for db init and doctor, so it costs an idle daemon
-// nothing. It changes nothing: its fixes are commands for the operator, and no key is in its facts.
+// another: certificates, RSA keys and listen addresses. Package drift compares the plain settings,
+// such as the TLS versions. This comparison runs only for db init and doctor, so it costs an idle
+// daemon nothing. It changes nothing: its fixes are commands for the operator, and no private key is
+// in its facts.
 package logincheck
 
 import (
@@ -10,15 +11,13 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"net"
 )
 
 // Facts are what clients can rely on at one server. Members send them to each other as JSON.
 type Facts struct {
 	// Chain has the certificates that the server sends in a handshake, in DER. It is empty without TLS.
-	Chain    [][]byte `json:"chain,omitempty"`
-	Versions []string `json:"versions,omitempty"`
-	// HandshakeError says why Chain and Versions are unknown.
+	Chain [][]byte `json:"chain,omitempty"`
+	// HandshakeError says why Chain is unknown.
 	HandshakeError string `json:"handshake_error,omitempty"`
 	// Ephemeral says that the server makes a new certificate at each start, as MariaDB 11.4 does.
 	Ephemeral bool `json:"ephemeral,omitempty"`
@@ -63,32 +62,15 @@ type RSAKey struct {
 // Handshake fills in what the server really serves, which may not be what its files hold. The
 // function connect makes one connection with a configuration, and closes it.
 func (f *Facts) Handshake(ctx context.Context, connect func(context.Context, *tls.Config) error) {
-	var refusal error
-	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
-		var chain [][]byte
-		config := &tls.Config{MinVersion: version, MaxVersion: version, InsecureSkipVerify: true}
-		config.VerifyPeerCertificate = func(served [][]byte, _ [][]*x509.Certificate) error {
-			for _, der := range served {
-				chain = append(chain, bytes.Clone(der))
-			}
-			return nil
+	config := &tls.Config{InsecureSkipVerify: true}
+	config.VerifyPeerCertificate = func(served [][]byte, _ [][]*x509.Certificate) error {
+		for _, der := range served {
+			f.Chain = append(f.Chain, bytes.Clone(der))
 		}
-		err := connect(ctx, config)
-		op, isOp := errors.AsType[*net.OpError](err)
-		switch {
-		case chain != nil:
-			f.Chain, f.Versions = chain, append(f.Versions, tls.VersionName(version))
-		case errors.Is(err, ErrNoTLS):
-			return
-		case isOp && op.Op == "remote error": // a TLS alert: the server refuses this version
-			refusal = err
-		case err != nil:
-			f.Chain, f.Versions, f.HandshakeError = nil, nil, err.Error()
-			return
-		}
+		return nil
 	}
-	if f.Chain == nil && refusal != nil {
-		f.HandshakeError = refusal.Error()
+	if err := connect(ctx, config); f.Chain == nil && err != nil && !errors.Is(err, ErrNoTLS) {
+		f.HandshakeError = err.Error()
 	}
 }
 
