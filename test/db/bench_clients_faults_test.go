@@ -16,7 +16,7 @@ import (
 // waitLimit is how long after the VIP's return a connection counts as still waiting.
 const waitLimit = 30 * time.Second
 
-// roundTimes has the times of one fault, by row. A row that several connections share has the longest.
+// roundTimes has the times of one fault, by row. Of several connections, the slowest counts.
 type roundTimes map[string]time.Duration
 
 func (r roundTimes) longest(row string, took time.Duration) { r[row] = max(r[row], took) }
@@ -80,7 +80,7 @@ func longestGap(events []apps.Event, from, to time.Time) time.Duration {
 	return outage(acks, from, to).Length()
 }
 
-// eachRecovery wakes the idle connections, and waits until all have written again or waitLimit is over.
+// eachRecovery wakes the idle connections, and waits up to waitLimit until all have written.
 func (c *clientBed) eachRecovery(all []*apps.App, back time.Time, note func(*apps.App, apps.Role, apps.Recovery)) {
 	for _, app := range all {
 		app.Wake()
@@ -93,15 +93,15 @@ func (c *clientBed) eachRecovery(all []*apps.App, back time.Time, note func(*app
 				r.Noticed = cmp.Or(r.Noticed, r.Wrote)
 			}
 			if *stories {
-				c.t.Logf("%v, %s: %s and %s after the VIP's return at %s:\n%s", app, role, waited(r.Noticed), waited(r.Wrote),
-					back.Format("15:04:05.000"), lastEvents(app, role))
+				c.t.Logf("%v, %s: %s and %s after the VIP's return at %s:\n%s", app, role,
+					waited(r.Noticed), waited(r.Wrote), back.Format("15:04:05.000"), lastEvents(app, role))
 			}
 			note(app, role, r)
 		}
 	}
 }
 
-// rounds plays a fault with applications on some routes, and checks that none of their rows is lost.
+// rounds plays a fault with applications on some routes, and checks that no row is lost.
 func (c *clientBed) rounds(name string, n int, routes []apps.Route, play func([]*apps.App, string, roundTimes)) {
 	n = cmp.Or(*benchRounds, n)
 	var all []*apps.App

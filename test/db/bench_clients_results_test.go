@@ -5,6 +5,7 @@ package db_test
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -31,7 +32,7 @@ func ratio(ours, theirs time.Duration) string {
 	case ours >= unfinished || theirs == 0:
 		return figures.None
 	case theirs >= unfinished:
-		return "< " + figures.Number(ours.Seconds()/(theirs-unfinished).Seconds())
+		return "< " + figures.Number(math.Ceil(100*ours.Seconds()/(theirs-unfinished).Seconds())/100)
 	}
 	return figures.Number(ours.Seconds() / theirs.Seconds())
 }
@@ -100,7 +101,8 @@ func (r *clientResults) note(row, column, text string) {
 
 func (r *clientResults) String() string {
 	each := figures.Table{Head: clientHead("crash, medians: from the VIP's return to an error or a write; whole pause")}
-	for _, at := range slices.SortedFunc(maps.Keys(r.noticed), func(a, b cell) int { return strings.Compare(a.row, b.row) }) {
+	byRow := func(a, b cell) int { return strings.Compare(a.row, b.row) }
+	for _, at := range slices.SortedFunc(maps.Keys(r.noticed), byRow) {
 		each.Set(at.row, at.column, waited(median(r.noticed[at]))+"; "+waited(median(r.paused[at])))
 	}
 	summary := r.summary()
@@ -135,7 +137,8 @@ func (r *clientResults) summary() figures.Table {
 			t.Set(row, column, figure)
 		}
 		for _, p := range []patroni{defaultPatroni, tightPatroni} {
-			if ours, theirs := r.slowest[cell{row, "PostgreSQL"}], r.slowest[cell{row, p.name}]; ours != nil && theirs != nil {
+			ours, theirs := r.slowest[cell{row, "PostgreSQL"}], r.slowest[cell{row, p.name}]
+			if ours != nil && theirs != nil {
 				t.Set(row, against(p), ratio(median(ours), median(theirs)))
 			}
 		}
@@ -145,11 +148,11 @@ func (r *clientResults) summary() figures.Table {
 
 func TestAWaitingClientMissesItsGoalAndBoundsTheRatio(t *testing.T) {
 	r, row := newClientResults(), noticeRow(apps.VIP)
-	for _, took := range []time.Duration{300 * time.Millisecond, unfinished + waitLimit, 100 * time.Millisecond} {
+	for _, took := range []time.Duration{120 * time.Millisecond, unfinished + waitLimit, 100 * time.Millisecond} {
 		r.add("PostgreSQL", roundTimes{row: took})
 	}
 	r.add(tightPatroni.name, roundTimes{row: unfinished + waitLimit})
-	for _, want := range []string{"| 300 ms (still waiting after 30,000 ms), **missed** |", "| < 0.01 |"} {
+	for _, want := range []string{"| 120 ms (still waiting after 30,000 ms), **missed** |", "| < 0.01 |"} {
 		if got := r.String(); !strings.Contains(got, want) {
 			t.Errorf("the table lacks %q:\n%s", want, got)
 		}

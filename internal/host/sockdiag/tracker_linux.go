@@ -11,9 +11,9 @@ import (
 // searchEvery limits how long a Tracker can miss a further peer that has the same port.
 const searchEvery = 10 * time.Second
 
-// Tracker answers repeated calls of [Conn.Between]. A search makes the kernel visit every TCP socket,
-// so it looks up the sockets of the last search by their identity while they stay established. The
-// zero value is ready, and safe for concurrent use.
+// Tracker answers repeated calls of [Conn.Between]. A search makes the kernel visit every TCP
+// socket, so it looks up the last search's sockets by their identity while they stay established.
+// The zero value is ready, and safe for concurrent use.
 type Tracker struct {
 	mu       sync.Mutex
 	searches map[[2]uint16]search // by local and remote port
