@@ -31,13 +31,18 @@ func TestPlannedMovesRefuseNoLogin(t *testing.T) {
 			b.readersAreOn(primary)
 		}, lab.VIP.Next()),
 		whileLoggingIn("a stop of the daemon", func(b *bed, primary, _ string) { b.halt(primary) }),
-		whileLoggingIn("a stop of the server", func(b *bed, primary, _ string) {
-			b.mustAsk(primary, "db", "leave", group, "--stopping") // as the server's unit does
-			b.stopServer(primary)
-			_, err := b.RunOn(b.t.Context(), primary, private+"/server", "start")
-			b.must(err)
-		}),
+		stopsItsServer,
 	)})
+}
+
+// stopsItsServer runs the command of the server's unit. The logins end with the move: without a unit,
+// the daemon learns of the stop too late, and the new primary then waits for its standby.
+func stopsItsServer(b *bed, primary, standby string) {
+	leave := func(b *bed, _, _ string) { b.mustAsk(primary, "db", "leave", group) }
+	whileLoggingIn("a stop of the server", leave)(b, primary, standby)
+	b.stopServer(primary)
+	_, err := b.RunOn(b.t.Context(), primary, private+"/server", "start")
+	b.must(err)
 }
 
 // whileLoggingIn checks that no login fails during a move, at the VIP or at another address.
