@@ -3,12 +3,12 @@
 package db_test
 
 import (
-	"net/netip"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"syscall"

@@ -1,7 +1,7 @@
 // Package clientlist releases the clients of a VIP's previous holder. A client that waits for a
 // reply sends nothing, so it would not notice for hours that the VIP has moved.
 //
-// The holder lists the VIP's TCP connections every second, and sends the changes to the members that
+// The holder lists the VIP's TCP connections regularly, and sends the changes to the members that
 // may take over. A node that has announced a VIP tickles the clients on all lists: its own, its
 // copies, and what the other members still have. Package vip sends those tickles, and only under
 // the permit.
@@ -56,7 +56,8 @@ type Options struct {
 const (
 	// MaxConnections limits a node's own list.
 	MaxConnections = 1 << 16
-	scanInterval   = time.Second
+	// scanInterval leaves 0.75 s to report a connection that must be covered after 2 s.
+	scanInterval = 1250 * time.Millisecond
 )
 
 // Keeper keeps one member's lists. It is safe for concurrent use.
