@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/test/need"
 )
 
 var now = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -224,7 +225,7 @@ func TestANameThatResolvesToTheMachineIsItsOwn(t *testing.T) {
 // Shell functions stand in for the network and for the change of user.
 func TestPastedCommandsChangeAllFilesOrNone(t *testing.T) {
 	if _, err := os.Stat("/proc/self"); err != nil {
-		t.Skip("the commands are for Linux")
+		need.Missing(t, "the commands are for Linux")
 	}
 	dir := filepath.Join(t.TempDir(), "it's $a dir")
 	if err := os.Mkdir(dir, 0o755); err != nil {

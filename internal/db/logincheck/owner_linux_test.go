@@ -7,13 +7,15 @@ import (
 	"os/user"
 	"strconv"
 	"testing"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 func TestAFixHasOnlyTheRightsOfTheServersUser(t *testing.T) {
+	need.OtherUsers(t)
+	need.Programs(t, "runuser")
 	nobody, err := user.Lookup("nobody")
-	if _, missing := exec.LookPath("runuser"); err != nil || missing != nil || os.Geteuid() != 0 {
-		t.Skip("needs root, runuser and the user nobody")
-	}
+	need.Available(t, err)
 	uid, _ := strconv.Atoi(nobody.Uid)
 	gid, _ := strconv.Atoi(nobody.Gid)
 	dir, err := os.MkdirTemp("", "logins") // the user can't enter t.TempDir
