@@ -75,7 +75,7 @@ func TestTheContractNamesEveryAbilityThatCallersAskFor(t *testing.T) {
 		return string(text)
 	}
 	contract := read("contract.go")
-	notOfAServer := []string{"Guard", "NarrowGuard", "PartnerWatch"}
+	notOfAServer := []string{"Admission", "Guard", "NarrowGuard", "PartnerWatch"}
 	declaration := regexp.MustCompile(`(?m)^type ([A-Z]\w*) interface`)
 	files, _ := filepath.Glob("../../../database/*.go")
 	if len(files) == 0 {
