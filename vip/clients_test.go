@@ -19,9 +19,13 @@ import (
 const strictFirewall = `table inet fw { chain in { type filter hook input priority 0;
 	ct state established,related accept; meta l4proto tcp ct state invalid drop; tcp dport != 5432 drop; }; }`
 
-// firewalls are the places of a strictFirewall.
+// firewalls are what may stand between a client and the server.
 var firewalls = map[string]func(*stage){
 	"no firewall": func(*stage) {},
+	"NAT": func(s *stage) {
+		s.onClient("nft", `table inet nat { chain out { type nat hook postrouting priority 100;
+			meta l4proto tcp masquerade to :2000-2999; }; }`)
+	},
 	"firewalls": func(s *stage) {
 		s.onClient("nft", strictFirewall)
 		s.onNode("nft", strictFirewall)
