@@ -35,11 +35,11 @@ func TestPlannedMovesRefuseNoLogin(t *testing.T) {
 	)})
 }
 
-// stopsItsServer runs the command of the server's unit. The logins end with the move: without a unit,
-// the daemon learns of the stop too late, and the new primary then waits for its standby.
+// stopsItsServer switches over with db leave, and then stops the server. The logins cover only the
+// move. This bed has no unit to announce the stop, so the new primary may then wait for its standby.
 func stopsItsServer(b *bed, primary, standby string) {
 	leave := func(b *bed, _, _ string) { b.mustAsk(primary, "db", "leave", group) }
-	whileLoggingIn("a stop of the server", leave)(b, primary, standby)
+	whileLoggingIn("db leave", leave)(b, primary, standby)
 	b.stopServer(primary)
 	_, err := b.RunOn(b.t.Context(), primary, private+"/server", "start")
 	b.must(err)
