@@ -24,13 +24,13 @@ import (
 
 // databaseState is what the loop remembers of a group's database.
 type databaseState struct {
-	proof              proof.Watch   // kept on every node, even without a keeper
-	addresses          string        // see [rundir.Leftover]
-	incarnation        string        // of the server, as the machine knows it
-	missed             string        // the text of the marker [rundir.Missed]
-	aloneSince, downAt time.Duration // see [snapshot.Server]
-	wanted             string        // the standby that a switchover on this node waits for
-	awaitsPartner      bool          // the standby began with a partner, so the node serves until it can hand over
+	proof         proof.Watch     // kept on every node, even without a keeper
+	addresses     string          // see [rundir.Leftover]
+	incarnation   string          // of the server, as the machine knows it
+	missed        string          // the text of the marker [rundir.Missed]
+	tracker       problem.Tracker // of this node's own server
+	wanted        string          // the standby that a switchover on this node waits for
+	awaitsPartner bool            // the standby began with a partner, so the node serves until it can hand over
 }
 
 // wantedSuffix marks the line of a node's server report that asks for a standby, in place of an

@@ -280,6 +280,7 @@ func (l *eventLoop) checkOncePerSecond(now time.Duration) {
 	if l.o.Ledger != nil {
 		l.ledger.SetHealth(l.o.Ledger.Status().health(), l.log)
 	}
+	l.reporter.track(now)
 	l.notifier.Poll(l.stepper.cluster(now), l.groups.eachName, &l.dangers, l.o.Ledger != nil, whyEnded(l.session))
 	l.reporter.notifyVerdicts(now)
 	l.watchers.wake()

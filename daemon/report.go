@@ -43,6 +43,9 @@ type reporter struct {
 	services     *history.Services
 	otherFiles   *confdiff.Checker
 	certificates []api.Certificate
+	tracker      problem.Tracker
+	own          []api.Problem // see [snapshot.Snapshot.Own]
+	unready      alert.UnreadyLog
 }
 
 // serviceLists returns the configured services by group.
@@ -64,7 +67,19 @@ func (rp *reporter) snapshot(now time.Duration) *snapshot.Snapshot {
 	snap := snapshot.New(cl, groups...)
 	snap.Maintenance, snap.Failures = rp.proposer.maintenance.Snapshot(), rp.failures.Snapshot(cl)
 	snap.Services = rp.services.Snapshot(cl, groups)
+	snap.Own, snap.Tracker = rp.own, rp.tracker
 	return snap
+}
+
+// track passes the problems of the node's parts to the tracker. The other nodes learn at once of a
+// change that affects their verdicts.
+func (rp *reporter) track(now time.Duration) {
+	found := status.OfParts(rp.stepper.cluster(now), rp.local(now))
+	rp.tracker.ObserveAll(now, found)
+	rp.own = rp.tracker.Reported(now, found)
+	if rp.unready.Update(rp.o.Node, rp.own, rp.log) {
+		rp.publisher.Hurry()
+	}
 }
 
 // local copies what this node knows about itself.

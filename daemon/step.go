@@ -21,7 +21,6 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
 	"github.com/solevip/solevip/health"
-	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/status/lasterror"
 	"github.com/solevip/solevip/vrrp"
@@ -326,14 +325,9 @@ func (s *stepper) tendDatabase(now time.Duration, g *group) {
 	if g.keeper == nil {
 		return
 	}
-	if in := cl.Record.Groups[is.LedgerName]; in.Data.Partner != "" || in.Holder.IsZero() || g.db.proof.Away() {
-		g.db.aloneSince = never - proof.PairingTime
-	} else {
-		g.db.aloneSince = min(g.db.aloneSince, now)
-	}
 	g.keeper.Tell(keeperInput(cl, is, g.o.Database.Peers))
 	g.saveMissed(s.o.RunDir, cl.Record.Sealed(), s.log)
-	g.db.downAt = alert.ServerDownAt(g.db.downAt, now, g.keeper.Report())
+	status.TrackServer(&g.db.tracker, cl, is, g.keeper.Report())
 	s.groups.changed = true // its facts may have changed
 	if r := g.keeper.Report(); r.Life != g.db.incarnation {
 		g.db.incarnation = r.Life

@@ -10,8 +10,6 @@ import (
 )
 
 var (
-	// disabling problems keep the node that has them from its part.
-	disabling = slices.Concat(unfenceable, []api.Code{problem.NoRouteToClients, problem.GatewayStale, problem.NodePortUnserved, problem.NodePortTaken, problem.RivalRouter})
 	// unfenceable problems are a node's, and the daemon repeats them for each of its groups.
 	unfenceable = []api.Code{
 		problem.FencePathBroken, problem.NoFenceDevice, problem.NotProvedOff, problem.NodeAwaited, problem.FormerDaemon, problem.WriterStranded,
@@ -58,7 +56,7 @@ func (r report) findings() []Finding {
 }
 
 func (r report) level(p api.Problem) Level {
-	if p.ReportedBy == r.Node && slices.Contains(disabling, p.Code) {
+	if p.ReportedBy == r.Node && p.Code.Row().Severity == problem.BarsTakeover {
 		return Problem
 	}
 	return Warning

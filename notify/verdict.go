@@ -9,18 +9,6 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// How long a verdict must last before it is an event.
-const (
-	downLasts       = 10 * time.Second
-	noFailoverLasts = 30 * time.Second // a daemon is restarted sooner, and a replica has caught up
-	recoveryLasts   = 10 * time.Second
-	otherCauseLasts = time.Minute // the state is known already, and only its cause is new
-	// unsettledLasts bounds a cause that should pass by itself, and a verdict that keeps changing.
-	unsettledLasts = 2 * time.Minute
-	// startLasts is the time that a group has to become ready after the daemon's start.
-	startLasts = 45 * time.Second
-)
-
 // Witness is a boot of a node that beats, and so comes to the same verdict as the others.
 type Witness struct {
 	Node string `json:"node"`
@@ -54,13 +42,10 @@ type verdicts struct {
 
 // watch follows one group's verdict from look to look.
 type watch struct {
-	began, looked time.Duration
-	wasReady      bool // at some look
-
-	news      bool          // the verdict is another one than the last event said
-	newsSince time.Duration // without a break
-	state     api.State     // at the last look
-	lasted    time.Duration // in that state, while its cause needed a human
+	began    time.Duration
+	wasReady bool          // at some look
+	state    api.State     // at the last look
+	news     problem.Timer // runs while the verdict is another one than the last event said
 }
 
 // Incidents are the open ones by group, for [Teller.Resume] in the next process.
@@ -76,7 +61,7 @@ func (t *Teller) Verdicts(at time.Time, now time.Duration, groups []Judged) []Ev
 	for _, g := range groups {
 		w := t.watches[g.Group]
 		if w == nil {
-			w = &watch{began: now, looked: now}
+			w = &watch{began: now}
 			t.watches[g.Group] = w
 		}
 		if w.look(now, g, t.incidents[g.Group]) {
@@ -85,8 +70,8 @@ func (t *Teller) Verdicts(at time.Time, now time.Duration, groups []Judged) []Ev
 	}
 	var out []Event
 	for _, g := range groups {
-		if w := t.watches[g.Group]; w.news && due[findingOf(g.Verdict)] {
-			w.news = false
+		if w := t.watches[g.Group]; w.news != (problem.Timer{}) && due[findingOf(g.Verdict)] {
+			w.news = problem.Timer{}
 			out = append(out, t.event(at, t.verdictEvent(g)))
 		}
 	}
@@ -116,32 +101,44 @@ func isNews(v api.Verdict, open Incident) bool {
 
 // look takes the group's verdict, and reports whether an event is due.
 func (w *watch) look(now time.Duration, g Judged, open Incident) bool {
-	v, news := g.Verdict, isNews(g.Verdict, open)
-	switch {
-	case !w.news:
-		w.newsSince, w.lasted = now, 0
-	case v.State != w.state:
-		w.lasted = 0
-	case v.State == api.StateNoFailover && v.Cause.Code == problem.ServerStopped: // as for a package upgrade
-	case !v.Passing || !bad(v.State):
-		w.lasted += now - w.looked
-	}
-	w.news, w.state, w.looked, w.wasReady = news, v.State, now, w.wasReady || v.State == api.StateReady
-	switch {
-	case news && v.Cause.Code == problem.HeldWithoutLedger: // the outage has lasted for a lease already
-		return true
-	case !news, bad(v.State) && !w.wasReady && now < w.began+g.StartDelay+startLasts:
+	v, changed := g.Verdict, g.Verdict.State != w.state
+	w.state, w.wasReady = v.State, w.wasReady || v.State == api.StateReady
+	if !isNews(v, open) {
+		w.news = problem.Timer{}
 		return false
-	case now >= w.newsSince+unsettledLasts+g.StartDelay:
-		return true
-	case !bad(v.State):
-		return w.lasted >= recoveryLasts
-	case v.State == open.State:
-		return w.lasted >= otherCauseLasts
-	case v.State == api.StateDown:
-		return w.lasted >= downLasts
 	}
-	return w.lasted >= noFailoverLasts+g.StartDelay // a backup that was restarted waits for that long
+	if changed { // each state must last by itself, unless the verdict keeps changing
+		w.news = w.news.Observe(now, problem.Progress)
+	}
+	w.news = w.news.Observe(now, excuse(v))
+	if v.Cause.Code == problem.HeldWithoutLedger { // the outage has lasted for a lease already
+		return true
+	}
+	starting := bad(v.State) && !w.wasReady && now < w.began+g.StartDelay+problem.NotifyAtStart
+	return !starting && w.news.Exceeds(now, grace(g, open))
+}
+
+// excuse is [problem.Working] for a verdict that should pass by itself. An operator's stop of the
+// standby, as for a package upgrade, counts as such.
+func excuse(v api.Verdict) problem.Excuse {
+	if bad(v.State) && v.Passing || v.State == api.StateNoFailover && v.Cause.Code == problem.ServerStopped {
+		return problem.Working
+	}
+	return problem.Routine
+}
+
+// grace is how long a new verdict must last before it is an event.
+func grace(g Judged, open Incident) problem.Grace {
+	grace := problem.Outage.NotifyAfter()
+	switch g.Verdict.State {
+	case open.State:
+		grace.Routine = problem.NotifyOtherCause
+	case api.StateNoFailover:
+		grace = problem.NoFailover.NotifyAfter()
+		grace.Routine += g.StartDelay // a backup that was restarted waits for that long
+	}
+	grace.Longest += g.StartDelay
+	return grace
 }
 
 // verdictEvent opens, changes or closes a group's incident.

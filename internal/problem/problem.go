@@ -1,8 +1,9 @@
 // Package problem is how every part says that something is wrong: a code for programs, the subject,
 // and the words for people. The sentence is made last, by [Problem.String], and nothing reads it.
 //
-// The codes are listed in the files codes_*.go, and each has a row in docs/problems.md. The package
-// judges nothing and looks at nothing.
+// The codes are listed in the files codes_*.go. Each has a line in docs/problems.md, and a [Row] that
+// says how severe it is, when it is reported, and what ends it. [Tracker] and [WithoutSuperseded]
+// apply those rows for the log, the status, metrics and notifications. The package finds no problem.
 package problem
 
 import (

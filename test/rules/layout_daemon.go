@@ -8,7 +8,7 @@ var daemonArea = area{
 			why: "it performs actions and decides nothing; adapters are handed to it by cmd, which alone knows the file",
 		},
 		"daemon/internal/alert": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/rundir", "daemon/internal/snapshot", "daemon/internal/status", "daemon/internal/sysclock", "database", "internal/status/verdict", "notify"},
+			may: []string{"api", "arbiter", "claim", "daemon/internal/rundir", "daemon/internal/snapshot", "daemon/internal/status", "database", "internal/status/verdict", "notify"},
 			why: "it reports changes of the status, and no rule reads it",
 		},
 		"daemon/internal/announce": {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Alarms are events that operators should look at. The status shows each for a while. The zero
@@ -16,10 +17,7 @@ type alarm struct {
 	at      time.Duration
 }
 
-const (
-	maxAlarms = 16
-	alarmTime = 5 * time.Minute
-)
+const maxAlarms = 16
 
 // Raise adds an alarm, and reports whether it is new: one that is shown already is only renewed.
 func (a *Alarms) Raise(now time.Duration, p api.Problem) (isNew bool) {
@@ -33,7 +31,7 @@ func (a *Alarms) Raise(now time.Duration, p api.Problem) (isNew bool) {
 // Shown returns the alarms that have not expired, oldest first.
 func (a Alarms) Shown(now time.Duration) (out []api.Problem) {
 	for _, one := range a {
-		if now < one.at+alarmTime {
+		if now < one.at+problem.QuietTime {
 			out = append(out, one.problem)
 		}
 	}

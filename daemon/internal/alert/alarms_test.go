@@ -21,7 +21,7 @@ func TestAlarmsAreShownForAWhile(t *testing.T) {
 	if got := problem.Texts(a.Shown(2 * time.Minute)); !slices.Equal(got, []string{"two", "one"}) {
 		t.Errorf("shown: %q", got)
 	}
-	if got := problem.Texts(a.Shown(time.Minute + alarmTime)); !slices.Equal(got, []string{"one"}) {
+	if got := problem.Texts(a.Shown(time.Minute + problem.QuietTime)); !slices.Equal(got, []string{"one"}) {
 		t.Errorf("shown once the older one is over: %q", got)
 	}
 	if !a.Raise(time.Hour, api.Problem{What: "one"}) {

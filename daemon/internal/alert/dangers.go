@@ -11,7 +11,6 @@ import (
 
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
-	"github.com/solevip/solevip/daemon/internal/sysclock"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -80,9 +79,6 @@ const replicaKind = "missing a healthy asynchronous replica"
 // nothing.
 const strainedKind = "refusing or delaying clients"
 
-// strains are the problems of that kind.
-var strains = []problem.Code{problem.ConnectionsFull, problem.LoginsSlow, problem.WritesHeldUp}
-
 // lockedOutKind is a database server that rejects solevip's login, and may well serve its clients.
 const lockedOutKind = "refusing solevip's database login"
 
@@ -126,33 +122,6 @@ func findDangers(cl *snapshot.Cluster, groups iter.Seq[*snapshot.Group]) dangers
 	return out
 }
 
-// restartTime is how long a server may be down without a warning when that is expected: after a
-// boot, in a move, or after an operator's stop.
-const restartTime = 10 * time.Second
-
-// slowStartTime is added while the server's process runs, and no client or commit waits for it.
-const slowStartTime = 50 * time.Second
-
-// busyTime is how long a running primary may miss checks without a warning.
-const busyTime = 2 * time.Second
-
-// ServerDownAt returns from when on a server counts as down, given the previous result and a new
-// report. A server that fails while it serves clients counts at once.
-func ServerDownAt(previous, now time.Duration, r database.Report) time.Duration {
-	switch {
-	case r.At == 0 || r.Up || r.LockedOut:
-		return sysclock.Never
-	case !r.Serves && (r.Stop.Ordered || r.Copying.Phase != ""): // the verdict reports planned work that lasts
-		return sysclock.Never
-	case r.Serves && !r.Stop.Ordered && r.Process == database.ProcessRuns && !r.Hangs:
-		return min(previous, now+busyTime)
-	case r.Serves && !r.Stop.Ordered:
-		return min(previous, now)
-	default:
-		return min(previous, now+restartTime)
-	}
-}
-
 // databaseDangers adds the dangers of this node's server. A server that doesn't answer takes no
 // writes, so it loses none.
 func databaseDangers(cl *snapshot.Cluster, g *snapshot.Group, r database.Report, out dangers) {
@@ -167,17 +136,15 @@ func databaseDangers(cl *snapshot.Cluster, g *snapshot.Group, r database.Report,
 	for _, p := range status.DatabaseWarnings(cl, g, r) {
 		if p.Code == problem.LoginsRefused {
 			out[danger{g.Name, lockedOutKind, p.String()}] = p.String()
-		} else if slices.Contains(strains, p.Code) {
+		} else if p.Code.Row().Severity == problem.Degraded {
 			out[danger{g.Name, strainedKind, p.String()}] = p.String()
 		} else {
 			warnings = append(warnings, p.String())
 		}
 	}
-	needed := in.Data.Partner == cl.Self || in.Data.Writer == cl.Self
-	mayBeStarting := !needed && r.Process == database.ProcessRuns && cl.Now-slowStartTime < g.Server.DownAt
 	switch {
 	case r.At == 0 || !in.Data.Known(): // db init may restart the server
-	case !r.Up && cl.Now >= g.Server.DownAt && !mayBeStarting:
+	case status.ServerIsDown(cl, g, r):
 		kind = serverDownKind
 	case !r.Up || r.Stop.Ordered:
 		kind = unprovedKind

@@ -12,10 +12,12 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
 	"github.com/solevip/solevip/daemon/internal/status"
-	"github.com/solevip/solevip/daemon/internal/sysclock"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/problem"
 )
+
+// restartTime is how long a server may be down for an ordinary restart.
+const restartTime = 10 * time.Second
 
 func TestDangersAreLoggedWhenTheyBeginAndEnd(t *testing.T) {
 	var out bytes.Buffer
@@ -102,7 +104,7 @@ func TestTheLogOfADatabaseHasNoFalseAlarmAndNoFalseAllClear(t *testing.T) {
 	}
 	cl.Record.Nodes["db1"] = arbiter.Node{Boot: snapshottest.Boot("db1"), Servers: arbiter.Servers(map[string]arbiter.Served{"db": {Life: "first"}})}
 	g := snap.Group("db")
-	g.Server = &snapshot.Server{DownAt: sysclock.Never}
+	g.Server = &snapshot.Server{}
 	var was dangers
 	for _, step := range []struct {
 		name   string
@@ -141,7 +143,7 @@ func TestTheLogOfADatabaseHasNoFalseAlarmAndNoFalseAllClear(t *testing.T) {
 	} {
 		cl.Now += step.after
 		cl.Record.Groups["db"] = step.ledger
-		g.Server.DownAt = ServerDownAt(g.Server.DownAt, cl.Now, step.server)
+		status.TrackServer(&g.Server.Tracker, cl, g, step.server)
 		is := dangers{}
 		databaseDangers(cl, g, step.server, is)
 		var out bytes.Buffer
@@ -193,7 +195,8 @@ func TestAReplicaMayStartSlowly(t *testing.T) {
 	} {
 		snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2"), Data: arbiter.Data{Writer: "db2", Epoch: 1, Partner: row.standby}})
 		g, is, r := snap.Group("db"), dangers{}, database.Report{At: 1, State: row.state}
-		g.Server = &snapshot.Server{DownAt: ServerDownAt(sysclock.Never, snap.Cluster.Now, r)}
+		g.Server = &snapshot.Server{}
+		status.TrackServer(&g.Server.Tracker, snap.Cluster, g, r)
 		snap.Cluster.Now += row.after
 		databaseDangers(snap.Cluster, g, r, is)
 		if kinds := is.kinds(); kinds[danger{group: "db", kind: serverDownKind}] != row.down {

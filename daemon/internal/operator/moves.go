@@ -157,6 +157,8 @@ func refusedTarget(group, to string, why verdict.Cause) error {
 		hint = askAgain(group)
 	case why.Code == problem.NodeUnfit:
 		hint = "fix that first, or add --force: if the target still can't take over, another node does"
+	case why.Code.Row().RefusesSwitchover:
+		hint += "; --force moves the group anyway"
 	}
 	return &api.Error{What: fmt.Sprintf("%s can't take over %s: %s", to, group, why.What), Hint: hint}
 }

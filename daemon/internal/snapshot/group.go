@@ -103,10 +103,9 @@ type Outage struct {
 
 // Server is this node's database server behind a group.
 type Server struct {
-	Report     database.Report
-	Unsent     arbiter.Served // what the next beat would report; zero unless the node holds by promises
-	AloneSince time.Duration  // since when the writer has no partner; far in the future if it has one
-	DownAt     time.Duration  // from when on the server is logged as down; far in the future if it runs
+	Report  database.Report
+	Unsent  arbiter.Served  // what the next beat would report; zero unless the node holds by promises
+	Tracker problem.Tracker // knows for how long it has not answered
 }
 
 // Router is one virtual router of a group.

@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/service"
 	"github.com/solevip/solevip/internal/status/lasterror"
 )
@@ -30,6 +31,10 @@ type Snapshot struct {
 	// Services are the reports of this node and of the living members, by node and group. The marker
 	// in each has the state of the addresses.
 	Services map[string]map[string]service.Report
+	// Own are the reported problems of this node's files, ledger and other parts, up to a second old.
+	Own []api.Problem
+	// Tracker says whether a newer one of those is reported.
+	Tracker problem.Tracker
 
 	byName map[string]*Group
 }

@@ -209,7 +209,8 @@ func DatabaseWarnings(cl *snapshot.Cluster, g *snapshot.Group, r database.Report
 	}
 	for _, p := range r.Problems {
 		onlyBlocked := p.Code == problem.NotApplying && r.Replay.Blocked != "" // the verdict or the replica problems say if that matters
-		if p.Breaks || p.Warns && !onlyBlocked {
+		mayBeStarting := p.Code == problem.ServerDown && !ServerIsDown(cl, g, r)
+		if p.Breaks || p.Warns && !onlyBlocked && !mayBeStarting {
 			out = append(out, c.Advised(serverProblem(self, p)))
 		}
 	}
@@ -218,7 +219,7 @@ func DatabaseWarnings(cl *snapshot.Cluster, g *snapshot.Group, r database.Report
 
 // partnerWarnings warn on the writer, once it has had no proved partner for a while.
 func partnerWarnings(cl *snapshot.Cluster, g *snapshot.Group, c proof.Case) []problem.Problem {
-	if cl.Now >= g.Server.AloneSince+proof.PairingTime {
+	if g.Proof.LongAlone(cl.Now) {
 		return []problem.Problem{{
 			Code: problem.NoPartner, Node: cl.Self, Remedy: "to see why", Command: problem.Solevip("db", "status", g.Name),
 			What: fmt.Sprintf("%s has no synchronous standby: if %[1]s fails, the database is down until it returns", cl.Self),

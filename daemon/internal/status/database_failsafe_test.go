@@ -18,7 +18,7 @@ func TestWithoutLedgerOnlyTheWriterKnowsOfItsCommits(t *testing.T) {
 	snapshottest.Beat(cl, time.Second, "db1", "db2")
 	cl.Now, cl.Renewal.Holds = time.Minute, true
 	after := func(f proof.Facts) problem.Problem {
-		g.Server = &snapshot.Server{Unsent: arbiter.Served{Facts: f.String()}, AloneSince: time.Hour}
+		g.Server = &snapshot.Server{Unsent: arbiter.Served{Facts: f.String()}}
 		g.Proof.Note(cl.Now, DatabaseCase(cl, g))
 		cl.Now += time.Minute
 		return dataDown(cl, g)

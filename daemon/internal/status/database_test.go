@@ -9,7 +9,6 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
-	"github.com/solevip/solevip/daemon/internal/sysclock"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
@@ -26,7 +25,7 @@ func paired(partner proof.Facts) (*snapshot.Snapshot, *snapshot.Group) {
 		n.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {Life: "life", Note: "a note", Facts: facts.String()}})
 		cl.Record.Nodes[name] = n
 	}
-	snap.Group("db").Server = &snapshot.Server{AloneSince: sysclock.Never - proof.PairingTime}
+	snap.Group("db").Server = &snapshot.Server{}
 	return snap, snap.Group("db")
 }
 
@@ -86,7 +85,7 @@ func TestAServersProblemHasANextStep(t *testing.T) {
 	snap, g := paired(following)
 	cl := snap.Cluster
 	snapshottest.Beat(cl, time.Second, "db1", "db2")
-	var r database.Report
+	r := database.Report{At: 1, Serves: true}
 	r.Problems = []database.Problem{
 		{Code: problem.ServerDown, Text: "no answer", Warns: true},
 		{Code: problem.Unconfirmed, Text: "unread", Breaks: true},

@@ -19,7 +19,7 @@ import (
 func ownProblems(snap *snapshot.Snapshot, local *snapshot.Local, d Details) []api.Problem {
 	cl := snap.Cluster
 	all := slices.Concat(
-		present(promiseMissed(cl)), fileProblems(cl.Self, local), d.Ledger.Problems, ledgerMoving(cl), serviceProblems(snap, cl.Self), local.Alarms,
+		present(promiseMissed(cl)), reported(snap, fileProblems(cl.Self, local), d.Ledger.Problems), ledgerMoving(cl), serviceProblems(snap, cl.Self), local.Alarms,
 		present(local.Ended, maintenanceProblem(snap)),
 		groupProblems(snap, obstacles, databaseProblems, failoverWarnings, conflictProblems, silentStrays),
 		certificateProblems(cl.Self, local.Certificates),
@@ -38,9 +38,9 @@ func Findings(snap *snapshot.Snapshot, local *snapshot.Local) api.Findings {
 	cl := snap.Cluster
 	f := api.Findings{Version: local.Version, CanFence: canFence(cl), NoQuorumWithout: noQuorumWithout(cl)}
 	ownLedger := slices.DeleteFunc(slices.Clone(cl.Health.Problems), func(p api.Problem) bool { return p.Node != cl.Self })
-	f.Problems = slices.Concat(ownLedger, promisedHolders(snap), certificateProblems(cl.Self, local.Certificates),
+	f.Problems = slices.Concat(reported(snap, ownLedger), promisedHolders(snap), certificateProblems(cl.Self, local.Certificates),
 		groupProblems(snap, databaseProblems, conflictProblems, lackedAddresses),
-		unreleased(snap), local.Alarms, localProblems(snap, local), fileProblems(cl.Self, local),
+		unreleased(snap), local.Alarms, localProblems(snap, local), reported(snap, fileProblems(cl.Self, local)),
 		unfenceableNodes(snap), unidentified(cl))
 	return f
 }
@@ -50,8 +50,19 @@ func localProblems(snap *snapshot.Snapshot, local *snapshot.Local) []api.Problem
 	return slices.Concat(
 		watchdogProblems(local.Watchdog, snap.Cluster.Self, snap.Groups),
 		unheard(snap), unsent(snap), mismatches(snap), otherRouters(snap), outOfReach(snap),
-		halfDetached(snap), stuckHooks(snap), local.External,
+		halfDetached(snap), stuckHooks(snap), reported(snap, local.External),
 	)
+}
+
+// OfParts are the problems that the node's files, ledger and other parts have now. The daemon tracks
+// them; see [snapshot.Snapshot.Own].
+func OfParts(cl *snapshot.Cluster, local *snapshot.Local) []api.Problem {
+	return slices.Concat(fileProblems(cl.Self, local), cl.Health.Problems, local.External)
+}
+
+// reported leaves out those problems of [OfParts] that are within their grace.
+func reported(snap *snapshot.Snapshot, found ...[]api.Problem) []api.Problem {
+	return snap.Tracker.Reported(snap.Cluster.Now, slices.Concat(found...))
 }
 
 // present leaves out the problems that are zero.

@@ -23,6 +23,7 @@ type judge struct {
 	cluster     verdict.Cluster
 	unreachable map[nodeGroup]api.Problem   // why clients can't reach the group
 	lacks       map[nodeGroup]api.Problem   // an address that the node's configuration lacks
+	unready     map[nodeGroup]api.Problem   // why a takeover would fail; without a group, for all groups
 	conflicts   map[nodeGroup]api.Problem   // an address that another host has
 	files       map[string]confdiff.Summary // of the nodes with another configuration
 	members     []verdict.Member            // a buffer that each verdict reuses
@@ -32,7 +33,7 @@ func newJudge(snap *snapshot.Snapshot, quorum bool) *judge {
 	cl := snap.Cluster
 	j := &judge{
 		snap: snap, cl: cl, unreachable: map[nodeGroup]api.Problem{}, lacks: map[nodeGroup]api.Problem{},
-		conflicts: map[nodeGroup]api.Problem{}, files: map[string]confdiff.Summary{},
+		conflicts: map[nodeGroup]api.Problem{}, unready: map[nodeGroup]api.Problem{}, files: map[string]confdiff.Summary{},
 	}
 	j.cluster = verdict.Cluster{
 		Self: cl.Self, Quorum: quorum, Joined: cl.Record.Nodes[cl.Self].Boot == cl.Boot, Voters: cl.Health.Voters, Nodes: map[string]verdict.Node{},
@@ -61,7 +62,7 @@ func (j *judge) addNode(n snapshot.Node) {
 		out.FencedFor = fencedFor(j.cl, in.Boot)
 	case n.Name == j.cl.Self:
 		out.CanFence, out.NoQuorumWithout, out.Unfit = canFence(j.cl), noQuorumWithout(j.cl), map[string]string{}
-		j.noteProblems(n.Name, slices.Concat(outOfReach(j.snap), groupProblems(j.snap, lackedAddresses, conflictProblems)))
+		j.noteProblems(n.Name, slices.Concat(j.snap.Own, outOfReach(j.snap), groupProblems(j.snap, lackedAddresses, conflictProblems)))
 		out.Managers = map[string]string{}
 		for _, g := range j.snap.Groups {
 			if !g.Unfit.IsZero() {
@@ -90,8 +91,20 @@ func (j *judge) noteProblems(node string, all []api.Problem) {
 			j.lacks[nodeGroup{node, p.Group}] = p
 		case problem.AddressContested:
 			j.conflicts[nodeGroup{node, p.Group}] = p
+		default:
+			if at := (nodeGroup{node, p.Group}); p.BarsTakeoverBy(node) {
+				j.unready[at] = worse(j.unready[at], p)
+			}
 		}
 	}
+}
+
+// worse prefers the problem that refuses a switchover, and otherwise the first one that is not zero.
+func worse(first, second api.Problem) api.Problem {
+	if second.Code.Row().RefusesSwitchover && !first.Code.Row().RefusesSwitchover {
+		return second
+	}
+	return cmp.Or(first, second)
 }
 
 // fencedFor is the reason of the fence that proved a boot off, or "".
@@ -160,6 +173,7 @@ func (j *judge) forecast(g *snapshot.Group, s *api.Group) (api.Verdict, []verdic
 		unfit := j.cluster.Nodes[name].Unfit[g.Name]
 		m.Resting = m.Failure.Step == problem.StepStart && unfit == arbiter.Brief(m.Failure.Detail)
 		m.Contest, m.NoHeir = j.conflicts[nodeGroup{name, g.Name}], noHeir(j.cl, in, name)
+		m.Unready = worse(j.unready[nodeGroup{name, g.Name}], j.unready[nodeGroup{name, ""}])
 		j.addData(&m, g, s)
 		j.addHandoverData(&m, g)
 		if m.Passive = j.cl.Passive(g, name); m.Passive {

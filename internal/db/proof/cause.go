@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/internal/problem"
@@ -23,25 +22,14 @@ type Case struct {
 	Heard func(node string) bool
 }
 
-// cause is a problem, and how long it may last in the normal course of things.
-type cause struct {
-	problem.Problem
-	patience time.Duration
-}
+// cause is a problem, and what may excuse it for a while.
+type cause = problem.Found
 
-// How long a cause needs no human.
-const (
-	// restartTime covers a server's start, and a commit's wait for a partner that has gone.
-	restartTime = 10 * time.Second
-	// openingTime covers a partner's applying what it has received, and its opening.
-	openingTime = 20 * time.Second
-	// stallTime covers a further replica's restart, or its change to a new primary.
-	stallTime = 15 * time.Second
-	// PairingTime covers a replica's start, its first contact with the writer, and the pairing.
-	PairingTime = 20 * time.Second
-	// startTime covers the start of a large server after a planned stop.
-	startTime = time.Minute
-)
+// routine is a problem that an ordinary start, restart or move has, too.
+func routine(p problem.Problem) cause { return cause{Problem: p, Excuse: problem.Routine} }
+
+// PairingTime covers a replica's start, its first contact with the primary, and becoming the standby.
+var PairingTime = problem.NoPartner.Row().Grace.Routine
 
 func (c Case) group() arbiter.Group { return c.Record.Groups[c.Group] }
 
@@ -101,9 +89,9 @@ func (c Case) down() cause {
 	case in.Data.Writer == "" && !holder.Open:
 		return cause{Problem: c.Unnamed()}
 	case !holder.Reports:
-		return cause{c.serverDown(holder), restartTime}
+		return routine(c.serverDown(holder))
 	case holder.Stopped && holder.Up && holder.FullDisk == "": // its unit hands the group over first
-		return cause{c.unusable(holder), restartTime}
+		return routine(c.unusable(holder))
 	case managed && in.Writes() && holder.commits():
 		return cause{}
 	case !c.unusable(holder).IsZero():
@@ -111,13 +99,13 @@ func (c Case) down() cause {
 	case holder.LockedOut:
 		return cause{Problem: holder.lockedOut()}
 	case !holder.Open:
-		return cause{c.lookAt(problem.ServerClosed, holder.Node, c.noted(holder, "%s's database server is read-only, although that node has the VIP")), restartTime}
+		return routine(c.lookAt(problem.ServerClosed, holder.Node, c.noted(holder, "%s's database server is read-only, although that node has the VIP")))
 	case !managed || holder.NoProver || holder.Beating && in.Writes():
 		return cause{}
 	case holder.Waits && (!holder.Answered || holder.Unanswered) && holder.HindranceCode != problem.WritesHang:
-		return cause{c.waiting(holder), restartTime}
+		return cause{Problem: c.waiting(holder), Excuse: problem.Routine, Symptom: problem.CommitsWait}
 	}
-	return cause{c.hanging(holder), restartTime}
+	return routine(c.hanging(holder))
 }
 
 // commits reports whether a writer is well: commits end, or wait for something that clients do.
@@ -213,7 +201,7 @@ func (c Case) successor() (node string, why cause) {
 	case verdict.Level == Proved && c.group().Writes() && (c.Side(data.Writer).Open || c.Side(data.Writer).legacy):
 		return partner.Node, cause{}
 	case verdict.Level == Proved: // by the ledger's word alone
-		return "", cause{c.lookAt(problem.ServerClosed, data.Writer, data.Writer+"'s database server is read-only"), PairingTime}
+		return "", routine(c.lookAt(problem.ServerClosed, data.Writer, data.Writer+"'s database server is read-only"))
 	case verdict.Code == problem.FencePathBroken:
 		return partner.Node, cause{Problem: problem.Problem{
 			Code: verdict.Code, Node: data.Writer, What: fmt.Sprintf("%s can't fence %s", partner.Node, data.Writer),
@@ -222,7 +210,7 @@ func (c Case) successor() (node string, why cause) {
 	case verdict.Level == Complete:
 		return partner.Node, cause{Problem: problem.Problem{Code: verdict.Code, Node: verdict.Node, What: verdict.Why}}
 	case verdict.Code == problem.NoPartner: // the ledger refuses its partner only for another life
-		return "", cause{c.lookAt(problem.ServerRestarted, partner.Node, partner.Node+"'s database server has restarted"), PairingTime}
+		return "", routine(c.lookAt(problem.ServerRestarted, partner.Node, partner.Node+"'s database server has restarted"))
 	default:
 		return "", c.explain(verdict.Reason)
 	}
@@ -236,7 +224,7 @@ func (c Case) alone() (best cause) {
 		if name == writer.Node || slices.Contains(c.Async, name) {
 			continue
 		}
-		if why := c.unpaired(writer, c.Side(name)); best.IsZero() || why.patience > best.patience {
+		if why := c.unpaired(writer, c.Side(name)); best.IsZero() || why.Grace().Routine > best.Grace().Routine {
 			best = why
 		}
 	}
@@ -253,7 +241,7 @@ func (c Case) unpaired(writer, replica Side) cause {
 	if why := (Pair{Writer: writer, Partner: replica}).unpairable(); why.found() {
 		return c.explain(why)
 	}
-	return cause{c.lookAt(problem.NoPartner, writer.Node, c.noted(writer, "%s has no synchronous standby yet")), PairingTime}
+	return routine(c.lookAt(problem.NoPartner, writer.Node, c.noted(writer, "%s has no synchronous standby yet")))
 }
 
 // unable is why a replica can't be the partner, whatever the writer does.
@@ -277,9 +265,9 @@ func (c Case) unable(s Side) cause {
 	case s.Extra || !s.Reports && problem.ServerHasExtra(told.Note):
 		return cause{Problem: c.HasExtra(s.Node)}
 	case told.Life == "" && c.starting(s):
-		return cause{c.unreported(s), PairingTime}
+		return routine(c.unreported(s))
 	case !s.Answers(told):
-		return cause{c.serverDown(s), restartTime}
+		return routine(c.serverDown(s))
 	case !s.Trusted && data.CopyOf(s.Node) == "" && s.Applied == 0:
 		return cause{Problem: c.NeedsCopy(s.Node, s.Node+" is not set up as a replica yet")}
 	}
@@ -326,7 +314,7 @@ func (c Case) explain(r Reason) cause {
 	case r.Code == problem.NotReceiving:
 		r.Why = with(r.Why, c.note(s))
 	}
-	return cause{c.lookAt(r.Code, r.Node, r.Why), PairingTime}
+	return routine(c.lookAt(r.Code, r.Node, r.Why))
 }
 
 // note is how the last step on a server failed, or "".

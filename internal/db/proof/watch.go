@@ -11,77 +11,101 @@ import (
 // and Successor at any time. The zero value is ready.
 type Watch struct {
 	epoch             uint64
-	stalled, unproved lasting
-	opening           lasting
+	tracker           problem.Tracker
+	held              bool          // at the last note
 	proved            bool          // a partner was proved in this epoch
 	stopped, starting bool          // see [Watch.Away]
 	startBy           time.Duration // when a replica that was stopped should answer again
 	replicas          map[string]replica
 }
 
-// lasting is since when something is so, without a break.
-type lasting struct {
-	is    bool
-	since time.Duration
-}
+// The tracker's topics, beside one for each further replica. No node has such a name.
+const (
+	topicPromotion = "the promotion"
+	topicWrites    = "the writes"
+	topicProof     = "the standby's proof"
+	topicStandby   = "having a standby"
+)
 
-func (l *lasting) note(now time.Duration, is bool) {
-	if is != l.is {
-		*l = lasting{is, now}
-	}
-}
-
-// shown is a cause as people get it: [problem.DatabaseSettling] until its patience has run out.
-func (l lasting) shown(now time.Duration, c cause) problem.Problem {
-	if c.patience > 0 && (!l.is || now < l.since+c.patience) {
+// shown is a cause as people get it: [problem.DatabaseSettling] until its grace is used up.
+func (w Watch) shown(now time.Duration, topic string, c cause) problem.Problem {
+	if !c.IsZero() && !w.tracker.Reports(now, topic, c) {
 		return problem.Problem{Code: problem.DatabaseSettling, Node: c.Node, What: c.What}
 	}
 	return c.Problem
 }
 
+// noStandby is the cause that the topics of the standby are timed by.
+var noStandby = routine(problem.Problem{Code: problem.NoPartner})
+
+// when is a cause if a condition holds, and otherwise zero.
+func when(holds bool, c cause) cause {
+	if holds {
+		return c
+	}
+	return cause{}
+}
+
 // Note takes how the database stands. Each holder begins anew, once it has the addresses up.
 func (w *Watch) Note(now time.Duration, c Case) {
-	if epoch := c.group().Epoch; epoch != w.epoch {
+	if epoch := c.group().Epoch; epoch != w.epoch || w.held && !c.held() {
 		*w = Watch{epoch: epoch}
 	}
-	w.opening.note(now, c.opening())
-	if !c.held() {
-		*w = Watch{epoch: w.epoch, opening: w.opening}
+	w.tracker.Observe(now, topicPromotion, c.promotion())
+	if w.held = c.held(); !w.held {
 		return
 	}
 	w.noteReplicas(now, c)
 	partner, _ := c.successor()
-	w.stalled.note(now, !c.down().IsZero())
+	w.tracker.Observe(now, topicWrites, c.down())
 	stopped := c.everyCandidate(func(s Side) bool { return s.Leaves() || s.rebuilding() })
 	if stopped {
-		w.startBy = now + startTime
+		w.startBy = now + problem.ServerDown.Row().Grace.Longest
 	} else if w.Away() { // the standby gets the usual time to catch up
-		w.unproved = lasting{}
+		w.tracker.Observe(now, topicProof, cause{})
 	}
 	w.stopped, w.starting = stopped, !stopped && w.Away() && now < w.startBy && c.everyCandidate(func(s Side) bool { return !s.Up })
-	w.unproved.note(now, partner == "")
+	w.tracker.Observe(now, topicProof, when(partner == "", noStandby))
+	w.tracker.Observe(now, topicStandby, when(c.group().Data.Partner == "" && !w.Away(), noStandby))
 	w.proved = w.proved || partner != ""
+}
+
+// promotion is why the server of a node that has claimed the group isn't the primary yet, or zero.
+func (c Case) promotion() cause {
+	if !c.opening() {
+		return cause{}
+	}
+	why := routine(c.unopened())
+	if why.Code == problem.ServerClosed {
+		why.Excuse = problem.Working
+	}
+	return why
 }
 
 // Away reports whether every replica is stopped, being rebuilt, or starting after that, so that a
 // primary without a standby is no surprise.
 func (w Watch) Away() bool { return w.stopped || w.starting }
 
-// LongUnproved reports whether the holder has had no proved partner for [PairingTime].
+// LongUnproved reports whether the holder has had no proved standby for longer than the grace.
 func (w Watch) LongUnproved(now time.Duration) bool {
-	return w.unproved.is && now >= w.unproved.since+PairingTime
+	return w.tracker.Reports(now, topicProof, noStandby)
+}
+
+// LongAlone reports whether the ledger has named no standby for longer than the grace.
+func (w Watch) LongAlone(now time.Duration) bool {
+	return w.tracker.Reports(now, topicStandby, noStandby)
 }
 
 // Stalled says since when the database takes no writes although its addresses are up.
-func (w Watch) Stalled() (since time.Duration, is bool) { return w.stalled.since, w.stalled.is }
+func (w Watch) Stalled() (since time.Duration, is bool) { return w.tracker.Timer(topicWrites).Since() }
 
 // Down says why the database takes no writes; it is zero if the holder reports that it does.
 func (w Watch) Down(now time.Duration, c Case) problem.Problem {
 	why := c.down()
 	if why.Code == problem.DatabaseSettling && c.opening() {
-		return c.ofGroup(w.opening.shown(now, cause{c.unopened(), openingTime}))
+		return c.ofGroup(w.shown(now, topicPromotion, c.promotion()))
 	}
-	shown := w.stalled.shown(now, why)
+	shown := w.shown(now, topicWrites, why)
 	if why.Code == problem.WritesHang && shown.Code == problem.DatabaseSettling && c.untried() {
 		shown.Code = problem.DatabaseUnreported // the server may well take writes
 	}
@@ -96,18 +120,14 @@ func (w Watch) Successor(now time.Duration, c Case) (node string, why problem.Pr
 		return "", c.ofGroup(problem.Problem{Code: problem.DatabaseSettling, Node: next, What: next + " is becoming the synchronous standby"})
 	}
 	if w.proved && !w.starting && cause.Code == problem.ServerDown && c.Side(cause.Node).Reports { // no move or start explains it
-		cause.patience = 0
+		cause.Excuse = problem.NoExcuse
 	}
-	return node, c.ofGroup(w.unproved.shown(now, cause))
+	return node, c.ofGroup(w.shown(now, topicProof, cause))
 }
-
-// excusedTime is how long a replica may be held by a query, or replay without receiving.
-const excusedTime = 10 * time.Minute
 
 // replica is what a [Watch] remembers of a member that is neither primary nor standby.
 type replica struct {
 	last                Side
-	stalled, unexcused  lasting
 	heardAt, doubtUntil time.Duration
 	problem             problem.Problem
 }
@@ -126,25 +146,34 @@ func (w *Watch) noteReplicas(now time.Duration, c Case) {
 			continue
 		}
 		if s.Fresh && !c.gone(node) {
-			why, excused := c.whyStalled(r.last, s)
-			r.note(now, s, c.ofGroup(why), excused)
+			r = w.noteReplica(now, r, s, c.stall(r.last, s))
 		}
 		w.replicas[node] = r
 	}
 }
 
-// note ignores the moment for which a retry makes failing replication look healthy.
-func (r *replica) note(now time.Duration, s Side, why problem.Problem, excused bool) {
+// noteReplica ignores the moment for which a retry makes failing replication look healthy.
+func (w *Watch) noteReplica(now time.Duration, r replica, s Side, why cause) replica {
+	if r.last.Node == "" { // its last time as a further replica doesn't count
+		w.tracker.Observe(now, s.Node, cause{})
+	}
 	if r.heardAt = now; !s.Receiving || !s.Applying {
 		r.doubtUntil = now + Standstill
 	} else if why.IsZero() && s.Applied == r.last.Applied && now < r.doubtUntil {
-		return
+		return r
 	}
-	r.stalled.note(now, !why.IsZero())
-	r.unexcused.note(now, !why.IsZero() && !excused)
-	if r.last, r.problem = s, why; now < r.stalled.since+excusedTime && (excused || now < r.unexcused.since+stallTime) {
-		r.problem = problem.Problem{}
+	w.tracker.Observe(now, s.Node, why)
+	r.last, r.problem = s, when(w.tracker.Reports(now, s.Node, why), why).Problem
+	return r
+}
+
+// stall is [Case.whyStalled] with its excuse.
+func (c Case) stall(last, s Side) cause {
+	p, working := c.whyStalled(last, s)
+	if working {
+		return cause{Problem: c.ofGroup(p), Excuse: problem.Progress}
 	}
+	return routine(c.ofGroup(p))
 }
 
 // Replica says why a running member, other than the synchronous standby, doesn't replicate, or is zero.

@@ -58,7 +58,7 @@ func TestWhyAReplicaDoesNotReplicate(t *testing.T) {
 			w.Note(now, s.withThird(f))
 			w.Note(now+Every/2, s.withThird(f)) // the same report again
 			got := w.Replica("db3")
-			if now < stallTime && !got.IsZero() || now > stallTime && (got.Code != row.want || row.want != "" && got.Advice() == "") {
+			if now < row.want.Row().Grace.Routine && !got.IsZero() || now > PairingTime && (got.Code != row.want || row.want != "" && got.Advice() == "") {
 				t.Fatalf("%s, after %v: %+v; want %q", name, now, got, row.want)
 			}
 		}
@@ -86,12 +86,12 @@ func TestAReplicaIsExcusedOnlyForAWhile(t *testing.T) {
 		"":                   func(f *Facts, n uint64) { held(f, n); f.Applying, f.Applied = false, n-n%60 }, // one query after another
 	} {
 		s, w := serving(), Watch{}
-		for now := time.Duration(0); now < excusedTime+time.Minute; now += Every {
+		for now := time.Duration(0); now < 10*time.Minute+time.Minute; now += Every {
 			f := s.Partner.Facts
 			s.Writer.Applied++
 			change(&f, s.Writer.Applied)
 			w.Note(now, s.withThird(f))
-			if got := w.Replica("db3"); now < excusedTime && !got.IsZero() || now > excusedTime+stallTime && got.Code != want {
+			if got := w.Replica("db3"); now < 10*time.Minute && !got.IsZero() || now > 10*time.Minute+PairingTime && got.Code != want {
 				t.Fatalf("after %v: %+v; want %q", now, got, want)
 			}
 		}
@@ -106,7 +106,7 @@ func TestAStallOutlastsOnlyAShortSilence(t *testing.T) {
 	for now := time.Duration(0); now < 3*time.Minute; now += Every {
 		c.Alive = func(node string) bool { return node != "db3" || now < time.Minute && now%(10*Every) < 7*Every }
 		w.Note(now, c)
-		if got := w.Replica("db3"); now > stallTime && now < time.Minute && got.Code != problem.NotReceiving || now > 2*time.Minute && !got.IsZero() {
+		if got := w.Replica("db3"); now > PairingTime && now < time.Minute && got.Code != problem.NotReceiving || now > 2*time.Minute && !got.IsZero() {
 			t.Fatalf("after %v: %+v", now, got)
 		}
 	}
@@ -118,8 +118,8 @@ func TestAStoppedStandbyMayStartSlowly(t *testing.T) {
 		after            time.Duration
 		away             bool
 	}{
-		"it is starting":       {stopped: true, after: startTime - 1, away: true},
-		"it never starts":      {stopped: true, after: startTime},
+		"it is starting":       {stopped: true, after: time.Minute - 1, away: true},
+		"it never starts":      {stopped: true, after: time.Minute},
 		"it answers":           {stopped: true, answers: true, after: time.Second},
 		"it was never stopped": {after: time.Second},
 	} {

@@ -87,13 +87,12 @@ func ownProblems(self string, g api.Group) (out []api.Problem) {
 type list []api.Problem
 
 // add appends a problem unless the list has it, and returns its index. A summary is also covered by
-// any problem of that node with the same code, and lag by the reason why replay stands still.
+// any problem of that node with the same code, and by one that supersedes it.
 func (l *list) add(p api.Problem, summary bool) int {
 	i := slices.IndexFunc(*l, func(has api.Problem) bool { return has.Code == p.Code && overlap(has.What, p.What) })
 	if i < 0 && summary {
 		i = slices.IndexFunc(*l, func(has api.Problem) bool {
-			sameNode := has.Node == p.Node
-			return has.Code == p.Code && (sameNode || p.Code == problem.NotSetUp) || sameNode && has.Code == problem.NotApplying && p.Code == problem.Behind
+			return has.Code == p.Code && (has.Node == p.Node || p.Code == problem.NotSetUp) || has.Supersedes(p)
 		})
 	}
 	if i < 0 {

@@ -41,7 +41,7 @@ const withLabels = 3
 // left out, and counted.
 func Encode(f api.Findings, failed *lasterror.Packed, services []byte, by arbiter.Boot) string {
 	all := slices.Clone(f.Problems)
-	slices.SortStableFunc(all, func(a, b api.Problem) int { return cmp.Compare(rank(a.Code), rank(b.Code)) })
+	slices.SortStableFunc(all, func(a, b api.Problem) int { return cmp.Compare(rank(b.Code), rank(a.Code)) })
 	bare := stored{Version: f.Version, Boot: digest(by), CanFence: f.CanFence, NoQuorumWithout: f.NoQuorumWithout, Failed: failed, Services: services, MoreWarnings: len(all)}
 	if !bare.fits() { // a verdict needs the fence paths more
 		bare.Services = nil
@@ -59,17 +59,13 @@ func Encode(f api.Findings, failed *lasterror.Packed, services []byte, by arbite
 	return s.String()
 }
 
-// rank puts first what says whether a group is up, then what keeps clients from it.
-func rank(c problem.Code) int {
+// rank is higher for a more urgent problem. Other nodes derive their verdicts from some of them.
+func rank(c problem.Code) problem.Severity {
 	switch c {
 	case problem.PromoteFailed, problem.DemoteFailed, problem.HeldWithoutLedger:
-		return 0
-	case problem.HookStuck, problem.ServerDown, problem.NotSetUp, problem.AddressContested, problem.NoRouteToClients, problem.GatewayStale, problem.NodePortUnserved, problem.RivalRouter:
-		return 1
-	case problem.Other, problem.FenceUnverified:
-		return 3
+		return problem.Outage + 1
 	}
-	return 2
+	return c.Row().Severity
 }
 
 // forgetFencePaths makes room in a cluster of dozens of long names. Working paths go first: a path

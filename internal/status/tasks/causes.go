@@ -45,22 +45,22 @@ type cause struct {
 
 // causes finds the verdicts that have a problem as their cause.
 type causes struct {
-	byIdentity map[identity]*cause
+	byIdentity map[problem.Identity]*cause
 	// byGroup is for the reports of nodes, which have other words than a verdict. Its keys have no node.
 	byGroup map[subject]*cause
 }
 
 func causesOf(s api.Status) causes {
-	all := causes{map[identity]*cause{}, map[subject]*cause{}}
+	all := causes{map[problem.Identity]*cause{}, map[subject]*cause{}}
 	for _, g := range s.Groups {
 		p := g.Verdict.Cause
 		if p.IsZero() {
 			continue
 		}
-		c := all.byIdentity[identityOf(p)]
+		c := all.byIdentity[p.Identity()]
 		if c == nil {
 			c = &cause{worst: passing, ofGroups: true}
-			all.byIdentity[identityOf(p)] = c
+			all.byIdentity[p.Identity()] = c
 		}
 		c.groups, c.worst, c.ofGroups = append(c.groups, g.Name), min(c.worst, severityOf(g.Verdict)), c.ofGroups && p.Group != ""
 		if p.Group != "" {
@@ -72,7 +72,7 @@ func causesOf(s api.Status) causes {
 
 // of is zero for a problem that no verdict names.
 func (all causes) of(p api.Problem) cause {
-	if c := all.byIdentity[identityOf(p)]; c != nil {
+	if c := all.byIdentity[p.Identity()]; c != nil {
 		return *c
 	}
 	if c := all.byGroup[subject{code: p.Code, group: p.Group}]; c != nil {

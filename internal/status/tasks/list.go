@@ -7,33 +7,10 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// identity is equal for problems that have one cause.
-type identity struct {
-	code                        api.Code
-	node, device, what, command string
-}
-
-// identityOf leaves out whatever differs between the nodes and groups that report one cause.
-func identityOf(p api.Problem) identity {
-	switch p.Code {
-	case problem.NoQuorum, problem.LedgerSealed, problem.Maintenance:
-		return identity{code: p.Code}
-	case problem.NoSpareVote, problem.NodeSilent, problem.NodeFenced, problem.NodeBarred, problem.NodeOnStandby, problem.OtherFile,
-		problem.NoFenceDevice, problem.FencePathBroken, problem.NotProvedOff, problem.NodeAwaited, problem.FormerDaemon, problem.WriterStranded,
-		problem.HeirAwaited:
-		return identity{code: p.Code, node: p.Node}
-	case problem.ServiceStray: // it is an alarm, too
-		return identity{code: p.Code, node: p.Node, device: p.Device}
-	case problem.UnderWay, problem.NodeUnfit: // their command only shows a group's status
-		return identity{code: p.Code, node: p.Node, what: p.What}
-	}
-	return identity{code: p.Code, device: p.Device, what: p.What, command: p.Command}
-}
-
 // list has each cause once, in the order in which they were added.
 type list struct {
 	entries []*entry
-	index   map[identity]*entry
+	index   map[problem.Identity]*entry
 }
 
 type entry struct {
@@ -44,13 +21,13 @@ type entry struct {
 }
 
 func (l *list) add(p api.Problem) {
-	e := l.index[identityOf(p)]
+	e := l.index[p.Identity()]
 	if e == nil {
 		if l.index == nil {
-			l.index = map[identity]*entry{}
+			l.index = map[problem.Identity]*entry{}
 		}
 		e = &entry{Problem: p, groups: map[string]bool{}}
-		l.entries, l.index[identityOf(p)] = append(l.entries, e), e
+		l.entries, l.index[p.Identity()] = append(l.entries, e), e
 	}
 	if e.Advice() == "" {
 		e.Remedy, e.Command, e.RunOn = p.Remedy, p.Command, p.RunOn

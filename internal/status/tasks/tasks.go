@@ -39,7 +39,10 @@ func Complete(s api.Status) []api.Problem {
 			}
 		}
 	}
-	all := withoutConsequences(l.problems(), partnerless(s))
+	explained := partnerless(s)
+	all := slices.DeleteFunc(problem.WithoutSuperseded(l.problems()), func(p api.Problem) bool {
+		return p.Code == problem.NoPartner && explained[p.Group]
+	})
 	slices.SortStableFunc(all, func(a, b api.Problem) int { return cmp.Compare(causes.severity(a), causes.severity(b)) })
 	for _, g := range s.Groups { // after all advice that loses nothing
 		if p := lastResort(g, all); !p.IsZero() {
@@ -61,35 +64,6 @@ func partnerless(s api.Status) map[string]bool {
 		}
 	}
 	return out
-}
-
-// withoutConsequences leaves out what only follows from another problem.
-func withoutConsequences(all []api.Problem, partnerless map[string]bool) []api.Problem {
-	has, anywhere := map[subject]bool{}, map[api.Code]bool{}
-	for _, p := range all {
-		has[subject{code: p.Code, node: p.Node}], has[subjectOf(p)], anywhere[p.Code] = true, true, true
-	}
-	return slices.DeleteFunc(all, func(p api.Problem) bool {
-		also := func(code api.Code) bool { return has[subject{code: code, node: p.Node}] }
-		switch p.Code {
-		case problem.NodeSilent, problem.FencePathBroken:
-			return also(problem.NotProvedOff) && also(problem.NodeSilent)
-		case problem.NoSpareVote: // it names no node where the ledger has too few voters
-			unreached := anywhere[problem.VoterUnreachable] || anywhere[problem.EtcdMemberUnreachable]
-			return also(problem.NodeSilent) || also(problem.NodeFenced) || unreached && p.Node != ""
-		case problem.NoQuorum:
-			return anywhere[problem.LedgerNotFormed]
-		case problem.NotHeardYet:
-			return also(problem.NodeSilent)
-		case problem.ServerDown:
-			return has[subject{problem.DiskFull, p.Group, p.Node}]
-		case problem.ServiceStray:
-			return has[subject{problem.ServiceStuck, p.Group, p.Node}]
-		case problem.NoPartner:
-			return partnerless[p.Group]
-		}
-		return false
-	})
 }
 
 // Task is a problem, with what the verdicts say of it.

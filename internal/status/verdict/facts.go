@@ -94,6 +94,7 @@ type Member struct {
 	NoHeir    problem.Problem // the holder asks it for no promise, so it may not take over
 	Data      Cause           // why its copy of the data may not be opened
 	Doubt     Cause           // why a take-over would not serve all clients; the verdict's own causes come first
+	Unready   problem.Problem // its own report that a takeover would fail; see [problem.BarsTakeover]
 	Service   Cause           // why one of its items makes it unfit
 	Failure   problem.Failure // of its last attempt to hold the group
 	Contest   problem.Problem // its report that another machine has an address of the group

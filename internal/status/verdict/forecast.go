@@ -27,6 +27,9 @@ func (c *Cluster) Forecast(g *Group) (api.Verdict, []Forecast) {
 		n := c.presumedAlive(g, m.Name)
 		f.Handover, f.HandoverObstacle = c.handover(g, n, m)
 		f.Refusal = n.againstHolding(g, Member{Name: m.Name, Data: m.HandoverData}).Cause
+		if f.Refusal.IsZero() && m.Unready.Code.Row().RefusesSwitchover {
+			f.Refusal.Problem = m.Unready
+		}
 	}
 	return v, all
 }
@@ -77,7 +80,7 @@ func (c *Cluster) handover(g *Group, n Node, m Member) (api.Handover, problem.Pr
 	certain := n.againstHolding(g, Member{Name: m.Name, FitOnceAlone: g.Readers})
 	m.Data, m.FitOnceAlone = Cause{}, g.Readers
 	// Certain obstacles come before doubts.
-	switch doubt := cmp.Or(n.againstHolding(g, m).Cause, m.Doubt); {
+	switch doubt := cmp.Or(n.againstHolding(g, m).Cause, Cause{Problem: m.Unready}, m.Doubt); {
 	case !c.Halted.IsZero() && !g.VRRP:
 		return api.HandoverImpossible, c.Halted
 	case !g.Services.Blocked.IsZero() && !g.Services.Blocked.Passing:

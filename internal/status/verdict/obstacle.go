@@ -81,8 +81,12 @@ func failed(g *Group, m Member) obstacle {
 // againstTakeOver is why a member would not get a group if its holder crashed now.
 func (c *Cluster) againstTakeOver(g *Group, m Member) obstacle {
 	m.FitOnceAlone = m.FitOnceAlone || c.Nodes[m.Name].Managers[g.Name] != ""
-	if o := c.Nodes[m.Name].againstHolding(g, m); !o.IsZero() || g.VRRP {
+	unready := obstacle{stage: stageFitness, Cause: Cause{Problem: m.Unready}}
+	if o := c.Nodes[m.Name].againstHolding(g, m); !o.IsZero() {
 		return o
+	}
+	if g.VRRP || !unready.IsZero() {
+		return unready
 	}
 	if o := c.againstClaiming(g, m); !o.IsZero() {
 		return o

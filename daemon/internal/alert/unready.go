@@ -1,0 +1,35 @@
+package alert
+
+import (
+	"log/slog"
+
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// UnreadyLog logs when a problem that keeps this node from taking over begins and ends. The zero
+// value is ready.
+type UnreadyLog struct{ open map[problem.Problem]string }
+
+// Update takes the node's reported problems, and reports whether those that bar a takeover have changed.
+func (l *UnreadyLog) Update(self string, reported []problem.Problem, log *slog.Logger) (changed bool) {
+	open := map[problem.Problem]string{}
+	for _, p := range reported {
+		if !p.BarsTakeoverBy(self) {
+			continue
+		}
+		key := problem.Problem{Code: p.Code, Device: p.Device} // many groups may have one cause
+		if l.open[key] == "" && open[key] == "" {
+			log.Warn("a takeover by this node would fail", "code", p.Code, "reason", p.String())
+			changed = true
+		}
+		open[key] = p.What
+	}
+	for key, what := range l.open {
+		if open[key] == "" {
+			log.Info("a problem that prevented a takeover has ended", "code", key.Code, "reason", what)
+			changed = true
+		}
+	}
+	l.open = open
+	return changed
+}
