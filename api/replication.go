@@ -41,6 +41,7 @@ const (
 	DatabaseStopped       DatabaseState = "stopped" // by an operator
 	DatabaseDown          DatabaseState = "down"
 	DatabaseNotResponding DatabaseState = "not-responding" // although its process runs
+	DatabaseRefusing      DatabaseState = "refusing"       // every new client; old sessions may go on
 	DatabaseLoginRefused  DatabaseState = "login-refused"  // solevip's own; clients may be served
 	DatabasePoweredOff    DatabaseState = "powered-off"
 	DatabaseUnknown       DatabaseState = "unknown" // there is no fresh report

@@ -159,6 +159,8 @@ func (g *group) departure(now time.Duration, stopping bool) departure {
 	standby := g.unfit.Code == problem.NodeOnStandby && g.fitnessFacts(now).Fault(now) == ""
 	g.db.awaitsPartner = standby && (g.db.awaitsPartner || in.Data.Partner != "" || g.keeper != nil && g.keeper.Report().Nominee != "")
 	switch {
+	case g.keeper != nil && g.keeper.HandsOver():
+		return ending
 	case g.keeper == nil || !g.unfit.IsZero() && !standby:
 		return failing
 	case stopping || standby && !g.db.awaitsPartner:

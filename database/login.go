@@ -2,16 +2,19 @@ package database
 
 import (
 	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// LoginError says that the local server has rejected solevip's account or password. The server has
-// responded, so this is never a reason to restart it or to fail over.
+// LoginError says that the local server has rejected solevip's login. The server has responded, so
+// this is never a reason to kill it. Unless Logins says more, only the account or password is at fault.
 type LoginError struct {
 	Message  string // the server's own, which must not change from one attempt to the next
 	Err      error
 	NotFound bool // no login was tried, because the server is missing or is not the expected one
+	// Logins is set if the cause is a fault of the server, and not solevip's account.
+	Logins dbstate.Logins
 }
 
 func (e *LoginError) Error() string { return control.LoginRefusedText + ": " + e.Message }
@@ -19,6 +22,9 @@ func (e *LoginError) Unwrap() error { return e.Err }
 
 // Problem is the warning for the operator.
 func (e *LoginError) Problem() Problem {
+	if e.Logins.Code() != "" {
+		return Problem(e.Logins.Problem())
+	}
 	if e.NotFound {
 		return Problem{Code: problem.ServerNotFound, Text: e.Message, Remedy: proof.FixPlace, Command: problem.Solevip("reload"), Warns: true}
 	}
@@ -27,5 +33,5 @@ func (e *LoginError) Problem() Problem {
 
 // State is all that is known of the server when no earlier connection is left.
 func (e *LoginError) State() State {
-	return State{Lag: -1, LockedOut: true, Problems: []Problem{e.Problem()}}
+	return State{Lag: -1, LockedOut: true, Logins: e.Logins, Problems: []Problem{e.Problem()}}
 }

@@ -61,6 +61,8 @@ type State struct {
 	Process Process
 	// LockedOut says that it isn't up only because it rejects solevip's login. It may serve clients.
 	LockedOut bool
+	// Logins is how the newest test login ended.
+	Logins dbstate.Logins
 	// Hangs says that the process runs and provably accepts no client, although old sessions may go on.
 	Hangs bool
 	// Exiting says that the process runs no more of its code, and that the kernel is taking it down.

@@ -102,6 +102,9 @@ func (k *Keeper) perform(ctx context.Context, step control.Step, log *slog.Logge
 	case control.Rebuild:
 		log.Warn("rebuilding this replica from the primary", "writer", g.Data.Writer)
 		return "rebuild this replica", k.rebuildAutomatically(ctx, m)
+	case control.Restart:
+		log.Warn("restarting the database server")
+		return "restart the database server", k.restart(ctx)
 	case control.Fix:
 		return "fix a problem on the database server", k.fix(ctx, m.State(), log)
 	}

@@ -69,7 +69,7 @@ func (s *switchover) run(ctx context.Context) error {
 	case errors.Is(err, control.ErrNotServing):
 		err = demote(nil)
 	case s.mandatory || s.forced() && !errors.Is(err, control.ErrStandbyLags):
-		k.o.Log.Warn("shutdown can't wait any longer; demoting the primary", "reason", err)
+		k.o.Log.Warn("the handover can't wait any longer; demoting the primary", "reason", err)
 		err = demote(s)
 	default:
 		err = refusal{err}
@@ -140,7 +140,7 @@ func (s *switchover) demoteOrUndo(ctx context.Context, epoch uint64) error {
 		return nil
 	}
 	if s.forced() { // a server that ends can't be drained
-		k.o.Log.Warn("shutdown can't wait any longer; disconnecting clients", "reason", err)
+		k.o.Log.Warn("the handover can't wait any longer; disconnecting clients", "reason", err)
 		last, cancel := context.WithTimeout(ctx, 2*killLimit)
 		defer cancel()
 		k.o.Admission.Close()

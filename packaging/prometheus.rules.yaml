@@ -184,6 +184,14 @@ groups:
           summary: "{{ $labels.node }} is not a healthy replica of {{ $labels.group }}"
           description: "The replica is stalled, delayed or set up unsafely, so it can't replace the synchronous standby. solevip db status on any node shows the cause and the next step."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-replica-doesnt-replicate
+      # solevip may cure this within a minute, so it doesn't wait. If it lasts, the group's verdict pages.
+      - alert: SolevipDatabaseRefuses
+        expr: max by (cluster) (solevip_problems{code="database-refuses-everybody"}) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "a database server in {{ $labels.cluster }} refuses new clients"
+          description: "Only its existing sessions work. solevip status on any node shows which server, and the next step."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/database-failover.md#a-server-that-refuses-new-clients
       - alert: SolevipDatabaseWaits
         expr: solevip_database_oldest_wait_seconds > 0
         for: 10m

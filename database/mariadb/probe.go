@@ -54,6 +54,9 @@ const (
 func (pr *probe) observe(ctx context.Context) database.State {
 	state := pr.check(ctx)
 	state.FullDisk, state.Copy = pr.host.FullDisk(pr.lastSettings()), cmp.Or(state.Copy, pr.data.copyID())
+	if state.Up {
+		state.Logins = pr.host.LastLogin()
+	}
 	state.Rebuild = pr.data.exchange().RebuildState(state)
 	return state
 }

@@ -35,7 +35,10 @@ type Server struct {
 // New finds the server. It needn't run.
 func New(o Options) (*Server, error) {
 	host, err := mysqlbase.New(mysqlbase.Kind{Name: "MariaDB", Locator: locate.MariaDB, TimeLimit: "max_statement_time", Sections: []string{"--mysqld"},
-		Member: memberAccount, Privileges: privileges, TakesHashes: true}, &o)
+		Member: memberAccount, Privileges: privileges, TakesHashes: true,
+		LoginSettings: "SELECT @@global.init_connect AS statement",
+		InitUnsaved:   "SELECT 1 FROM information_schema.system_variables WHERE variable_name = 'INIT_CONNECT' AND global_value_origin = 'SQL'",
+	}, &o)
 	if err != nil {
 		return nil, err
 	}
@@ -104,6 +107,9 @@ func (s *Server) Unfinished(ctx context.Context) ([]database.Work, error) {
 func (s *Server) Start(ctx context.Context, role database.Role) error {
 	return s.process.start(ctx, role)
 }
+
+// Shutdown stops the server in order.
+func (s *Server) Shutdown(ctx context.Context) error { return s.process.host.Shutdown(ctx, s.Close) }
 
 // Kill implements [database.Server].
 func (s *Server) Kill(ctx context.Context) error { return s.host.Kill(ctx) }

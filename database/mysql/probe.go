@@ -65,6 +65,9 @@ func (p *probe) observe(ctx context.Context) database.State {
 	state := p.check(ctx)
 	state.Copy = cmp.Or(state.Copy, local.CopyID(filepath.Join(p.o.Data, dictionary)))
 	state.FullDisk = p.host.FullDisk(p.lastFacts().set)
+	if state.Up {
+		state.Logins = p.host.LastLogin()
+	}
 	state.Rebuild = p.files.exchange().RebuildState(state)
 	return state
 }

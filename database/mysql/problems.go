@@ -180,7 +180,7 @@ func (f facts) problems() (out []database.Problem) {
 		{len(f.filters) > 0 && !f.isReplica(), problem.UnsafeSetting, warns, false,
 			"as a replica this server would filter out writes: " + mysqlbase.Few(f.filters), removeFilter},
 		// A stopping primary has offline_mode on, and its standby must still take over.
-		{f.on("offline_mode"), problem.UnsafeSetting, either(f.isReplica(), breaks, warns), false,
+		{f.on("offline_mode") && f.isReplica(), problem.UnsafeSetting, breaks, false,
 			"offline_mode is on: clients and replicas can't connect", "SET GLOBAL offline_mode = OFF"},
 		{f.accountsWait(), problem.CommitsWait, warns, false, "an account change (such as GRANT) is waiting for the synchronous standby, which isn't connected", blockedLogins},
 	})...)

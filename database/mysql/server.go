@@ -32,7 +32,11 @@ type Server struct {
 // New finds the server. It needn't run.
 func New(o Options) (*Server, error) {
 	host, err := mysqlbase.New(mysqlbase.Kind{Name: "MySQL", Locator: locate.MySQL, TimeLimit: "max_execution_time", Sections: []string{"server", "mysqld"},
-		Member: mysqlbase.Account, Privileges: privileges}, &o)
+		Member: mysqlbase.Account, Privileges: privileges,
+		LoginSettings: "SELECT @@global.init_connect AS statement, @@global.offline_mode AS offline",
+		InitUnsaved: `SELECT 1 FROM performance_schema.variables_info WHERE variable_name = 'init_connect' AND variable_source = 'DYNAMIC'
+			AND NOT EXISTS (SELECT 1 FROM performance_schema.persisted_variables WHERE variable_name = 'init_connect')`,
+	}, &o)
 	if err != nil {
 		return nil, err
 	}
@@ -92,6 +96,9 @@ func (s *Server) Unfinished(ctx context.Context) ([]database.Work, error) {
 
 // Start implements [database.Server].
 func (s *Server) Start(ctx context.Context, as database.Role) error { return s.process.start(ctx) }
+
+// Shutdown stops the server in order.
+func (s *Server) Shutdown(ctx context.Context) error { return s.process.host.Shutdown(ctx, s.Close) }
 
 // Kill implements [database.Server].
 func (s *Server) Kill(ctx context.Context) error { return s.host.Kill(ctx) }

@@ -144,11 +144,12 @@ func (p *probe) check(ctx context.Context) database.State {
 	p.conns.warm()
 	state, err := p.next(ctx)
 	if err == nil {
+		state.Logins = p.logins.Result()
 		return state
 	}
 	if state = p.down(err); state.Process == database.ProcessRuns && p.conns.checks.LockedOut() && !p.logins.Overdue() {
 		rejected, _ := errors.AsType[*database.LoginError](err)
-		if rejected = cmp.Or(rejected, p.logins.Rejection()); rejected != nil { // this login may only be slow
+		if rejected = cmp.Or(p.logins.Rejection(), rejected); rejected != nil { // this login may only be slow
 			return rejected.State()
 		}
 		state.Process, state.Problems = database.ProcessUnknown, append(state.Problems, p.logins.Problems(kept.Full(err))...)

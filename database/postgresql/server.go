@@ -98,7 +98,7 @@ func assemble(pg *instance) *Server {
 
 	s := &Server{pg: pg, conns: conns}
 	s.probe = &probe{pg: pg, conns: conns, lifecycle: lifecycle, replicas: replicas, archive: archive, logical: logical, account: account, reads: reads}
-	s.probe.logins.Server, s.probe.logins.Login = pg.kernel(), pg.endpoint().TryLogin
+	s.probe.logins.Server, s.probe.logins.Login = pg.kernel(), s.probe.tryLogin
 	s.process = &process{pg: pg, conns: conns, lifecycle: lifecycle}
 	s.role = &role{pg: pg, conns: conns, lifecycle: lifecycle, sync: names, archive: archive, process: s.process}
 	rewinder := &rewinder{pg: pg, conns: conns, lifecycle: lifecycle, replicas: replicas, archive: archive, process: s.process}
@@ -162,6 +162,9 @@ func (s *Server) HasReceived(ctx context.Context, position string) (has bool, er
 func (s *Server) Start(ctx context.Context, role database.Role) error {
 	return s.process.start(ctx, role)
 }
+
+// Shutdown stops the server in order.
+func (s *Server) Shutdown(ctx context.Context) error { return s.process.stop(ctx) }
 
 // Kill implements [database.Server].
 func (s *Server) Kill(ctx context.Context) error { return s.process.kill(ctx) }

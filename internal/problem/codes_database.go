@@ -16,6 +16,7 @@ const (
 	WritesHang         Code = "database-writes-hang"
 	WritesHeldUp       Code = "database-writes-held-up"
 	ServerSilent       Code = "database-server-silent"
+	RefusesEverybody   Code = "database-refuses-everybody"
 	CommitsWait        Code = "database-commits-wait"
 	DiskFull           Code = "database-disk-full"
 	NeedsCopy          Code = "database-needs-copy"

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"syscall"
 	"testing"
 	"time"
@@ -65,15 +64,11 @@ func (b *bed) leaveRoom(node string, bytes uint64) (makeRoom func()) {
 
 // untouched returns a check that the server is still the same process, and writes in the same epoch.
 func (b *bed) untouched(writer string) (check func(when string)) {
-	pid := func() string {
-		text, _ := os.ReadFile(b.file(writer, b.engine.pidFile())) // without it the server has ended
-		return regexp.MustCompile(`\d+`).FindString(string(text))
-	}
-	before, epoch := pid(), b.epoch(writer)
+	before, epoch := b.serverPID(writer), b.epoch(writer)
 	return func(when string) {
 		b.t.Helper()
 		b.stays(writer, when)
-		if b.sameEpoch(writer, epoch); pid() != before {
+		if b.sameEpoch(writer, epoch); b.serverPID(writer) != before {
 			b.t.Errorf("the server was restarted %s", when)
 		}
 	}

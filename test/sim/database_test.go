@@ -143,6 +143,7 @@ func (s *Server) state() database.State {
 		out.Unsure, out.Replay.Blocked = "a query blocks replay", "a query blocks replay"
 	}
 	out.Tables = dbstate.Tables{Count: s.tables, From: 1, To: 1} // no logged write makes one, so lag is of no account
+	out.Logins.Result = s.loginResult()
 	s.showAilments(&out)
 	s.showBlunders(&out)
 	s.showAcks(&out)

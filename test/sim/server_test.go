@@ -58,6 +58,7 @@ type Server struct {
 	upkeep
 	sight
 	ailing
+	refusing
 	rivalry
 	deposal
 	deadEnds

@@ -45,6 +45,8 @@ func serverState(n api.DatabaseNode, s proof.Side, current bool, primary string)
 		return api.DatabaseUnknown
 	case r.Rebuilding && n.Node != primary:
 		return api.DatabaseRebuilding
+	case s.RefusesEverybody() && !s.Stopped:
+		return api.DatabaseRefusing
 	case !s.Up:
 		return unavailableState(s, r.Starting)
 	case n.Role == "" || n.Node == primary && s.Open:

@@ -5,6 +5,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 func TestServerStateOfAReplica(t *testing.T) {
@@ -19,6 +20,7 @@ func TestServerStateOfAReplica(t *testing.T) {
 		api.DatabaseStarting:      {Runs: true, Replication: &proof.Replication{Starting: true}},
 		api.DatabaseUnknown:       {Up: true, Replication: &proof.Replication{Stale: true}},
 		api.DatabaseStopped:       {Stopped: true},
+		api.DatabaseRefusing:      {Up: true, Logins: proof.Logins{Code: problem.RefusesEverybody}},
 		api.DatabaseLoginRefused:  {Runs: true, LockedOut: true},
 		api.DatabaseNotResponding: {Runs: true},
 		api.DatabaseDown:          {},

@@ -110,8 +110,9 @@ const (
 	EnableSync     Step = "wait"     // with alone_after: never, commits wait even without a standby
 	Distrust       Step = "distrust" // a copy may have missed writes
 	RegisterCopy   Step = "enrol"
-	Fix            Step = "mend"  // the problems that the driver can correct
-	Rebuild        Step = "renew" // a replica can't continue
+	Fix            Step = "mend"    // the problems that the driver can correct
+	Rebuild        Step = "renew"   // a replica can't continue
+	Restart        Step = "restart" // in order, because the server refuses everybody
 )
 
 // isMinor reports whether a step can wait for all others, and delays none of them when it fails.

@@ -87,6 +87,8 @@ func (m *Machine) choose(now time.Duration, own proof.Facts) (Step, string) {
 		return nothing, s.stop.String()
 	case s.Recovery != "":
 		return nothing, "the server is left as it is during its recovery from a backup"
+	case m.mustRestart(now):
+		return Restart, s.Logins.Problem().Text
 	case s.LockedOut:
 		return nothing, "the server is left as it is until solevip can log in"
 	case m.failover.why != "" && !(serves && s.Writable):
@@ -165,6 +167,7 @@ func (s *steps) ended(now time.Duration, step Step, failed bool) {
 
 func (e StepEnded) apply(m *Machine, now time.Duration) {
 	m.replica.stepEnded(e)
+	m.refusal.stepEnded(now, e)
 	m.noteStepForRebuild(now, e)
 	m.replacement.stepEnded(now, e)
 	if e.Cause == NotLogged { // no heartbeat may have run while there was no standby

@@ -40,7 +40,7 @@ func (m *Machine) demotionMethod(e DemotionBegan) Method {
 		return LeaveAsIs // a demotion could wait behind replay, and end in a kill
 	case m.demotionSparesRestore():
 		return LeaveAsIs
-	case m.failover.decided: // otherwise it could finish commits that the standby lacks
+	case m.FailsOver(): // otherwise it could finish commits that the standby lacks
 		return Kill
 	case m.role.neverWritable && (!s.Up && s.Process == dbstate.ProcessRuns || s.LockedOut):
 		return LeaveAsIs // it comes up read-only, and a kill would only restart its recovery
@@ -108,7 +108,7 @@ func (m *Machine) PlanSwitchover(forced, needsStandby bool) (Handover, error) {
 func (m *Machine) WhyPointless(now time.Duration, h Handover) error {
 	standby, _ := m.ledger.member(h.Standby.Node)
 	switch s := m.server; {
-	case m.Fault(now) != "" || m.ledger.Epoch != h.Epoch || !s.Up && (s.Process == dbstate.ProcessGone || s.stop.Ordered):
+	case m.Fault(now) != "" && !m.HandsOver() || m.ledger.Epoch != h.Epoch || !s.Up && (s.Process == dbstate.ProcessGone || s.stop.Ordered):
 		return ErrNotServing
 	case !standby.Alive:
 		return fmt.Errorf("%s is not responding", standby.Node)

@@ -50,6 +50,7 @@ func (m *Machine) facts(now time.Duration) proof.Facts {
 		LockedOut: s.LockedOut || s.Writable && m.heartbeat.last.Cause == LoginRefused,
 	}
 	f.DeadEnd, f.ClaimsRebuild = string(m.deadEnd()), m.rebuild.claimed
+	f.Logins, f.Leaving = m.loginFacts(), m.In(Withdrawal)
 	if !s.Up {
 		f.NotFound = arbiter.Brief(dbstate.FirstProblem(s.State, func(p dbstate.Problem) bool { return p.Code == problem.ServerNotFound }))
 		f.Runs = s.Process == dbstate.ProcessRuns
@@ -129,7 +130,7 @@ func (m *Machine) replicaFacts(now time.Duration, f proof.Facts) proof.Facts {
 			f.CheckAge = max(now-responded, 1)
 		}
 	}
-	f.Lagging, f.Leaving = m.lags(), m.In(Withdrawal)
+	f.Lagging = m.lags()
 	f.Async = slices.ContainsFunc(m.ledger.Members, func(member Member) bool { return member.Async && member.Node == m.ledger.Self })
 	f.Volunteers = len(m.ledger.Members) > 2 && (r.volunteers || m.ShouldAcknowledge())
 	if i := slices.IndexFunc(m.ledger.Members, func(member Member) bool { return member.Address == s.Source }); i >= 0 {

@@ -61,6 +61,7 @@ type failover struct {
 type offer struct {
 	why       string        // "" while this node may have the group
 	decided   bool          // while it held the group, so its server is killed
+	orderly   bool          // it is demoted in order instead: see refusal.go
 	freeSince time.Duration // when it ceased to hold the group
 	taken     bool          // the standby has claimed the group since
 	expired   bool          // the standby has had its turn
@@ -82,6 +83,8 @@ func (m *Machine) considerFailover(now time.Duration) {
 	case g.Epoch == 0:
 		m.awaitStandby(now)
 	case f.decided:
+	case m.mustHandOver(now):
+		f.offer, m.refusal.offeredAt = offer{why: refusalText, decided: true, orderly: true}, now
 	case !m.mustFailOver(now):
 		f.offer = offer{}
 		m.wakeAtLimit(DownAfterTimer, m.stall.duration(now), m.DownAfter)
@@ -122,7 +125,7 @@ func (m *Machine) mustFailOver(now time.Duration) bool {
 }
 
 // FailsOver reports whether this holder has decided to leave the group to its standby.
-func (m *Machine) FailsOver() bool { return m.failover.decided }
+func (m *Machine) FailsOver() bool { return m.failover.decided && !m.HandsOver() }
 
 // awaitStandby gives the standby its turn at a group that this node doesn't hold. A last primary whose
 // server is down waits too, because its recovery may take long.
@@ -182,6 +185,8 @@ func (m *Machine) Fault(now time.Duration) string {
 		return m.Rejection()
 	case s.stop.Ordered:
 		return m.faultWhileStopped(now)
+	case s.LockedOut && !promoted && s.Logins.Result >= dbstate.Refuses:
+		return refusalText
 	case s.LockedOut && !promoted:
 		return LoginRefusedText
 	case m.failover.why != "":

@@ -6,6 +6,7 @@
 //   - replace.go has a third member take its place.
 //   - failover.go decides what happens when the primary's server dies or stalls.
 //   - lagging.go leaves the group to the last primary while the standby has much to replay.
+//   - refusal.go moves the group away from a server that refuses every new client, and restarts it.
 //   - replica.go keeps the other members replicating.
 //   - rebuild.go decides when a replica that can't continue is rebuilt without an operator.
 //   - promote.go and demote.go have the conditions of a role change that the daemon asks for.
@@ -53,6 +54,7 @@ type Machine struct {
 	replica     replica
 	rebuild     rebuild
 	rejoin      rejoin
+	refusal     refusing
 	heartbeat   heartbeat
 	stall       stall
 	failover    failover

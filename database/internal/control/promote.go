@@ -20,6 +20,7 @@ const (
 	Withdrawal                  // solevip is about to stop this standby
 	Switchover                  // this primary prepares to hand over
 	Swap                        // the previous primary is becoming the standby
+	Restarting                  // solevip restarts this primary in place
 	phases
 )
 

@@ -35,6 +35,7 @@ import (
 //	done NAME [ERROR]     end a running step or task; some errors have a [Cause]
 //	proved                the driver has proved a standby, which is now proposed to the ledger
 //	replay                begin a promotion, which stays in the replay of the received log
+//	restarting            the running restart stops the primary
 //	demote [planned]      begin a demotion, which "done demotion" ends
 //
 // Indented lines are the machine's answers. -rewrite writes them.
@@ -119,6 +120,8 @@ func (p *player) play(line string) {
 		p.end(rest)
 	case "proved":
 		p.step(StandbyProved{})
+	case "restarting":
+		p.step(Began{Restarting})
 	case "replay":
 		p.step(Began{Promotion})
 		p.step(Began{Replay})
@@ -134,6 +137,8 @@ func (p *player) play(line string) {
 var (
 	fieldName = regexp.MustCompile(`(\w+): `)
 	constants = strings.NewReplacer("ProcessRuns", fmt.Sprint(dbstate.ProcessRuns), "ProcessGone", fmt.Sprint(dbstate.ProcessGone),
+		"RefusesUntilRestart", fmt.Sprint(dbstate.RefusesUntilRestart), "RefusesForGood", fmt.Sprint(dbstate.RefusesForGood),
+		"LoginWorks", fmt.Sprint(dbstate.LoginWorks), "LoginFails", fmt.Sprint(dbstate.LoginFails),
 		"OnLock", fmt.Sprint(dbstate.OnLock), "OnStorage", fmt.Sprint(dbstate.OnStorage))
 	causes = map[string]Cause{
 		"cancelled": Cancelled, "errant": Errant, "unacknowledged tail": UnacknowledgedTail, "log missing": LogMissing,
@@ -142,7 +147,7 @@ var (
 		Start: "start", MakeReadOnly: "make-read-only", PromoteAgain: "promote-again", DropStandby: "drop-standby",
 		AddStandby: "add-standby", Follow: "follow", DisableSync: "disable-sync", EnableSync: "enable-sync",
 		Distrust: "distrust", RegisterCopy: "register-copy", Fix: "fix", Unblock: "unblock", Rebuild: "rebuild",
-		ReplaceStandby: "replace-standby",
+		ReplaceStandby: "replace-standby", Restart: "restart",
 	}
 )
 

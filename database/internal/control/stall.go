@@ -116,7 +116,7 @@ func (v *stall) duration(now time.Duration) time.Duration {
 
 func (m *Machine) noteStall(now time.Duration) {
 	g, s, v := m.ledger, m.server.State, &m.stall
-	if !g.isPrimary() || m.role.epoch == 0 && !m.In(Promotion) || m.server.stop.Ordered {
+	if !g.isPrimary() || m.role.epoch == 0 && !m.In(Promotion) || m.server.stop.Ordered || m.In(Restarting) {
 		v.cause, v.localSince, v.since = noStall, 0, 0
 		return
 	}

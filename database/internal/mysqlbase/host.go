@@ -53,6 +53,9 @@ type Kind struct {
 	// Member is the user that exists for the members' addresses alone, with its Privileges.
 	Member, Privileges string
 	TakesHashes        bool // an account can be made from the hash of mysql_native_password
+	// LoginSettings selects init_connect as "statement", and offline_mode as "offline". InitUnsaved
+	// returns a row if a restart would undo the value of init_connect.
+	LoginSettings, InitUnsaved string
 }
 
 // Host is the process of a server on this machine, and the connections to it.

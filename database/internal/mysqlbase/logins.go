@@ -11,6 +11,8 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -47,6 +49,9 @@ func (h *Host) LoginProblems(set, counts map[string]string, threads []map[string
 	slow = slow || time.Since(h.kept.slowAt) < warningLasts || h.kept.loginLasts()
 	h.kept.mu.Unlock()
 	rejected, _ := h.login.rejection()
+	if l := h.LastLogin(); l.Code() != "" {
+		out = append(out, database.Problem(l.Problem()))
+	}
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -82,8 +87,9 @@ var connectionsFull = database.Problem{
 }
 
 const (
-	// loginCheckEvery is the pause between test logins. The server may log each one.
-	loginCheckEvery = 20 * time.Second
+	// loginCheckEvery is the pause between test logins. The server may log each rejection, so
+	// rejectedPause follows one.
+	loginCheckEvery, rejectedPause = 4 * time.Second, 20 * time.Second
 	// rejectionLasts is how long a rejection shows that the server is alive while the next login is slow.
 	rejectionLasts = 10 * time.Second
 )
@@ -103,6 +109,21 @@ type loginCheck struct {
 	running  bool                 // a test login
 	ended    time.Time            // the last login of any kind
 	rejected *database.LoginError // nil unless that login was rejected
+
+	tested   dbstate.Logins // by the last test login
+	testedAt time.Time
+	testedOf local.Process
+	repeated bool // the test before it had the same result
+}
+
+// result leaves out a socket that was missing only once, as during a start or a stop.
+func (c *loginCheck) result(of local.Process) dbstate.Logins {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if of != c.testedOf || time.Since(c.testedAt) > rejectionLasts || c.tested.Result == dbstate.LoginFails && !c.repeated {
+		return dbstate.Logins{}
+	}
+	return c.tested
 }
 
 // record takes the result of a login, and returns a rejection as a [database.LoginError].
@@ -110,6 +131,9 @@ func (c *loginCheck) record(err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.ended = time.Now()
+	if err == nil && c.tested.Result == dbstate.LoginFails {
+		c.tested = dbstate.Logins{}
+	}
 	if e, is := errors.AsType[*mysql.MySQLError](err); is && slices.Contains(accountErrors, e.Number) {
 		c.rejected = &database.LoginError{Message: e.Message, Err: err}
 		return c.rejected
@@ -133,19 +157,19 @@ func (h *Host) checkLogin() {
 	c := &h.login
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.running || c.ended.IsZero() || time.Since(c.ended) < loginCheckEvery {
+	if c.running || c.ended.IsZero() || time.Since(c.testedAt) < loginCheckEvery || c.rejected != nil && time.Since(c.ended) < rejectedPause {
 		return
 	}
 	c.running = true
 	h.kept.start(func() {
 		ctx, cancel := Soon(h.kept.life, loginTime)
 		defer cancel()
-		if l, _, err := h.connectHere(ctx); err == nil {
-			l.close()
-		}
+		of := h.Find()
+		result := h.testLogin(ctx)
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.running = false
+		c.running, c.repeated = false, result == c.tested && of == c.testedOf
+		c.tested, c.testedAt, c.testedOf = result, time.Now(), of
 	})
 }
 

@@ -187,6 +187,10 @@ func (h *Host) Stop(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	return h.awaitEnd(ctx, p)
+}
+
+func (h *Host) awaitEnd(ctx context.Context, p local.Process) error {
 	return Until(ctx, func() (bool, error) {
 		if p.Runs() {
 			return false, errors.New("the database server hasn't stopped yet")

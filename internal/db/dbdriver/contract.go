@@ -72,6 +72,9 @@ type Process interface {
 	// Environment returns the environment file with which systemd starts the server in a role.
 	// It is "" for a server that starts alike in every role.
 	Environment(role database.Role) string
+	// Shutdown stops the server in order, and returns when it has ended. It needs no new login, and
+	// acknowledges no commit that waits for the standby. Stopped doesn't report that stop.
+	Shutdown(ctx context.Context) error
 	// Kill ends the server at once, so that it acknowledges no further commit.
 	Kill(ctx context.Context) error
 	// KillCommand returns the shell command with which an operator does the same, or "".

@@ -24,6 +24,7 @@ type State struct {
 
 	Source    netip.AddrPort
 	Replay    Replay
+	Logins    Logins
 	Lag       time.Duration
 	Waiting   int
 	Answering []netip.Addr

@@ -92,6 +92,8 @@ func (c Case) down() cause {
 		return routine(c.serverDown(holder))
 	case holder.Stopped && holder.Up && holder.FullDisk == "": // its unit hands the group over first
 		return routine(c.unusable(holder))
+	case managed && holder.RefusesEverybody() && !holder.Stopped:
+		return cause{Problem: holder.failedLogin()}
 	case managed && in.Writes() && holder.commits():
 		return cause{}
 	case !c.unusable(holder).IsZero():
@@ -254,6 +256,8 @@ func (c Case) unable(s Side) cause {
 		return cause{Problem: problem.Problem{Code: problem.NodeSilent, Node: s.Node, What: s.Node + " is not responding", Remedy: "check the machine, and start solevip there"}}
 	case s.FullDisk != "" || s.Stopped || s.LockedOut && !s.Up:
 		return cause{Problem: c.unusable(s)}
+	case s.Logins.Code != "":
+		return cause{Problem: s.failedLogin()}
 	case s.NotSetUp:
 		return cause{Problem: c.NeedsCopy(s.Node, s.Node+" is not set up as a replica yet")}
 	case data.IsOrdinary(s.Node):

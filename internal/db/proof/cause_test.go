@@ -94,6 +94,9 @@ func TestWhyADatabaseTakesNoWrites(t *testing.T) {
 		"the daemon has not looked yet":      {func(s *site) { s.Writer = Side{Node: "db1"} }, problem.DatabaseUnreported, "db1", false},
 		"the server has crashed":             {func(s *site) { s.crash(&s.Writer) }, problem.ServerDown, "db1's database server is down", false},
 		"the server rejects the login":       {func(s *site) { s.crash(&s.Writer); s.Writer.LockedOut = true }, problem.LoginsRefused, "db1 is running", false},
+		"the server refuses everybody": {func(s *site) {
+			s.Writer.Logins = Logins{Code: problem.RefusesEverybody, Why: "no segment", Remedy: "restart it"}
+		}, problem.RefusesEverybody, "db1: no segment", false},
 		"the heartbeat can't log in":         {func(s *site) { s.Writer.Beating, s.Writer.LockedOut = false, true }, problem.LoginsRefused, "db1 is running", false},
 		"the server is being stopped":        {func(s *site) { s.Writer.Stopped = true }, problem.ServerStopped, "by an operator", true},
 		"the server was stopped":             {func(s *site) { s.crash(&s.Writer); s.Writer.Stopped = true }, problem.ServerStopped, "by an operator", false},

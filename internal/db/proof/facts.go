@@ -30,6 +30,8 @@ type Facts struct {
 
 	KnowsNominees bool `json:"knows_nominees,omitempty"` // false in releases before 0.4.0
 
+	Logins Logins `json:"logins,omitzero"`
+
 	// Restored says that an operator has replaced its data.
 	Restored   bool `json:"restored,omitempty"`
 	Recovering bool `json:"recovering,omitempty"` // the operator's recovery has not been ended

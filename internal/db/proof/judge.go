@@ -237,6 +237,8 @@ func (p Pair) doubt() Reason {
 		}
 	}
 	switch w, r := p.Writer, p.Partner; {
+	case r.Logins.Code != "":
+		return Reason{r.Logins.Code, r.Node, r.failedLogin().What}
 	case r.Life != p.Life:
 		return because(problem.ServerRestarted, r.Node, "the database server of %s has restarted", r.Node)
 	case !w.Open:

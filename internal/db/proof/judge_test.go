@@ -128,7 +128,11 @@ func TestEveryFactButTheNumbersIsNews(t *testing.T) {
 		case reflect.Pointer:
 			v.Set(reflect.New(field.Type.Elem()))
 		case reflect.Struct:
-			v.FieldByName("To").SetUint(5)
+			if field.Name == "Logins" {
+				changed.Logins.Work = true
+			} else {
+				v.FieldByName("To").SetUint(5)
+			}
 		case reflect.Int64:
 			v.SetInt(5)
 		default:

@@ -173,7 +173,7 @@ func LockedOut(node string) problem.Problem {
 const FixPlace = "correct the server or the keys under database, then"
 
 func (s Side) lockedOut() problem.Problem {
-	p := LockedOut(s.Node)
+	p := cmp.Or(s.failedLogin(), LockedOut(s.Node))
 	if s.NotFound != "" {
 		p.Code, p.What, p.Remedy = problem.ServerNotFound, "solevip can't use the database server of "+s.Node+": "+s.NotFound, FixPlace
 	}

@@ -8,7 +8,8 @@ import (
 // LagsForReaders reports whether the partner is too far behind to serve readers, while the writer
 // could. Readers that the writer serves return at half the limit, so a lag near it moves them once.
 // A partner whose lag can't be seen counts as too far behind, and so does one that has restarted and
-// is about to be dropped. Data that nobody trusts, such as a backup on trial, do even without a limit.
+// is about to be dropped. Data that nobody trusts, such as a backup on trial, do even without a limit,
+// and so does a server that refuses new clients.
 func (k Known) LagsForReaders(limit time.Duration, onWriter bool) bool {
 	data := k.Record.Groups[k.Group].Data
 	writer, partner := k.Side(data.Writer), k.Side(data.Partner)
@@ -18,7 +19,7 @@ func (k Known) LagsForReaders(limit time.Duration, onWriter bool) bool {
 	switch {
 	case !k.Alive(writer.Node) || !writer.Open || writer.Applied == 0:
 		return false
-	case partner.Up && !partner.Trusted:
+	case partner.Up && !partner.Trusted || partner.RefusesEverybody() && !writer.RefusesEverybody():
 		return true
 	case limit == 0:
 		return false

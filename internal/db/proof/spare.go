@@ -11,6 +11,8 @@ func WhyNoSpare(p Pair) string {
 		return r.stale().Why
 	case r.Async:
 		return r.Node + " is asynchronous by its own configuration"
+	case r.RefusesEverybody():
+		return r.failedLogin().What
 	case !r.Up:
 		return r.notUp().Why
 	case WhyNotPair(p) == "" && p.Writer.Applied > r.Received+maxSpareBehind:

@@ -36,15 +36,48 @@ func Full(err error) bool {
 }
 
 // Rejection returns the server's error if a login failed because of its role, its password, a rule
-// of pg_hba.conf or its right to the database, and otherwise nil.
+// of pg_hba.conf, its right to the database, or something that the server [Lacks]. Otherwise it is nil.
 func Rejection(err error) *pgconn.PgError {
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
-		switch e.Code {
-		case "28000", "28P01", "42501", "55000":
+		if slices.Contains([]string{"28000", "28P01", "42501", "55000"}, e.Code) || Lacks(err) != 0 {
 			return e
 		}
 	}
 	return nil
+}
+
+// Fault returns the server's message if a login failed for a reason other than a limit (class 53), or a
+// start, stop or timeout (class 57). Otherwise it returns "".
+func Fault(err error) string {
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok && !strings.HasPrefix(e.Code, "53") && !strings.HasPrefix(e.Code, "57") {
+		return e.Message
+	}
+	return ""
+}
+
+// Part is something that every new session of a server needs.
+type Part int
+
+// The parts.
+const (
+	SharedMemory Part = iota + 1 // a dynamic segment
+	SharedFile                   // in the directory global
+	Library                      // that is preloaded
+)
+
+// Lacks returns the part that a login found missing, forbidden or corrupt, or 0. A shortage of memory,
+// descriptors or disk space has a code of class 53. The source file and a path are never translated.
+func Lacks(err error) Part {
+	switch e, ok := errors.AsType[*pgconn.PgError](err); {
+	case !ok || !slices.Contains([]string{"58P01", "42501", "XX001"}, e.Code):
+	case e.File == "dsm_impl.c":
+		return SharedMemory
+	case e.File == "dfmgr.c":
+		return Library
+	case (e.File == "relmapper.c" || e.File == "md.c") && strings.Contains(e.Message, "global/"):
+		return SharedFile
+	}
+	return 0
 }
 
 // Connect logs in. Where the ordinary connections are used up, it takes one of replication.

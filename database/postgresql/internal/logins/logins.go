@@ -1,19 +1,22 @@
 // Package logins finds out, beside the looks, how a client fares that logs in to PostgreSQL now.
-// Slow and refused logins are warnings. Only a postmaster that accepts nobody is a hang.
+// A refused login is an answer. Only a postmaster that accepts no connection is a hang.
 package logins
 
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -26,6 +29,9 @@ const (
 	refusedEnough = 3
 	// fullLasts keeps that warning steady while sessions come and go.
 	fullLasts = 5 * time.Second
+
+	// resultLasts is how long a result counts while the next login is slow.
+	resultLasts = 10 * time.Second
 
 	errStartsOrStops = "57P03"
 )
@@ -42,6 +48,10 @@ type Probe struct {
 	refusals     int
 	rejected     *database.LoginError // nil unless the last login was rejected
 	fullAt       time.Time            // when a look last found the connections used up
+
+	result   dbstate.Logins
+	resultAt time.Time
+	resultOf local.Process // the postmaster
 }
 
 // Due reports whether it is time for a login. Then the caller must call [Probe.Run].
@@ -59,7 +69,7 @@ func (p *Probe) pending() bool { return !p.began.IsZero() && p.ended.IsZero() }
 
 // Run logs in, and waits for as long as the postmaster hangs.
 func (p *Probe) Run(ctx context.Context) {
-	knock := p.Server.Knock()
+	knock, first := p.Server.Knock(), p.Server.First()
 	p.mu.Lock()
 	p.knock = knock
 	p.mu.Unlock()
@@ -79,6 +89,40 @@ func (p *Probe) Run(ctx context.Context) {
 	if p.refusals++; err == nil || kept.Full(err) || pgsql.HasCode(err, errStartsOrStops) {
 		p.refusals = 0
 	}
+	p.result, p.resultAt, p.resultOf = p.judge(err), p.ended, first
+}
+
+// judge is called with the lock.
+func (p *Probe) judge(err error) dbstate.Logins {
+	switch {
+	case err == nil:
+		return dbstate.Logins{Result: dbstate.LoginWorks}
+	case p.rejected != nil:
+		return p.rejected.Logins
+	case p.refusals < refusedEnough:
+	case errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED):
+		return dbstate.Logins{
+			Result: dbstate.LoginFails, Why: "the Unix socket was deleted or replaced",
+			Remedy: "restart the database server, which creates the socket again; clients that use TCP are not affected",
+		}
+	case kept.Fault(err) != "":
+		return dbstate.Logins{Result: dbstate.LoginFails, Why: kept.Fault(err), Remedy: "read the server's log"}
+	}
+	return dbstate.Logins{}
+}
+
+// Result returns how the last login ended, if that is recent and was made to this postmaster.
+func (p *Probe) Result() dbstate.Logins {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.current()
+}
+
+func (p *Probe) current() dbstate.Logins {
+	if time.Since(p.resultAt) > resultLasts || p.result.Code() != "" && !p.resultOf.Runs() {
+		return dbstate.Logins{}
+	}
+	return p.result
 }
 
 // try goes on while the queue of the server's socket is full.
@@ -121,6 +165,13 @@ func (p *Probe) Overdue() bool {
 func (p *Probe) Rejection() *database.LoginError {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	return p.rejection()
+}
+
+func (p *Probe) rejection() *database.LoginError {
+	if p.rejected != nil && p.rejected.Logins != p.current() { // that fault is no longer known to exist
+		return nil
+	}
 	return p.rejected
 }
 
@@ -134,9 +185,11 @@ func (p *Probe) Problems(full bool) (out []database.Problem) {
 			Remedy: "lower the load, or let clients keep their connections in a pool", Warns: true,
 		})
 	}
-	if p.rejected != nil {
+	if l := p.current(); l.Code() != "" {
+		out = append(out, database.Problem(l.Problem()))
+	} else if p.rejection() != nil {
 		out = append(out, p.rejected.Problem())
-	} else if p.refusals >= refusedEnough {
+	} else if p.refusals >= refusedEnough && p.result.Code() == "" {
 		out = append(out, database.Problem{
 			Code: problem.LoginsRefused, Text: "solevip can't log in any more, and has only its existing connections",
 			Remedy: "read the server's log, and check its socket and pg_hba.conf", Warns: true,

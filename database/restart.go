@@ -1,0 +1,47 @@
+package database
+
+import (
+	"context"
+	"errors"
+
+	"github.com/solevip/solevip/database/internal/control"
+)
+
+// shutter is a [Server] that can be stopped without a new login.
+type shutter interface {
+	Shutdown(ctx context.Context) error
+}
+
+// restart stops a server that refuses everybody in order, and starts it read-only.
+func (k *Keeper) restart(ctx context.Context) error {
+	server, can := k.o.Server.(shutter)
+	if !can {
+		return errors.ErrUnsupported
+	}
+	g := k.view().Standing()
+	primary := g.Data.Writer == g.Self
+	if primary {
+		defer k.enter(control.Restarting)()
+		k.endHeartbeat(ctx)
+	} else {
+		defer k.record(control.Ended{Phase: control.Withdrawal})
+		_ = k.withdraw(ctx) // a standby that can't be promoted is restarted even without a primary
+		if m := k.view(); m.RestartMustWait() || m.Standing().Maintenance {
+			return context.Canceled
+		}
+	}
+	if ctx.Err() != nil || k.stopped().Ordered {
+		return context.Canceled
+	}
+	k.endUpkeep(ctx)
+	if err := server.Shutdown(ctx); err != nil || primary && g.Epoch == 0 { // its next role isn't known yet
+		return err
+	}
+	err := k.withPrograms(ctx, k.start)
+	k.check(ctx) // or it would count as down when this step ends, and the group be given up
+	return err
+}
+
+// HandsOver reports whether [Keeper.Fault] is that the primary refuses new clients. Its sessions still
+// commit, so the caller should demote it with [Keeper.Leave].
+func (k *Keeper) HandsOver() bool { return k.view().HandsOver() }

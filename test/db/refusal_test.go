@@ -1,0 +1,157 @@
+//go:build linux
+
+package db_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
+)
+
+// pastRefusalLimit is enough time for solevip to act on a server that refuses everybody.
+const pastRefusalLimit = 40 * time.Second
+
+// TestServerRefusesEverybody breaks the logins of running servers.
+func TestServerRefusesEverybody(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	playOn(t, onAll, 0, builtIn{}, scenario{name: "the primary and then the standby", befall: inTurn(primaryRefuses, standbyRefuses)})
+	playOn(t, onAll, 0, builtIn{}, scenario{name: "both servers", befall: bothRefuse})
+	playOn(t, onAll, 0, builtIn{}, scenario{name: "only the sockets are deleted", befall: socketsAreDeleted})
+	playOn(t, onPostgreSQL, 0, builtIn{}, scenario{name: "a library is missing", befall: libraryIsMissing})
+	playOn(t, onMySQL, 0, builtIn{}, scenario{name: "offline_mode", befall: primaryIsOffline})
+}
+
+func (b *bed) serverPID(node string) string {
+	text, _ := os.ReadFile(b.file(node, b.engine.pidFile())) // without it the server has ended
+	return regexp.MustCompile(`\d+`).FindString(string(text))
+}
+
+// refuseEverybody breaks a server's logins until its next start. The function that it returns waits
+// for that start.
+func (b *bed) refuseEverybody(node string) (awaitRestart func()) {
+	b.t.Helper()
+	pid := b.serverPID(node)
+	if b.isPostgreSQL() { // these servers keep here what others keep in /dev/shm
+		segments, _ := filepath.Glob(b.file(node, "data/pg_dynshmem/*")) // the pattern is valid
+		for _, path := range segments {
+			b.must(os.Remove(path))
+		}
+	} else {
+		b.mustDo(node, "SET GLOBAL init_connect = 'SET NAMES no_such_set'")
+	}
+	return func() {
+		b.t.Helper()
+		b.await("the server of "+node+" is restarted", func() bool { is := b.serverPID(node); return is != "" && is != pid })
+	}
+}
+
+// awaitCause waits until every node gives a verdict with a cause on one node.
+func (b *bed) awaitCause(state api.State, code problem.Code, on string) {
+	b.t.Helper()
+	for _, node := range b.clusterNodes() {
+		b.await(fmt.Sprintf("%s says %s, because of %s on %s", node, state, code, on), func() bool {
+			s, err := b.Status(b.t.Context(), node)
+			v := lab.GroupOf(s).Verdict
+			return err == nil && v.State == state && v.Cause.Code == code && v.Cause.Node == on
+		})
+	}
+	_ = b.command(on, "status") // a problem sets the exit code
+	_ = b.command(on, "db", "status")
+}
+
+func primaryRefuses(b *bed, primary, standby string) {
+	b.load.eased.Store(true)
+	began, restarted := now(), b.refuseEverybody(primary)
+	b.awaitCause(api.StateDown, problem.RefusesEverybody, primary)
+	if b.takenBy(standby); now().Sub(began) < 30*time.Second {
+		b.t.Errorf("the group moved after %v", now().Sub(began))
+	}
+	restarted()
+	b.needsNobody()
+	log, err := os.ReadFile(b.file(primary, b.engine.logFile()))
+	if b.must(err); !regexp.MustCompile(`received fast shutdown request|Normal shutdown|Received SHUTDOWN`).Match(log) {
+		b.t.Error("the server was killed, not shut down")
+	}
+}
+
+func standbyRefuses(b *bed, primary, standby string) {
+	untouched, restarted := b.untouched(primary), b.refuseEverybody(standby)
+	b.awaitCause(api.StateNoFailover, problem.RefusesEverybody, standby)
+	b.noSwitchover(primary, standby, "to a server that refuses everybody")
+	restarted()
+	b.needsNobody()
+	untouched("for its standby's fault")
+}
+
+func bothRefuse(b *bed, primary, standby string) {
+	b.load.eased.Store(true)
+	first, second := b.refuseEverybody(primary), b.refuseEverybody(standby)
+	b.awaitCause(api.StateDown, problem.RefusesEverybody, primary)
+	first()
+	second()
+	b.needsNobody()
+	b.stays(primary, "after both were restarted")
+}
+
+// socketsAreDeleted keeps only solevip out, so nothing is restarted or moved.
+func socketsAreDeleted(b *bed, primary, standby string) {
+	b.load.eased.Store(true)
+	untouched, pid := b.untouched(primary), b.serverPID(standby)
+	for _, node := range []string{primary, standby} {
+		b.must(os.Rename(b.file(node, b.engine.socket()), b.file(node, b.engine.socket()+".away")))
+	}
+	b.awaitCause(api.StateNoFailover, problem.LoginsRefused, standby)
+	b.noSwitchover(primary, standby, "to a server that accepts no new connection")
+	time.Sleep(pastRefusalLimit)
+	if d := b.standing(primary); d.Partner != standby || b.serverPID(standby) != pid {
+		b.t.Errorf("the standby was dropped or restarted: %v", d)
+	}
+	for _, node := range []string{primary, standby} {
+		b.must(os.Rename(b.file(node, b.engine.socket()+".away"), b.file(node, b.engine.socket())))
+	}
+	b.needsNobody()
+	untouched("without its socket")
+}
+
+// libraryIsMissing is a fault that no restart cures. A reload leaves solevip without any connection.
+func libraryIsMissing(b *bed, primary, standby string) {
+	b.load.eased.Store(true)
+	path := b.file(primary, "data/postgresql.conf")
+	settings, err := os.ReadFile(path)
+	b.must(err)
+	b.must(os.WriteFile(path, append(settings[:len(settings):len(settings)], "\nsession_preload_libraries = 'no_such_library'\n"...), 0o600))
+	b.mustDo(primary, "SELECT pg_reload_conf()")
+	b.awaitCause(api.StateDown, problem.RefusesEverybody, primary)
+	b.mustAsk(primary, "reload")
+	b.takenBy(standby)
+	b.awaitCause(api.StateNoFailover, problem.RefusesEverybody, primary)
+	pid := b.serverPID(primary)
+	if time.Sleep(pastRefusalLimit); b.serverPID(primary) != pid {
+		b.t.Error("the server was restarted in vain")
+	}
+	b.must(os.WriteFile(path, settings, 0o600))
+	b.signalServer(primary, syscall.SIGHUP)
+	b.needsNobody()
+}
+
+// primaryIsOffline is an operator's choice, so it is only reported.
+func primaryIsOffline(b *bed, primary, _ string) {
+	b.load.eased.Store(true)
+	untouched := b.untouched(primary)
+	b.mustDo(primary, "SET GLOBAL offline_mode = ON")
+	b.awaitCause(api.StateDown, problem.RefusesEverybody, primary)
+	time.Sleep(pastRefusalLimit)
+	b.mustDo(primary, "SET GLOBAL offline_mode = OFF")
+	b.needsNobody()
+	untouched("in offline_mode")
+}
