@@ -162,6 +162,18 @@ func databaseProblems(cl *snapshot.Cluster, g *snapshot.Group) (out []api.Proble
 	return out
 }
 
+// serverHasRecovered reports whether a node's last beat contradicts a problem that it has published of
+// its own server. Findings follow some seconds behind the beats.
+func serverHasRecovered(snap *snapshot.Snapshot, node string, p api.Problem) bool {
+	g := snap.Group(p.Group)
+	if g == nil || p.Node != node || !p.Code.OfDatabase() {
+		return false
+	}
+	s := fitness.Proof(snap.Cluster, g).Side(node)
+	answers := p.Code == problem.ServerDown || p.Code == problem.ServerSilent
+	return s.Up && (answers || p.Code == problem.RefusesEverybody && !s.RefusesEverybody())
+}
+
 // failoverWarnings are about a standby that can take over nevertheless. Every node derives them from
 // the ledger, so they are not published, and raise no alarm.
 func failoverWarnings(cl *snapshot.Cluster, g *snapshot.Group) []api.Problem {

@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/status/findings"
 )
 
 // paired is what db1 knows of a database that it writes, with db2 as its partner. Nobody was
@@ -50,6 +51,22 @@ func TestNoServerIsUpByAnOldReport(t *testing.T) {
 	cl.Record.Nodes["db1"] = writer
 	if n := databaseStatus(cl, g, nil).Nodes[0]; n.Up || !n.Off || n.MayTakeOver {
 		t.Errorf("a fenced node: %+v", n)
+	}
+}
+
+// A node publishes its findings less often than it beats.
+func TestAServerThatRespondsAgainIsNotCalledSilent(t *testing.T) {
+	for want, facts := range map[int]proof.Facts{1: following, 3: {Runs: true}} {
+		snap, _ := paired(facts)
+		var published api.Findings
+		for _, code := range []problem.Code{problem.ServerDown, problem.DiskLow, problem.ServerSilent} {
+			published.Problems = append(published.Problems, api.Problem{Code: code, Group: "db", Node: "db2", What: string(code)})
+		}
+		snap.Cluster.Record.Findings = map[string]string{"db2": findings.Encode(published, nil, nil, snapshottest.Boot("db2"))}
+		snapshottest.Beat(snap.Cluster, time.Second, "db1", "db2")
+		if f := findingsOf(snap, "db2"); len(f.Problems) != want || !slices.Equal(f.Warnings, problem.Texts(f.Problems)) {
+			t.Errorf("up: %v: %+v", facts.Up, f)
+		}
 	}
 }
 

@@ -99,9 +99,16 @@ func findingsOf(snap *snapshot.Snapshot, node string) *api.Findings {
 		return nil
 	}
 	f := findings.Of(&cl.Record, node)
-	if failed := append(failureProblems(snap, node), serviceProblems(snap, node)...); f != nil {
-		f.Problems, f.Warnings = append(failed, f.Problems...), append(problem.Texts(failed), f.Warnings...)
+	if f == nil {
+		return nil
 	}
+	for i, p := range slices.Backward(f.Problems) {
+		if serverHasRecovered(snap, node, p) {
+			f.Problems, f.Warnings = slices.Delete(f.Problems, i, i+1), slices.Delete(f.Warnings, i, i+1)
+		}
+	}
+	failed := append(failureProblems(snap, node), serviceProblems(snap, node)...)
+	f.Problems, f.Warnings = append(failed, f.Problems...), append(problem.Texts(failed), f.Warnings...)
 	return f
 }
 
