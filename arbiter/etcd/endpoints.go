@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -39,24 +40,16 @@ type endpoints struct {
 
 // link is the connection to one member.
 type link struct {
-	url  string
-	key  string // one that the user may read
-	conf clientv3.Config
-	wg   sync.WaitGroup
+	url     string
+	key     string // one that the user may read
+	conf    clientv3.Config
+	login   *login
+	refusal atomic.Pointer[refusal] // of the last rehearsal, or nil
 
 	mu      sync.Mutex
 	client  *clientv3.Client // nil until needed
-	making  *making          // nil unless a client is being made
 	doubted bool             // a request wasn't answered, nor any since
 	closed  bool
-}
-
-// making is one attempt to make a client. All callers that need one meanwhile share its result.
-type making struct {
-	done   chan struct{}
-	cancel context.CancelFunc
-	client *clientv3.Client
-	err    error
 }
 
 // Settings of the connections. gRPC allows no ping more often than every 10 s; what makes a dead
@@ -84,11 +77,11 @@ func newEndpoints(o *Options, t timing) (*endpoints, error) {
 		dial = append(dial, grpc.WithContextDialer(o.dial))
 	}
 	for _, u := range o.Endpoints {
-		e.links = append(e.links, &link{url: u, key: o.keyPrefix() + metaKey, conf: clientv3.Config{
+		e.links = append(e.links, &link{url: u, key: o.keyPrefix() + metaKey, login: newLogin(o.User, o.Password, t), conf: clientv3.Config{
 			MaxCallSendMsgSize: math.MaxInt32, // the server has the limit
-			Endpoints:          []string{u}, TLS: conf, Username: o.User, Password: o.Password,
-			DialTimeout: t.login, DialKeepAliveTime: keepAliveTime, DialKeepAliveTimeout: keepAliveTimeout,
-			MaxUnaryRetries: 2, // for a token that has expired; the attempts are ours
+			Endpoints:          []string{u}, TLS: conf,
+			DialKeepAliveTime: keepAliveTime, DialKeepAliveTimeout: keepAliveTimeout,
+			MaxUnaryRetries: 1, // the attempts are ours
 			Logger:          zap.New(&zapCore{log: o.Log.With("endpoint", u)}),
 			DialOptions:     dial,
 		}})
@@ -99,66 +92,45 @@ func newEndpoints(o *Options, t timing) (*endpoints, error) {
 // anonymousTo is a link like this one to another URL, without the user and the password.
 func (l *link) anonymousTo(url string) *link {
 	conf := l.conf
-	conf.Endpoints, conf.Username, conf.Password, conf.Logger = []string{url}, "", "", zap.NewNop()
-	return &link{url: url, key: l.key, conf: conf}
+	conf.Endpoints, conf.Logger = []string{url}, zap.NewNop()
+	return &link{url: url, key: l.key, conf: conf, login: newLogin("", "", timing{})}
 }
 
-// open is the link's client. With a user and a password, making one is a login. That goes on when
-// ctx ends, so a dead member holds up no caller for longer than it can afford.
+// open is the link's client, once it has logged in. It is also returned if only the login fails.
 func (l *link) open(ctx context.Context) (*clientv3.Client, error) {
-	l.mu.Lock()
-	c, closed := l.client, l.closed
-	if c == nil && !closed && l.making == nil {
-		l.beginMaking()
+	c, err := l.connect()
+	if err == nil {
+		_, err = l.login.await(ctx, c.ActiveConnection())
 	}
-	m := l.making
-	l.mu.Unlock()
-	switch {
-	case closed:
-		return nil, errClosed
-	case c != nil:
-		return c, nil
-	}
-	select {
-	case <-m.done:
-		return m.client, m.err
-	case <-ctx.Done():
-		return nil, fmt.Errorf("log in: %w", ctx.Err())
-	}
+	return c, err
 }
 
-// beginMaking makes a client in the background. The lock is held.
-func (l *link) beginMaking() {
-	m, conf := &making{done: make(chan struct{})}, l.conf
-	conf.Context, m.cancel = context.WithCancel(context.Background())
-	l.making = m
-	l.wg.Go(func() {
-		defer close(m.done)
-		c, err := clientv3.New(conf)
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		if l.closed {
-			if err == nil {
-				c.Close()
-			}
-			c, err = nil, errClosed
+// connect returns the client, which dials in the background.
+func (l *link) connect() (_ *clientv3.Client, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed {
+		return nil, errClosed
+	}
+	if l.client == nil {
+		conf := l.conf
+		if g := l.login; g.user != "" {
+			conf.DialOptions = append(slices.Clip(conf.DialOptions), grpc.WithChainUnaryInterceptor(g.unary), grpc.WithChainStreamInterceptor(g.stream))
 		}
-		l.client, l.making, m.client, m.err = c, nil, c, err
-	})
+		l.client, err = clientv3.New(conf)
+	}
+	return l.client, err
 }
 
 func (l *link) close() {
 	l.mu.Lock()
-	c, m := l.client, l.making
+	c := l.client
 	l.client, l.closed = nil, true
 	l.mu.Unlock()
 	if c != nil {
 		c.Close()
 	}
-	if m != nil {
-		m.cancel()
-	}
-	l.wg.Wait()
+	l.login.close()
 }
 
 // drop closes a client whose connection may be half open. Requests under way on it fail.
@@ -184,12 +156,12 @@ func (l *link) inDoubt() bool {
 	return l.doubted
 }
 
-// pick is the link to ask: the preferred one, or the next that isn't in doubt.
+// pick is the link to ask: the preferred one, or the next that isn't in doubt and doesn't refuse.
 func (e *endpoints) pick() *link {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for i := range e.links {
-		if l := e.links[(e.current+i)%len(e.links)]; !l.inDoubt() {
+		if l := e.links[(e.current+i)%len(e.links)]; !l.inDoubt() && l.refusal.Load() == nil {
 			return l
 		}
 	}
@@ -286,6 +258,9 @@ func (e *endpoints) verify(life context.Context, l *link) {
 func (e *endpoints) answers(life context.Context, l *link) bool {
 	c, err := l.open(life)
 	if err != nil {
+		if c != nil && !isAnswer(err) {
+			l.drop(c)
+		}
 		return false
 	}
 	ctx, cancel := context.WithTimeout(life, e.limit(0))

@@ -201,7 +201,7 @@ func nudge(c chan struct{}) {
 
 // remember keeps the node's memory as the ledger changes.
 func (l *Ledger) remember(ctx context.Context) {
-	for {
+	for failed := false; ; {
 		select {
 		case <-l.stir:
 		case <-ctx.Done():
@@ -211,9 +211,11 @@ func (l *Ledger) remember(ctx context.Context) {
 		early := l.early()
 		l.mu.Unlock()
 		sleep.For(ctx, early)
-		if err := l.keep(); err != nil {
+		err := l.keep()
+		if err != nil && !failed { // each beat tries again
 			l.log.Error("cannot save the ledger's position: after a restart this node would not notice a rollback of etcd", "err", err)
 		}
+		failed = err != nil
 	}
 }
 

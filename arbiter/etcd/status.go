@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -181,8 +182,21 @@ var deniedWarning = problem.Problem{
 // inspect asks every member for its version, size, alarms and leader, and compacts when it is due.
 func (l *Ledger) inspect(ctx context.Context) {
 	var leader uint64
+	var refusals []problem.Problem
+	var rehearsal sync.WaitGroup
+	rehearsal.Go(func() { refusals = l.rehearseAll(ctx) })
 	reports := askAll(ctx, l.ends.links, l.timing.slow)
+	rehearsal.Wait()
+	refuses := func(url string) bool {
+		return slices.ContainsFunc(refusals, func(p problem.Problem) bool { return p.Device == url })
+	}
+	for i, r := range reports {
+		if refuses(r.url) { // its status may be that of another cluster
+			reports[i] = report{url: r.url, err: errRefuses}
+		}
+	}
 	others, absent := l.absentees(ctx, reports)
+	absent = append(slices.DeleteFunc(absent, func(p problem.Problem) bool { return refuses(p.Device) }), refusals...)
 	l.endStartWait(l.roster.members, slices.Concat(reports, others))
 	s := survey{warnings: absent, seats: l.seating.seats(ctx, l.roster.voters(slices.Concat(reports, others)), l.roster.working(reports))}
 	for _, r := range reports {

@@ -27,7 +27,11 @@ func (l *Ledger) follow(ctx context.Context) {
 		c, err := link.open(ctx)
 		if err == nil {
 			began := time.Now()
-			l.watch(ctx, c, l.known().rev)
+			if refused := l.watch(ctx, c, l.known().rev); refused { // a read renews a token that has expired
+				soon, cancel := context.WithTimeout(ctx, l.timing.attempt)
+				_, _ = rehearse(soon, link)
+				cancel()
+			}
 			if time.Since(began) > l.timing.quorum {
 				n = 0
 			}
@@ -37,8 +41,9 @@ func (l *Ledger) follow(ctx context.Context) {
 	}
 }
 
-// watch takes events from one member until it ends, or is seen to lag behind what was read.
-func (l *Ledger) watch(ctx context.Context, c *clientv3.Client, rev int64) {
+// watch takes events from one member until it ends, or is seen to lag behind what was read. It
+// reports whether the member refused the watch.
+func (l *Ledger) watch(ctx context.Context, c *clientv3.Client, rev int64) (refused bool) {
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
 	defer cancel()
 	events := c.Watch(ctx, l.prefix, clientv3.WithPrefix(), clientv3.WithRev(rev+1), clientv3.WithCreatedNotify())
@@ -50,7 +55,7 @@ func (l *Ledger) watch(ctx context.Context, c *clientv3.Client, rev int64) {
 		select {
 		case got, open := <-events:
 			if !open || got.Err() != nil || got.Canceled || !l.observe(got) {
-				return
+				return !created
 			}
 			created = true
 			if len(got.Events) > 0 {
@@ -59,11 +64,11 @@ func (l *Ledger) watch(ctx context.Context, c *clientv3.Client, rev int64) {
 		case <-lag.C:
 			v := l.known()
 			if !created || behind > shown {
-				return
+				return false
 			}
 			behind = v.changed()
 		case <-ctx.Done():
-			return
+			return false
 		}
 	}
 }

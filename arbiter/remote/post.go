@@ -32,6 +32,7 @@ type post struct {
 	beacon    wire.Beacon   // the last that came
 	heard     time.Time     // when it came; zero when the connection is lost
 	why       error         // the last attempt failed; nil while it is heard, and before the first
+	refusal   error         // why is a refusal, or was one at the attempt before
 	conn      net.Conn      // the newest one, or nil
 	ignored   time.Time     // when the last request was sent that it didn't answer in time
 	voted     time.Time     // when it was last seen to be heard, and to know a leader
@@ -53,6 +54,7 @@ func (p *post) beat() time.Duration {
 type view struct {
 	name      string
 	why       problem.Problem // it isn't lit
+	refuses   bool            // it answers, and refuses this node or is refused by it
 	heartbeat time.Duration
 	beacon    wire.Beacon
 	lit       bool
@@ -78,7 +80,22 @@ func (p *post) view() view {
 	if p.why != nil && !p.greeted {
 		v.why = wire.Explain(p.why)
 	}
+	if v.refuses = !v.lit && p.refusal != nil; v.refuses {
+		v.why = wire.Explain(p.refusal)
+	}
 	return v
+}
+
+// refusedError is a greeting or a certificate that one side doesn't accept.
+type refusedError struct{ error }
+
+func (e refusedError) Unwrap() error { return e.error }
+
+// isRefusal reports whether an arbiter has answered, and no retry will make it serve this node.
+func isRefusal(err error) bool {
+	_, refused := errors.AsType[refusedError](err)
+	alert, _ := errors.AsType[*net.OpError](err) // crypto/tls has no other type for the peer's refusal
+	return refused || alert != nil && alert.Op == "remote error" || errors.Is(err, ErrOtherLedger) || wire.Refused(err)
 }
 
 // An arbiter that is silent for a heartbeat is asked nothing, but the connection is kept a good while
@@ -119,6 +136,11 @@ func (l *Ledger) attend(ctx context.Context, p *post) {
 		p.mu.Lock()
 		served, crowded := !p.heard.IsZero(), p.beacon.Every > 0
 		first := served || p.why == nil
+		if isRefusal(err) {
+			p.refusal = err
+		} else if !isRefusal(p.why) { // a reset connection can hide one TLS alert
+			p.refusal = nil
+		}
 		p.heard, p.why, p.greeted = time.Time{}, err, false
 		p.mu.Unlock()
 		if last, _ := p.link.Heard(); served && time.Since(last) < leastPatience {
@@ -156,7 +178,7 @@ func (l *Ledger) heard(p *post, raw json.RawMessage, r *arbiter.Record) error {
 		l.feed.Agreed(*r)
 	}
 	p.mu.Lock()
-	p.beacon, p.heard, p.why = b, time.Now(), nil
+	p.beacon, p.heard, p.why, p.refusal = b, time.Now(), nil, nil
 	p.mu.Unlock()
 	l.choose()
 	return nil
@@ -190,7 +212,14 @@ func (l *Ledger) dial(ctx context.Context, p *post) (_ net.Conn, err error) {
 			err = &wire.ConnectError{Peer: "arbiter " + p.address, Err: l.o.TLS.Explain(err)}
 		}
 	}()
-	tc := tls.Client(raw, l.o.TLS.Client)
+	conf := l.o.TLS.Client.Clone()
+	conf.VerifyConnection = func(s tls.ConnectionState) error {
+		if err := l.o.TLS.Client.VerifyConnection(s); err != nil {
+			return refusedError{err}
+		}
+		return nil
+	}
+	tc := tls.Client(raw, conf)
 	if err := tc.HandshakeContext(ctx); err != nil {
 		return nil, err
 	}
@@ -222,7 +251,7 @@ func (l *Ledger) greet(c net.Conn) (wire.Welcome, error) {
 		return w, err
 	}
 	if w.Error != "" {
-		return w, fmt.Errorf("refused: %s", w.Error)
+		return w, refusedError{fmt.Errorf("refused: %s", w.Error)}
 	}
 	return w, nil
 }

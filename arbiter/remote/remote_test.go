@@ -5,10 +5,13 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,6 +22,7 @@ import (
 	"github.com/solevip/solevip/arbiter/remote"
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/aged"
 )
 
@@ -321,6 +325,60 @@ func TestAnArbiterWhoseCertificateIsOverIsToldWithTheRemedy(t *testing.T) {
 	l := open(t, o)
 	until(t, "told", func() bool {
 		return strings.Contains(fmt.Sprint(l.Status().Warnings), "the certificate of arb1 expired on ") && strings.Contains(fmt.Sprint(l.Status().Warnings), "run solevip cert issue arb1 --renew")
+	})
+	if !hasProblem(l, problem.LedgerSpareRefuses) {
+		t.Errorf("%+v", l.Status().Problems)
+	}
+}
+
+func hasProblem(l *remote.Ledger, code problem.Code) bool {
+	return slices.ContainsFunc(l.Status().Problems, func(p problem.Problem) bool { return p.Code == code })
+}
+
+// The address of one arbiter leads to an arbiter of another set, then to nothing, and then to the right one.
+func TestASpareThatRefusesIsMoreThanAWarning(t *testing.T) {
+	virtual(t, shortTTL, func(t *testing.T, q *quorum) {
+		dir := t.TempDir()
+		if _, err := cert.Init(dir, "others"); err != nil {
+			t.Fatal(err)
+		}
+		f, err := cert.Issue(dir, "arb1")
+		if err != nil {
+			t.Fatal(err)
+		}
+		foreign, err := cert.Load(f.CA, f.Cert, f.Key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ln := q.net.Listen("foreign")
+		defer ln.Close()
+		go func() {
+			for c, err := ln.Accept(); err == nil; c, err = ln.Accept() {
+				_ = tls.Server(c, foreign.Server).Handshake()
+				c.Close()
+			}
+		}()
+		o := q.options("shop", "db1")
+		dial, spare := o.Dial, o.Arbiters[0]
+		var behind atomic.Value
+		behind.Store("foreign:7420")
+		o.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+			if address == spare {
+				address = behind.Load().(string)
+			}
+			return dial(ctx, address)
+		}
+		l := open(t, o)
+		until(t, "a refusal", func() bool { return l.Status().Quorum && hasProblem(l, problem.LedgerSpareRefuses) })
+		if p := l.Status().Problems[0]; p.Node != "db1" || p.Device != spare || !strings.Contains(p.Remedy, "ca.crt") {
+			t.Errorf("%+v", p)
+		}
+		ln.Close()
+		until(t, "a mere warning", func() bool {
+			return hasProblem(l, problem.ArbiterUnreachable) && !hasProblem(l, problem.LedgerSpareRefuses)
+		})
+		behind.Store(spare)
+		until(t, "all arbiters", func() bool { return len(l.Status().Problems) == 0 })
 	})
 }
 

@@ -67,7 +67,13 @@ func (l *Ledger) warnings() []problem.Problem {
 	var slow problem.Problem
 	for _, p := range l.posts {
 		v := p.view()
-		if !v.lit {
+		if v.refuses {
+			all = append(all, problem.Problem{
+				Code: problem.LedgerSpareRefuses, Node: l.o.Node, Device: p.address,
+				What:   fmt.Sprintf("%s can't use arbiter %s (%s)", l.o.Node, p.address, v.why.What),
+				Remedy: cmp.Or(v.why.Advice(), "check ledger.arbiters, and that arbiter's certificates against ledger.tls"),
+			})
+		} else if !v.lit {
 			all = append(all, problem.Problem{
 				Code: problem.ArbiterUnreachable, Device: p.address, What: fmt.Sprintf("arbiter %s is unreachable: %s", p.address, v.why.What),
 				Remedy: cmp.Or(v.why.Advice(), "check the arbiter's daemon, and the connection from "+l.o.Node),

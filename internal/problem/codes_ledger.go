@@ -11,6 +11,7 @@ const (
 	LedgerDiskNew           Code = "ledger-disk-new"
 	LedgerDiskPutBack       Code = "ledger-disk-put-back"
 	LedgerDiskStalled       Code = "ledger-disk-stalled"
+	LedgerSpareRefuses      Code = "ledger-spare-refuses"
 	NodeNotAdded            Code = "node-not-added"
 	NodeJoining             Code = "node-joining"
 	VoterNotInFile          Code = "voter-not-in-file"
