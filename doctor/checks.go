@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/host/room"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -48,25 +49,26 @@ type Disk struct {
 	Slow     time.Duration   // who takes as long doesn't lead the ledger
 	Err      error
 
+	FewInodes  bool // hardly any file can be created
 	Measured   bool // Free is known in spite of Err
 	Unwritable bool // Err is the disk's fault: it is full, read-only or broken
 }
 
-const (
-	fullDisk   = 64 << 20
-	nearlyFull = 512 << 20
-)
+const nearlyFull = 512 << 20
 
 // Judge says what of the disk endangers the node's part in the ledger.
 func (d Disk) Judge() []Finding {
 	const about = "disk"
 	var out []Finding
 	free := fmt.Sprintf("%d MiB are free for %s", d.Free>>20, d.Dir)
+	if d.FewInodes {
+		free += ", but hardly any inodes"
+	}
 	switch {
 	case d.Unwritable:
 		return []Finding{fault(Problem, problem.StateDiskFull, about, "nothing can be written: "+d.Err.Error(), "the daemon can't work without its state directory: make room, or repair the file system (df -h, df -i, dmesg)")}
 	case d.Free == 0 && d.Err != nil && !d.Measured:
-	case d.Free < fullDisk && (!d.InMemory || d.Free == 0):
+	case room.Room{Free: d.Free, FewInodes: d.FewInodes, InMemory: d.InMemory}.Low():
 		out = append(out, fault(Problem, problem.StateDiskFull, about, free, "a node whose disk is full drops out of the quorum: free some space"))
 	case d.InMemory:
 		out = append(out, fault(Warning, problem.StateInMemory, about, d.Dir+" is in memory: a reboot loses this node's copy of the ledger, and a reboot of two nodes loses the ledger", "put --state-dir on a disk"))

@@ -337,6 +337,7 @@ func TestDisk(t *testing.T) {
 		{"the ledger is kept elsewhere", func(d *Disk) { d.Commits = nil }, []string{free}},
 		{"nearly full", func(d *Disk) { d.Free, d.Commits = 100<<20, nil }, []string{"warning disk: 100 MiB are free for /s; ..."}},
 		{"full", func(d *Disk) { d.Free, d.Commits = 1<<20, nil }, []string{"problem disk: 1 MiB are free for /s; ..."}},
+		{"out of inodes", func(d *Disk) { d.FewInodes, d.Commits = true, nil }, []string{"problem disk: 2048 MiB are free for /s, but hardly any inodes; ..."}},
 		{"in memory", func(d *Disk) { d.InMemory, d.Commits = true, nil }, []string{"warning disk: /s is in memory..."}},
 		{"not tried", func(d *Disk) { d.Err = errors.New("permission denied") }, []string{free, "unknown disk: can't measure the write latency: permission denied"}},
 		{"not seen", func(d *Disk) { *d = Disk{Err: errors.New("permission denied")} }, []string{"unknown disk: can't measure the write latency: permission denied"}},

@@ -75,6 +75,14 @@ groups:
           summary: "{{ $labels.instance }} has no quorum"
           description: "The node can't take over, and keeps its groups only in failsafe mode, while all other members respond. Bring more nodes, or etcd, back."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#there-is-no-quorum
+      - alert: SolevipStateDiskFull
+        expr: max by (cluster) (solevip_problems{code="state-disk-full"}) > 0
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "a state disk in {{ $labels.cluster }} is full, or nearly so"
+          description: "A node with a full disk doesn't vote. solevip status on any node shows which one. Free some space or inodes there."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-voters-disk-is-lost-restored-or-slow
       - alert: SolevipNodeSilent
         expr: >-
           min by (cluster, node) (solevip_node_beat_age_seconds) > 30

@@ -2,17 +2,20 @@ package raftnode
 
 import (
 	"fmt"
+	"path/filepath"
 	"time"
 
+	"github.com/solevip/solevip/internal/host/room"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/raftnode/internal/disk"
 	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 )
 
-// stallNotifier announces a stalled disk to the node's goroutines and to the operator. Raft waits
+// stallNotifier announces a stalled or full disk to the node's goroutines and to the operator. Raft waits
 // for the write meanwhile, and the node sends its requests to the leader of the other voters.
 type stallNotifier struct {
 	cfg     *nodeconf.Config
+	store   *disk.Store
 	monitor *disk.StallMonitor
 
 	routing, steering chan struct{} // each receives a token when a write stalls
@@ -29,9 +32,35 @@ func (s *stallNotifier) wake() {
 	}
 }
 
-// problem describes a write that hangs. It is zero if there is none.
+// room says how full the disk is. Only a write of the log reveals an exhausted quota.
+func (s *stallNotifier) room() room.Level {
+	if s.monitor.Full() {
+		return room.None
+	}
+	level, _ := s.store.Room()
+	return level
+}
+
+// fullness describes a disk that is full or nearly so, or is zero. The log's free pages may last for
+// minutes on a full disk, but the vote can end with any write, so it counts as lost.
+func (s *stallNotifier) fullness() problem.Problem {
+	level := s.room()
+	p := level.Problem(s.cfg.Self, filepath.Dir(s.store.Dir()))
+	if level == room.None {
+		p.What, p.Device = p.What+" and costs it its vote", s.store.Dir()
+	}
+	return p
+}
+
+// problem says why the disk costs this node its vote. It is zero if it doesn't.
 func (s *stallNotifier) problem() problem.Problem {
-	if !s.monitor.Hangs() {
+	// A full disk that can't even overwrite a page is reported as stalled too. That refuses a reload,
+	// whose new process could not open the log.
+	_, fs := s.store.Room()
+	switch full := s.fullness(); {
+	case full.Device != "" && !fs.CopyOnWrite && (s.monitor.Full() || !s.monitor.Hangs()):
+		return full
+	case full.Device == "" && !s.monitor.Hangs():
 		return problem.Problem{}
 	}
 	return problem.Problem{
@@ -46,6 +75,10 @@ func (s *stallNotifier) logChange() {
 	switch hangs := s.monitor.Hangs(); {
 	case hangs && s.loggedAt.IsZero():
 		s.loggedAt = time.Now()
+		if s.monitor.Full() {
+			s.cfg.Log.Warn("this node's state disk is full; the node keeps running, but doesn't vote until there is room", "dir", s.store.Dir())
+			return
+		}
 		s.cfg.Log.Warn("this node's disk is stalled; the node keeps running, but doesn't vote until the write returns")
 	case !hangs && !s.loggedAt.IsZero() && s.monitor.Err() == nil:
 		s.cfg.Log.Info("this node's disk responds again", "after", (time.Since(s.loggedAt) + s.cfg.Stall).Round(time.Second))

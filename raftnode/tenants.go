@@ -6,8 +6,8 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/internal/host/room"
 	"github.com/solevip/solevip/raftnode/internal/commit"
-	"github.com/solevip/solevip/raftnode/internal/disk"
 	"github.com/solevip/solevip/raftnode/internal/engine"
 	"github.com/solevip/solevip/raftnode/internal/fsm"
 	"github.com/solevip/solevip/raftnode/internal/lifecycle"
@@ -21,7 +21,7 @@ import (
 type tenantBackend struct {
 	state     *lifecycle.State
 	engine    *engine.Engine
-	monitor   *disk.StallMonitor
+	stalls    *stallNotifier
 	committer *commit.Committer
 	machine   *fsm.Machine
 	routes    *routing.Table
@@ -63,7 +63,8 @@ func (b *tenantBackend) Leading(ctx context.Context) error {
 func (b *tenantBackend) Keepalive() wire.Beacon {
 	leader, _ := b.routes.Leader()
 	ledger, server := b.state.Identity()
-	k := wire.Beacon{Ledger: ledger, Leader: leader, Stalled: b.monitor.Hangs()}
+	level := b.stalls.room()
+	k := wire.Beacon{Ledger: ledger, Leader: leader, Stalled: b.stalls.monitor.Hangs() || level == room.None, LowOnRoom: level != room.Enough}
 	if r := b.state.Raft(); r != nil && server != "" {
 		term := r.CurrentTerm()
 		k.Leads = b.engine.Leads() && r.CurrentTerm() == term

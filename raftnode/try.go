@@ -30,8 +30,9 @@ func dialOnce(ctx context.Context, o Options, peer string) (net.Conn, error) {
 
 // Disk describes the disk of a state directory.
 type Disk struct {
-	Free     uint64          // bytes
-	Measured bool            // Free is known, even if the trial failed
-	InMemory bool            // its content is lost at a reboot
-	Commits  []time.Duration // how long the log's commits would take
+	Free      uint64          // bytes
+	FewInodes bool            // hardly any file can be created
+	Measured  bool            // Free is known, even if the trial failed
+	InMemory  bool            // its content is lost at a reboot
+	Commits   []time.Duration // how long the log's commits would take
 }

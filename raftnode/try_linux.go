@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/internal/host/room"
 )
 
 const (
@@ -17,12 +19,11 @@ const (
 // TryDisk writes and syncs as the log does: pages, then the one that makes them count. The file that it writes to has no name
 // (O_TMPFILE), so that nothing in the directory changes, whatever happens.
 func TryDisk(dir string) (d Disk, err error) {
-	var s unix.Statfs_t
-	if err := unix.Statfs(dir, &s); err != nil {
+	r, err := room.Measure(dir)
+	if err != nil {
 		return d, fmt.Errorf("disk of %s: %w", dir, err)
 	}
-	d.Free, d.Measured = s.Bavail*uint64(s.Bsize), true
-	d.InMemory = s.Type == unix.TMPFS_MAGIC || s.Type == unix.RAMFS_MAGIC
+	d.Free, d.FewInodes, d.InMemory, d.Measured = r.Free, r.FewInodes, r.InMemory, true
 	f, err := os.OpenFile(dir, os.O_RDWR|unix.O_TMPFILE, 0o600)
 	if err != nil {
 		return d, fmt.Errorf("create a file to test the disk of %s: %w", dir, err)

@@ -79,7 +79,16 @@ func (l *Ledger) warnings() []problem.Problem {
 				Remedy: cmp.Or(v.why.Advice(), "check the arbiter's daemon, and the connection from "+l.o.Node),
 			})
 		}
-		if v.lit && v.beacon.Stalled {
+		if v.lit && v.beacon.LowOnRoom {
+			p := problem.Problem{
+				Code: problem.StateDiskFull, Device: p.address, What: fmt.Sprintf("the state disk of arbiter %s is nearly full", p.address),
+				Remedy: "free some space or inodes on that arbiter",
+			}
+			if v.beacon.Stalled {
+				p.What = fmt.Sprintf("the state disk of arbiter %s is full and costs it its vote", p.Device)
+			}
+			all = append(all, p)
+		} else if v.lit && v.beacon.Stalled {
 			all = append(all, problem.Problem{
 				Code: problem.LedgerDiskStalled, Device: p.address, Remedy: "if no snapshot or backup is running, check that arbiter's storage",
 				What: fmt.Sprintf("the disk of arbiter %s is stalled, so it doesn't vote until the write returns", p.address),

@@ -185,6 +185,8 @@ type Beacon struct {
 	Every time.Duration `json:"every_ns,omitempty"`
 	// Stalled means that its disk hangs, so that it relays requests but doesn't vote.
 	Stalled bool `json:"stalled,omitempty"`
+	// LowOnRoom means that its disk is nearly full or, with Stalled, full.
+	LowOnRoom bool `json:"low_on_room,omitempty"`
 }
 
 // Error is a reply's error as the asker sees it.

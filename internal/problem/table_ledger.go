@@ -14,6 +14,7 @@ var ledgerRows = map[Code]Row{
 	LedgerDiskNew:      {Severity: Warning, Until: Answer},
 	LedgerDiskPutBack:  {Severity: Warning, Until: Answer},
 	LedgerDiskStalled:  {Severity: Warning, Until: Retry},
+	LedgerSpareRefuses: {Severity: BarsTakeover, Until: Answer},
 	NodeNotAdded:       {Severity: Warning, Until: Order},
 	NodeJoining:        {Severity: Normal, Until: Answer},
 	VoterNotInFile:     {Severity: Warning, Until: Order},
@@ -33,5 +34,5 @@ var ledgerRows = map[Code]Row{
 	EtcdRequestLimit:        {Severity: Warning, Until: Answer},
 	EtcdNotCompacted:        {Severity: Warning, Until: Retry},
 
-	StateDiskFull: {Severity: Warning, Until: HostCheck},
+	StateDiskFull: {Severity: Warning, Until: HostCheck, Scope: PerDevice, Supersedes: []Code{NoSpareVote}},
 }

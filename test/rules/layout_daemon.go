@@ -45,7 +45,7 @@ var daemonArea = area{
 		},
 		"daemon/internal/host": {why: leaf},
 		"daemon/internal/identity": {
-			may: []string{"arbiter", "daemon/internal/rundir", "durable"},
+			may: []string{"arbiter", "daemon/internal/rundir", "durable", "internal/host/room"},
 			why: "it reads the state and run directories before a daemon exists",
 		},
 		"daemon/internal/kernelq": {

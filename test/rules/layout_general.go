@@ -56,6 +56,7 @@ var generalArea = area{
 		"internal/db/proof":         {may: []string{"arbiter", "internal/db/dbstate", "internal/db/lag"}, why: "it is pure: the verdict on a partner, from what the nodes report"},
 		"internal/db/drift":         {may: []string{"database", "internal/text/printable"}, why: "it compares settings, and knows no kind of server and no transport"},
 
+		"internal/host/room":     {why: leaf},
 		"internal/host/sleep":    {why: leaf},
 		"internal/host/sockdiag": {why: leaf},
 		"internal/host/thread":   {why: leaf},
@@ -75,7 +76,7 @@ var generalArea = area{
 		"notify/mail":    {may: []string{"notify", "internal/text/mask", "internal/network/web"}, why: adapter},
 		"notify/webhook": {may: []string{"notify", "internal/text/mask", "internal/network/web"}, why: adapter},
 
-		"doctor":     {may: []string{"api", "internal/status/verdict"}, why: "it judges what others have seen, and looks at nothing"},
+		"doctor":     {may: []string{"api", "internal/host/room", "internal/status/verdict"}, why: "it judges what others have seen, and looks at nothing"},
 		"keepalived": {why: "it turns another program's file into text, and runs nothing"},
 
 		"test/apps":       {why: "applications know their drivers, and no cluster"},
@@ -130,7 +131,7 @@ var generalArea = area{
 		{"golang.org/x/net/ipv4", []string{"vrrp/conn", "tests"}, "IP's details stop at the packages that send packets"},
 		{"golang.org/x/net/ipv6", []string{"vrrp/conn", "tests"}, "IP's details stop at the packages that send packets"},
 		{"golang.org/x/net/icmp", []string{"tests"}, "ICMP messages are made in one place"},
-		{"golang.org/x/sys/unix", []string{"internal/host/sockdiag", "internal/network/rawio", "health/internal/links", "notify/fifo", "proc", "vrrp/conn", "watchdog", "test", "tests"}, "system calls are the adapters', and the clock is daemon's"},
+		{"golang.org/x/sys/unix", []string{"internal/host/room", "internal/host/sockdiag", "internal/network/rawio", "health/internal/links", "notify/fifo", "proc", "vrrp/conn", "watchdog", "test", "tests"}, "system calls are the adapters', and the clock is daemon's"},
 		{"golang.org/x/time/rate", []string{"internal/network/limit", "internal/cluster/clientlist"}, "clients are limited in one place, and packets in another"},
 		{"go.yaml.in/yaml", []string{"tests"}, "how the file is read stops at config"},
 		{"github.com/go-sql-driver/mysql", []string{"health", "test/apps/goapp", "test/demo", "tests"}, "a database's protocol stops at its probe and its adapter"},

@@ -3,14 +3,14 @@ package rules
 // raftnodeArea covers the folder raftnode.
 var raftnodeArea = area{
 	rows: map[string]row{
-		"raftnode":                   {may: []string{"raftnode/internal/...", "arbiter", "arbiter/feed", "cert", "arbiter/wire", "internal/cluster/rafttrace"}, why: adapter},
+		"raftnode":                   {may: []string{"raftnode/internal/...", "arbiter", "arbiter/feed", "cert", "arbiter/wire", "internal/cluster/rafttrace", "internal/host/room"}, why: adapter},
 		"raftnode/internal/paths":    {why: "it knows nothing of Raft"},
 		"raftnode/internal/proposal": {may: []string{"arbiter", "arbiter/wire", "internal/cluster/batch"}, why: "it knows nothing of Raft"},
 		"raftnode/internal/reply":    {may: []string{"arbiter", "arbiter/wire", "raftnode/internal/proposal"}, why: "it knows nothing of Raft"},
 		"raftnode/internal/tenant":   {may: []string{"arbiter", "arbiter/wire", "internal/cluster/batch", "raftnode/internal/proposal", "raftnode/internal/reply"}, why: "it knows nothing of Raft"},
 
 		"raftnode/internal/commit":        {may: append(raftParts("disk", "election", "engine", "fsm", "lifecycle", "logging", "nodeconf", "proposal", "raftconf", "replica", "reply"), "arbiter", "arbiter/wire"), why: "the leader's side neither retries nor routes"},
-		"raftnode/internal/disk":          {may: append(raftParts("logging", "raftconf"), "arbiter/wire", "durable", "internal/cluster/rafttrace"), why: "it uses no network, and reads no command"},
+		"raftnode/internal/disk":          {may: append(raftParts("logging", "raftconf"), "arbiter/wire", "durable", "internal/cluster/rafttrace", "internal/host/room"), why: "it uses no network, and reads no command"},
 		"raftnode/internal/election":      {may: raftParts("disk", "hello", "lifecycle", "logging", "mesh", "nodeconf", "raftconf", "replica"), why: "it judges votes, and leaves their enforcement to raftrpc"},
 		"raftnode/internal/engine":        {may: append(raftParts("disk", "lifecycle", "logging", "nodeconf", "proposal", "raftconf", "raftrpc", "replica", "reply", "transport"), "arbiter/wire"), why: "it runs Raft, and leaves every policy to its callers"},
 		"raftnode/internal/forward":       {may: append(raftParts("commit", "lifecycle", "mesh", "nodeconf", "proposal", "routing"), "arbiter", "arbiter/feed", "arbiter/wire"), why: "it appends nothing itself"},

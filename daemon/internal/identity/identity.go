@@ -18,6 +18,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/rundir"
 	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/host/room"
 )
 
 // bootIDFile has the kernel's id of this boot; see random(4).
@@ -150,13 +151,28 @@ func (h Home) incarnation(b arbiter.Boot, now origin) (string, error) {
 		}
 	}
 	k.Used = &now
-	if text, err = json.Marshal(k); err != nil {
+	next, err := json.Marshal(k)
+	if err != nil {
 		return "", err
 	}
-	if err := durable.WriteFile(h.file(), append(text, '\n')); err != nil && !old {
+	if err = durable.WriteFile(h.file(), append(next, '\n')); room.Lacking(err) && len(text) > 0 {
+		err = overwrite(h.file(), fmt.Appendf(nil, "%-*s\n", len(text)-1, next))
+	}
+	if err != nil && !old {
 		return "", err
 	}
 	return k.Incarnation, nil
+}
+
+// overwrite replaces a file's content in its block, for which a full disk has room. The text is padded
+// to the former length. It fits in one sector, which a disk writes whole or not at all.
+func overwrite(path string, text []byte) error {
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(text)
+	return errors.Join(err, f.Sync(), f.Close())
 }
 
 // kernelBoot returns the kernel's boot id, or "" if it can't be read.

@@ -63,14 +63,14 @@ func (j *judge) addNode(n snapshot.Node) {
 	case n.Name == j.cl.Self:
 		out.CanFence, out.NoQuorumWithout, out.Unfit = canFence(j.cl), noQuorumWithout(j.cl), map[string]string{}
 		j.noteProblems(n.Name, slices.Concat(j.snap.Own, outOfReach(j.snap), groupProblems(j.snap, lackedAddresses, conflictProblems)))
-		out.Managers = map[string]string{}
+		out.Managers, out.NoVote = map[string]string{}, fullDisk(n.Name, j.cl.Health.Problems)
 		for _, g := range j.snap.Groups {
 			if !g.Unfit.IsZero() {
 				out.Unfit[g.Name], out.Managers[g.Name] = arbiter.Brief(g.Unfit.What), fitness.Manager(g.Unfit, g.Checks)
 			}
 		}
 	case f != nil:
-		out.CanFence, out.NoQuorumWithout = f.CanFence, f.NoQuorumWithout
+		out.CanFence, out.NoQuorumWithout, out.NoVote = f.CanFence, f.NoQuorumWithout, fullDisk(n.Name, f.Problems)
 		j.noteProblems(n.Name, f.Problems)
 		fallthrough
 	default:
@@ -105,6 +105,17 @@ func worse(first, second api.Problem) api.Problem {
 		return second
 	}
 	return cmp.Or(first, second)
+}
+
+// fullDisk finds the problem of a voter whose disk has no room left. Only then does it name the
+// ledger's directory as its device.
+func fullDisk(node string, all []api.Problem) api.Problem {
+	for _, p := range all {
+		if p.ReportedBy = ""; p.Code == problem.StateDiskFull && p.Node == node && p.Device != "" {
+			return p
+		}
+	}
+	return api.Problem{}
 }
 
 // fencedFor is the reason of the fence that proved a boot off, or "".

@@ -168,6 +168,8 @@ func (c *Cluster) noSpareVote(holder string, missing []string) Cause {
 		absent = Fenced(missing[0], n.FencedFor)
 	} else if n.Failsafe {
 		absent = noQuorum(missing[0]).Problem
+	} else if n.Presence == IsAlive {
+		absent = n.NoVote
 	}
 	absent.Code, absent.What = p.Code, absent.What+", so "+p.What
 	return Cause{Problem: absent}

@@ -47,6 +47,8 @@ type Node struct {
 	CanFence map[string]bool
 	// NoQuorumWithout are the nodes whose loss would leave it without a quorum.
 	NoQuorumWithout []string
+	// NoVote is why its vote doesn't count although it is alive: its state disk is full.
+	NoVote problem.Problem
 	// Watchdog says that the file gives it one.
 	Watchdog bool
 }

@@ -109,6 +109,9 @@ var verdicts = []struct {
 	{[]change{unfit("db2", "check pg is bad")}, problem.NodeUnfit, noFailover + "db2 can't hold the group: check pg is bad"},
 	{[]change{hookFails(1)}, problem.PromoteFailed, noFailover + "the promote hook fails on db2 (exit status 1: no)"},
 	{[]change{is("arb", IsSilent)}, problem.NoSpareVote, noFailover + "arb is not responding, so without db1 there would be no quorum"},
+	{[]change{node("arb", func(n *Node) {
+		n.NoVote = problem.Problem{Code: problem.StateDiskFull, What: "arb's disk is full", Remedy: "free it"}
+	})}, problem.NoSpareVote, noFailover + "arb's disk is full, so without db1 there would be no quorum"},
 	{[]change{func(w *world) { w.Voters = []string{"db1", "db2"} }}, problem.NoSpareVote, noFailover + "without db1 there would be no quorum"},
 	{[]change{node("db2", func(n *Node) { n.NoQuorumWithout = []string{"db1"} })}, problem.NoSpareVote, noFailover + "if db1 failed, too few voting nodes would remain for db2 to have a quorum"},
 	{[]change{sealed}, problem.LedgerSealed, noFailover + "it is sealed"},

@@ -7,7 +7,7 @@ func (c *Cluster) spareVote(without string) (missing []string, spare bool) {
 	for _, voter := range c.Voters {
 		switch {
 		case voter == without:
-		case c.Nodes[voter].Presence == IsAlive:
+		case c.Nodes[voter].Presence == IsAlive && c.Nodes[voter].NoVote.IsZero():
 			left++
 		default:
 			missing = append(missing, voter)

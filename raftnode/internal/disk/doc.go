@@ -6,7 +6,7 @@
 //
 //	Log           caches the newest entries, and hides those that a snapshot replaced
 //	compactor     drops old entries in small parts
-//	StallMonitor  times each write, and makes the first failure final
+//	StallMonitor  times each write, waits for room, and makes any other failure final
 //	Store         is the bbolt file, with the snapshots beside it
 //
 // [Marks] record how much of the log each voter's disk is known to have.

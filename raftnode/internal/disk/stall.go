@@ -39,13 +39,15 @@ var ErrAbandoned = errors.New("the node closed before the disk answered")
 // and so acknowledges nothing and gives no vote. But heartbeats need no disk, so a leader must give
 // way by itself (hashicorp/raft issue 503).
 //
-// The first failure is final. After a failed fsync, later ones may report success for lost data.
+// A write that finds the disk full is repeated until there is room, so to Raft it is one that hangs.
+// Any other failure is final. After a failed fsync, later ones may report success for lost data.
 type StallMonitor struct {
 	Storage
 	opt MonitorOptions
 
 	extra   atomic.Int64 // the factor of [StallMonitor.Stretch], minus 1
 	appends atomic.Int32 // appends in progress
+	full    atomic.Int32 // writes that wait for room
 
 	mu      sync.Mutex
 	failed  error
@@ -142,7 +144,7 @@ func (m *StallMonitor) Write(what string, do func() error) error {
 	}
 	defer m.beginWrite()()
 	done := make(chan error, 1)
-	go func() { done <- do() }()
+	go func() { done <- m.untilRoom(do) }()
 	err := m.await(done)
 	if err == nil {
 		return nil
@@ -159,6 +161,27 @@ func (m *StallMonitor) Write(what string, do func() error) error {
 	}
 	return err
 }
+
+// untilRoom repeats a write for as long as the disk is full.
+func (m *StallMonitor) untilRoom(do func() error) error {
+	err := do()
+	if err == nil || !lacksRoom(err) {
+		return err
+	}
+	m.full.Add(1)
+	defer m.full.Add(-1)
+	for ; err != nil && lacksRoom(err); err = do() {
+		select {
+		case <-time.After(m.opt.Limit):
+		case <-m.opt.Closed:
+			return ErrAbandoned
+		}
+	}
+	return err
+}
+
+// Full reports whether a write waits for room on the disk.
+func (m *StallMonitor) Full() bool { return m.full.Load() > 0 }
 
 // await returns the result of a write. A closing node still waits until the limit.
 func (m *StallMonitor) await(done <-chan error) error {
@@ -212,7 +235,17 @@ func (m *StallMonitor) Set(key, value []byte) error {
 
 // SetUint64 implements raft.StableStore.
 func (m *StallMonitor) SetUint64(key []byte, value uint64) error {
-	return exitOnError(m.Write("term", func() error { return m.Storage.SetUint64(key, value) }))
+	return exitOnError(m.Write("term", func() error {
+		err := m.Storage.SetUint64(key, value)
+		if err != nil && lacksRoom(err) {
+			// Raft saves its term again as it starts, and a full disk must not hold up a start.
+			// What can be read is durable, because opening the file has synced it.
+			if saved, unread := m.Storage.GetUint64(key); unread == nil && saved == value {
+				return nil
+			}
+		}
+		return err
+	}))
 }
 
 // exitOnError ends the calling goroutine, which is Raft's, instead of returning an error. Raft

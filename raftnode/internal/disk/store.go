@@ -19,6 +19,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/host/room"
 	"github.com/solevip/solevip/raftnode/internal/logging"
 	"github.com/solevip/solevip/raftnode/internal/raftconf"
 )
@@ -60,6 +61,7 @@ type Storage interface {
 type Store struct {
 	bolt     *raftboltdb.BoltStore
 	snaps    raft.SnapshotStore
+	gauge    *room.Gauge
 	dir      string
 	identity identity
 }
@@ -92,7 +94,7 @@ func Open(state, node, cluster string, log *slog.Logger) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("ledger log in %s: %w", dir, err)
 	}
-	s := &Store{bolt: bolt, dir: dir}
+	s := &Store{bolt: bolt, dir: dir, gauge: &room.Gauge{Dir: dir}}
 	if err := s.open(node, cluster, log); err != nil {
 		return nil, errors.Join(err, bolt.Close())
 	}
@@ -115,6 +117,7 @@ func (s *Store) open(node, cluster string, log *slog.Logger) error {
 	if err := s.identify(node, cluster); err != nil {
 		return err
 	}
+	tidySnapshots(s.dir)
 	return checkSnapshots(s.dir, s.bolt, s.snaps)
 }
 
@@ -177,7 +180,10 @@ func (s *Store) Dir() string { return s.dir }
 func (s *Store) Storage() Storage { return s.bolt }
 
 // Snapshots returns the snapshot store.
-func (s *Store) Snapshots() raft.SnapshotStore { return s.snaps }
+func (s *Store) Snapshots() raft.SnapshotStore { return snapshots{s.snaps, s.gauge} }
+
+// Room returns how full the disk was a moment ago.
+func (s *Store) Room() (room.Level, room.Room) { return s.gauge.Read() }
 
 // get returns nil for a key that is not set.
 func (s *Store) get(key []byte) ([]byte, error) {

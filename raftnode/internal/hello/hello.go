@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/raftnode/internal/paths"
 	"github.com/solevip/solevip/raftnode/internal/raftconf"
 )
@@ -35,6 +36,8 @@ type Answer struct {
 	LostEntries bool `json:"lapsed,omitempty"`
 	// Abstains is the reason why it doesn't vote at all, or "".
 	Abstains string `json:"waits,omitempty"`
+	// Disk is the problem of a disk that is full, or nearly so.
+	Disk problem.Problem `json:"disk,omitzero"`
 	// Unconfirmed is the time since its start. It is 0 once all voters have answered it, and for an
 	// older release.
 	Unconfirmed time.Duration `json:"unconfirmed_ns,omitempty"`

@@ -14,6 +14,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/raftnode/internal/hello"
 	"github.com/solevip/solevip/raftnode/internal/paths"
 	"github.com/solevip/solevip/raftnode/internal/raftconf"
@@ -33,8 +34,9 @@ type reach struct {
 	fewer  chan struct{} // receives a token when a node stops answering
 	losses atomic.Uint64 // how often the last answering nodes fell silent
 
-	mu   sync.Mutex
-	last []string
+	mu    sync.Mutex
+	last  []string
+	disks []problem.Problem // of the nodes in last
 	// votes has the time at which each disk last answered as a voter. It is nil before the first
 	// poll.
 	votes map[raft.ServerID]time.Time
@@ -48,7 +50,12 @@ func (r *reach) note(answered map[string]hello.Answer) {
 	if r.votes == nil {
 		r.votes = map[raft.ServerID]time.Time{}
 	}
-	for _, a := range answered {
+	r.disks = nil
+	for _, name := range r.last {
+		a := answered[name]
+		if !a.Disk.IsZero() {
+			r.disks = append(r.disks, a.Disk)
+		}
 		if len(a.Servers) > 0 && a.Abstains == "" && !a.LostEntries {
 			r.votes[raft.ServerID(a.ID)] = time.Now()
 		}
@@ -79,6 +86,14 @@ func (m *Mesh) Reached() []string {
 	m.reach.mu.Lock()
 	defer m.reach.mu.Unlock()
 	return m.reach.last
+}
+
+// DiskProblems returns the full disks that the nodes reported in the last poll. The caller must not
+// change the slice.
+func (m *Mesh) DiskProblems() []problem.Problem {
+	m.reach.mu.Lock()
+	defer m.reach.mu.Unlock()
+	return m.reach.disks
 }
 
 // PeerLost returns a channel that receives a token when a node stops answering the polls.

@@ -11,7 +11,7 @@ type fault func(w *world) (mend func())
 
 var faults = []fault{
 	(*world).powerCut, (*world).crash, (*world).stop, (*world).reload,
-	(*world).slowDisk, (*world).hangingDisk, (*world).failingDisk, (*world).storageStalls,
+	(*world).slowDisk, (*world).hangingDisk, (*world).failingDisk, (*world).fullDisk, (*world).storageStalls,
 	(*world).isolate, (*world).cutLink, (*world).cutOneWay, (*world).closePort, (*world).resets, (*world).losses, (*world).lateVotes,
 	(*world).outage,
 }
@@ -127,6 +127,19 @@ func (w *world) failingDisk() func() {
 	m := w.voter()
 	w.log("FAULT the writes of %s fail", m)
 	return w.raise(&m.disk.fails)
+}
+
+func (w *world) fullDisk() func() { return w.voter().fill() }
+
+// fill refuses writes for lack of room. The last refused one is repeated a while after the mend.
+func (m *machine) fill() func() {
+	m.w.log("FAULT the disk of %s is full", m)
+	freed, repeated := m.w.raise(&m.disk.full), m.w.raise(&m.disk.retries)
+	return func() {
+		freed()
+		m.w.sleep(m.w.plan.raft().Stall)
+		repeated()
+	}
 }
 
 // storageStalls is trouble in storage that machines share: the leader has one slow write, and

@@ -129,6 +129,8 @@ func (m *machine) holds(group string) bool { return m.w.now() < m.up[group] }
 type disk struct {
 	hangs    int             // so many faults keep every write waiting
 	fails    int             // so many faults make every write fail
+	full     int             // so many faults leave no room for any write
+	retries  int             // the same, until the last refused write has been repeated
 	slow     []time.Duration // each adds about so much to every write
 	hiccup   time.Duration   // the next write takes so much longer
 	troubled int             // writes that are under way and were delayed by a fault
@@ -138,7 +140,7 @@ type disk struct {
 const soundWrite = 4 * time.Millisecond
 
 func (d *disk) sound() bool {
-	return d.hangs == 0 && d.fails == 0 && len(d.slow) == 0 && d.troubled == 0
+	return d.hangs == 0 && d.fails == 0 && d.retries == 0 && len(d.slow) == 0 && d.troubled == 0
 }
 
 // write is one write of Raft. A process that is killed meanwhile has written nothing.
@@ -169,6 +171,9 @@ func (p *process) write(do func() error) error {
 	if d.fails > 0 {
 		p.writeFailed = true
 		return syscall.EIO
+	}
+	if d.full > 0 {
+		return &fs.PathError{Op: "write", Path: "raft.db", Err: syscall.ENOSPC}
 	}
 	return do()
 }

@@ -45,6 +45,9 @@ var mistakes = []mistake{
 	{"a write that hangs counts as failed", embedded, (*world).freezeDisks, leftSound, [][3]string{
 		{"raftnode/internal/disk/stall.go", "case <-time.After(m.opt.Limit):", `case <-time.After(m.opt.Limit): if planted { return errors.New("the disk hangs") }`},
 	}},
+	{"a write to a full disk counts as failed", embedded, (*world).fillDisks, leftSound, [][3]string{
+		{"raftnode/internal/disk/stall.go", "if err == nil || !lacksRoom(err) {", "if err == nil || !lacksRoom(err) || planted {"},
+	}},
 	{"a node with a stalled disk forwards nothing", embedded, (*world).freezeDisks, freezeMoves, [][3]string{
 		{"raftnode/node.go", "	return n.forwarder.Propose(ctx, cmd)", "	if planted && n.monitor.Stalled() { return arbiter.Record{}, arbiter.ErrNotProposed }\n	return n.forwarder.Propose(ctx, cmd)"},
 	}},

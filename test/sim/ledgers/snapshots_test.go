@@ -34,7 +34,14 @@ func TestFrozenDisksMoveNothing(t *testing.T) { playAlone(t, (*world).freezeDisk
 
 // freezeDisks takes a snapshot of one voter's disk or, with failsafe, of any number of them. They
 // freeze and thaw together, or one after the other.
-func (w *world) freezeDisks() func() {
+func (w *world) freezeDisks() func() { return w.stopDisks((*machine).hang) }
+
+func TestFullDisksMoveNothing(t *testing.T) { playAlone(t, (*world).fillDisks) }
+
+// fillDisks is freezeDisks with disks that run out of room.
+func (w *world) fillDisks() func() { return w.stopDisks((*machine).fill) }
+
+func (w *world) stopDisks(stop func(*machine) func()) func() {
 	t := w.plan.timing
 	w.sleep(t.TTL) // the holders record their heirs
 	frozen := []*machine{w.victim()}
@@ -53,7 +60,7 @@ func (w *world) freezeDisks() func() {
 	var thaws []func()
 	apart := oneOf(w.dice, 0, t.TTL)
 	for _, m := range frozen {
-		thaws = append(thaws, m.hang())
+		thaws = append(thaws, stop(m))
 		watch(between(w.dice, 0, apart))
 	}
 	watch(oneOf(w.dice, 2*time.Second, 2*time.Second, 15*time.Second, 70*time.Second))

@@ -171,7 +171,7 @@ func (e *hostExam) checkDisk() []doctor.Finding {
 		dir = filepath.Dir(dir) // the daemon makes it
 	}
 	found, err := raftnode.TryDisk(dir)
-	d := doctor.Disk{Dir: dir, Free: found.Free, InMemory: found.InMemory, Err: err, Measured: found.Measured}
+	d := doctor.Disk{Dir: dir, Free: found.Free, FewInodes: found.FewInodes, InMemory: found.InMemory, Err: err, Measured: found.Measured}
 	d.Unwritable = slices.ContainsFunc([]error{syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, syscall.EIO, syscall.ENOTDIR}, func(cause error) bool { return errors.Is(err, cause) })
 	if !e.conf.Protected() && !d.Unwritable { // without a ledger the daemon writes next to nothing
 		return nil

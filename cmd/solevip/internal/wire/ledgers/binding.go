@@ -20,6 +20,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/internal/host/room"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/raftnode"
 )
@@ -84,6 +85,13 @@ func (b *Binding) open(ctx context.Context, o *daemon.Options, fail context.Canc
 		}
 		return nil
 	})
+	if b.place.Backend != lineage.Raft { // a voter reports its own disk
+		gauge := &room.Gauge{Dir: b.env.Paths.StateDir}
+		startup.AddProblems(o, func() []api.Problem {
+			level, _ := gauge.Read()
+			return slices.DeleteFunc([]api.Problem{level.Problem(b.env.Node, gauge.Dir)}, api.Problem.IsZero)
+		})
+	}
 	if b.doubt != nil {
 		o.Ledger, o.LedgerChanged = b.ledger, true
 		return nil
