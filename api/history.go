@@ -7,8 +7,20 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// Change says that groups came up on a node under a new epoch. Groups that moved together for the
-// same reason share one change, with the epoch and the times of the slowest.
+// ChangeKind says whether a change was planned. It is "" if a release before 0.5.0 took part.
+type ChangeKind string
+
+// The kinds of changes.
+const (
+	ChangeStart    ChangeKind = "start"    // the group came up for the first time
+	ChangePlanned  ChangeKind = "planned"  // no fault caused it: a switchover or an orderly stop, for example
+	ChangeFailover ChangeKind = "failover" // a fault took the group down, and another node brought it up
+	ChangeRestart  ChangeKind = "restart"  // a fault took the group down, and the same node brought it up
+)
+
+// Change says that groups came up on a node under a new epoch, or that a crashed database server was
+// restarted in place. Groups that moved together for the same reason share one change, with the epoch
+// and the times of the slowest.
 type Change struct {
 	At       string   `json:"at"`     // RFC 3339: when they were up, by the wall clock of To
 	Groups   []string `json:"groups"` // of very many groups, only some
@@ -18,16 +30,18 @@ type Change struct {
 	To       string   `json:"to"`
 	Why      string   `json:"why"`
 	Evidence string   `json:"evidence,omitempty"` // why From was harmless
-	// Failures counts the holders in between that never brought it up. Failure is the last one's reason.
-	Failures int    `json:"failures,omitempty"`
-	Failure  string `json:"failure,omitempty"`
+	// Failures counts the failed fences, and the holders in between that never brought it up. Failure
+	// is the last one's reason.
+	Failures int        `json:"failures,omitempty"`
+	Failure  string     `json:"failure,omitempty"`
+	Kind     ChangeKind `json:"kind,omitempty"`
 
 	DemoteMS  int64 `json:"demote_ms"`  // from the request of a switchover to the release
-	WaitMS    int64 `json:"wait_ms"`    // from the release, or the last beat of From, until To had the lease
+	WaitMS    int64 `json:"wait_ms"`    // from the release, the last beat of From or its database's failure, until To had the lease
 	FenceMS   int64 `json:"fence_ms"`   // from then until From was proved harmless
 	PromoteMS int64 `json:"promote_ms"` // from then until the addresses were up
 	DownMS    int64 `json:"down_ms"`    // wait, fence and promote: how long clients had no address
-	// Partial says that the daemon of To started after the outage began: wait and down are lower bounds.
+	// Partial says that To did not see the outage begin: wait and down are lower bounds.
 	Partial bool `json:"partial,omitempty"`
 }
 
@@ -78,7 +92,7 @@ type Outage struct {
 	Groups  []string `json:"groups"`
 	From    string   `json:"from"` // "" for a group that was never up
 	Why     string   `json:"why"`
-	// Failures counts the holders since that never brought it up. Failure is the last one's reason.
+	// Failures and Failure are as in a [Change].
 	Failures int    `json:"failures,omitempty"`
 	Failure  string `json:"failure,omitempty"`
 }

@@ -123,7 +123,7 @@ func (r Record) LastHeld(group, addresses string) Group {
 func (r Record) continued(group, addresses string) Record {
 	g, last := r.Groups[group], r.LastHeld(group, addresses)
 	if g.Idle() {
-		g.Previous, g.Evidence, g.Why, g.MovedTo = last.Previous, last.Evidence, last.Why, last.MovedTo
+		g.Previous, g.Evidence, g.Why, g.MovedTo, g.Fault = last.Previous, last.Evidence, last.Why, last.MovedTo, last.Fault
 	}
 	if g.Epoch == 0 {
 		g.Epoch = r.unplaced()

@@ -29,16 +29,18 @@ type Change struct {
 	Epoch  uint64
 
 	From, To string // From is "" for a group's first holder
+	Kind     string // see api.ChangeKind
 	Why      string
 	Evidence Evidence
-	// Failures counts the holders in between that never brought it up. Failure is the last one's reason.
+	// Failures counts the failed fences, and the holders in between that never brought it up. Failure
+	// is the last one's reason.
 	Failures int64
 	Failure  string
 
 	// The stages in milliseconds: from the request of a planned move to the release; from there, or
 	// from the last beat, to the take; from there to the evidence; from there until it was up.
 	DemoteMS, WaitMS, FenceMS, PromoteMS int64
-	// Partial says that the daemon of To started after the outage began, so WaitMS is a lower bound.
+	// Partial says that To did not see the outage begin, so WaitMS is a lower bound.
 	Partial bool
 }
 
@@ -48,7 +50,7 @@ func (c Change) DownMS() int64 { return c.WaitMS + c.FenceMS + c.PromoteMS }
 // Merge adds another change to this one if both have the same nodes and reasons, and reports
 // whether it did.
 func (c *Change) Merge(o Change) bool {
-	if c.From != o.From || c.To != o.To || c.Why != o.Why || c.Evidence != o.Evidence || c.Failure != o.Failure {
+	if c.From != o.From || c.To != o.To || c.Kind != o.Kind || c.Why != o.Why || c.Evidence != o.Evidence || c.Failure != o.Failure {
 		return false
 	}
 	if slices.ContainsFunc(o.Groups, func(name string) bool { return slices.Contains(c.Groups, name) }) {
@@ -70,7 +72,7 @@ func HistoryOf(changes ...Change) History {
 	var text strings.Builder
 	for _, c := range changes {
 		fmt.Fprintf(&text, "%d %d %d %d %d %d %d %d %.1s", c.At, c.Count, c.Epoch, c.Failures, c.DemoteMS, c.WaitMS, c.FenceMS, c.PromoteMS, strconv.FormatBool(c.Partial))
-		for _, field := range []string{strings.Join(c.Groups, " "), c.From, c.To, c.Why, string(c.Evidence), c.Failure} {
+		for _, field := range []string{strings.Join(c.Groups, " "), c.From, c.To, c.Why, string(c.Evidence), c.Failure, c.Kind} {
 			text.WriteString("\t" + Brief(field))
 		}
 		text.WriteByte('\n')
@@ -88,6 +90,9 @@ func (h History) Changes() []Change {
 			continue
 		}
 		c := Change{Groups: strings.Fields(f[1]), From: f[2], To: f[3], Why: f[4], Evidence: Evidence(f[5]), Failure: f[6]}
+		if len(f) > 7 {
+			c.Kind = f[7]
+		}
 		if _, err := fmt.Sscan(f[0], &c.At, &c.Count, &c.Epoch, &c.Failures, &c.DemoteMS, &c.WaitMS, &c.FenceMS, &c.PromoteMS, &c.Partial); err == nil {
 			out = append(out, c)
 		}

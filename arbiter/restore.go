@@ -41,6 +41,9 @@ func Restored(r Record, groups ...string) Record {
 		}
 		g.Holder, g.Next, g.Evidence, g.Protection, g.At = Boot{}, "", "", ProtectFence, 0
 		g.Unclean, g.Promise = Unclean{}, promise
+		if r.KnowsFaults() {
+			g.Reset = "the ledger was restored from a backup"
+		}
 		g.Epoch += restoreLeap
 		g.Data = g.Data.restored()
 		out.Groups[name] = g
@@ -89,6 +92,9 @@ func succeeding(sealed Record) Record {
 		if !g.Suspect.IsZero() {
 			g.Protection = ProtectFence // a lease never expires here that is renewed there
 			awaited = append(awaited, g.Suspect.Node)
+			if r.KnowsFaults() {
+				g.Reset = "the ledger was migrated, or its migration was cancelled"
+			}
 		}
 		g.Epoch += restoreLeap
 		r.Groups[name] = g

@@ -20,3 +20,9 @@ func (u Unclean) Of(node string) string {
 
 // KnowsUnclean reports whether commands may say where a group was moved, and why a stop failed.
 func (r Record) KnowsUnclean() bool { return r.AtLeast(withUnclean) }
+
+// withFaults is the version of the ledger that brought [Group.Fault] and [Group.Reset].
+const withFaults = 6
+
+// KnowsFaults reports whether a release says if a fault caused it.
+func (r Record) KnowsFaults() bool { return r.AtLeast(withFaults) }

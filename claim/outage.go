@@ -65,3 +65,9 @@ func (o Outage) HeardBy(p Pulse, ttl, margin time.Duration) (by time.Duration) {
 // workedUntil reports whether the ledger is known to have worked until a beat before an instant. A
 // proposal that rests on a silence needs that, or it could be the first thing agreed after an outage.
 func (o Outage) workedUntil(at, ttl time.Duration) bool { return !o.agreed || o.sent >= at-Beat(ttl) }
+
+// Away reports whether a record that arrived at an instant may have been old, because this node was
+// without the ledger or had only just come back. The instant must be recent.
+func (o Outage) Away(at, ttl time.Duration) bool {
+	return !o.agreed || at-o.sent > ttl || at <= o.endedAt+Beat(ttl)/4
+}

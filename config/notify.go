@@ -27,7 +27,7 @@ type Notify struct {
 	// Nodes selects the nodes that send. Empty selects all.
 	Nodes []string `mapstructure:"nodes" computed:"every node" hint:"write nodes: [db1]"`
 	// Events selects the kinds of events. Empty selects all.
-	Events []string `mapstructure:"events" computed:"every event" oneof:"role fence blocked unblocked unprotected protected alarm maintenance quorum-lost quorum down no-failover recovered rebuild" hint:"write events: [role, blocked]"`
+	Events []string `mapstructure:"events" computed:"every event" oneof:"role fence blocked unblocked unprotected protected alarm maintenance quorum-lost quorum down no-failover recovered rebuild failover restart" hint:"write events: [role, blocked]"`
 	// Roles selects the roles for which the event role is sent. Empty selects all.
 	Roles []string `mapstructure:"roles" computed:"every role" oneof:"holder backup claiming fault stopped" hint:"write roles: [holder, fault]"`
 }

@@ -74,8 +74,9 @@ func New(o Options) (*Daemon, error) {
 	fs := &failsafe{o: &o, log: log, mailbox: box, ledger: tracker, session: session, groups: groups, stepper: s}
 	ld := &loader{
 		o: &o, log: log, former: former, mailbox: box, workers: queues, client: pr.client, ledger: tracker,
-		session: session, groups: groups, stepper: s,
+		session: session, groups: groups, stepper: s, outages: rundir.ReadOutages[history.Saved](o.RunDir),
 	}
+	groups.saved = ld.outages
 	ls := &listener{
 		o: &o, log: log, nodes: nodes, mailbox: box, workers: queues, client: pr.client, fencer: fences,
 		groups: groups, watchers: watching, stepper: s,

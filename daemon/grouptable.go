@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"log/slog"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -33,6 +34,7 @@ type groupTable struct {
 	configured []string       // the names of the configuration's groups
 	changed    bool           // some group has changed since the last updateSession
 	summary    snapshot.Group // the buffer of summaries
+	saved      history.Saved  // the content of the file of outages
 }
 
 // routerKey finds the virtual router that an advert is for.
@@ -231,6 +233,18 @@ func (t *groupTable) observeOthers(cl *snapshot.Cluster, was arbiter.Record, p *
 		if !g.o.Member && (all || !g.stopwatch.Saw(cl.Record.Groups[g.o.Name])) {
 			g.observe(cl, p)
 		}
+	}
+}
+
+// saveOutages writes the ongoing outages for the next process, if they have changed. w may be nil.
+func (t *groupTable) saveOutages(boot arbiter.Boot, w *rundir.Writer) {
+	is := history.NewSaved(boot)
+	for _, g := range t.all {
+		is.Add(g.o.Name, &g.stopwatch)
+	}
+	if w != nil && len(is.Groups)+len(t.saved.Groups) > 0 && !reflect.DeepEqual(is, t.saved) {
+		t.saved = is
+		w.PutOutages(is)
 	}
 }
 

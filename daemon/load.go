@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/conflict"
 	"github.com/solevip/solevip/daemon/internal/grouplog"
+	"github.com/solevip/solevip/daemon/internal/history"
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
 	"github.com/solevip/solevip/daemon/internal/rundir"
@@ -21,6 +22,7 @@ type loader struct {
 	o       *Options
 	log     *slog.Logger
 	former  *rundir.ReloadState // nil if there was no former process, or it was killed
+	outages history.Saved       // that a former process was timing
 	mailbox *mailbox.Mailbox
 	workers workers
 	client  *ledger.Client
@@ -84,6 +86,8 @@ func (ld *loader) addGroup(now time.Duration, o Group) *group {
 	}
 	g := newGroup(now, o, c)
 	g.log = grouplog.New(ld.log, o.Name, g.static)
+	g.stopwatch = ld.outages.Stopwatch(ld.o.Boot, o.Name)
+	g.stopwatch.Addresses = c.Addresses
 	g.answersFor, g.services = ld.o.answersFor, sv
 	if o.Database != nil && o.Member {
 		g.db.addresses = ld.o.addressesOf(o.Database)

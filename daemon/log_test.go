@@ -180,7 +180,7 @@ func TestTheLogOfAVRRPGroup(t *testing.T) {
 		log.want("db2", `
 INFO "this node won the VRRP election; starting takeover" reason="master down: 10.0.0.1 at priority 200 was last heard T ago"
 INFO "VIP is up" vip=10.0.0.100
-INFO "takeover complete" epoch=1 from=db1 took=T
+INFO "takeover complete" epoch=1 from=db1 took=T downtime=T
 INFO "giving up the group, so that another node can take over" reason="10.0.0.1 is active at priority 200"
 INFO "VIP is down" vip=10.0.0.100
 `)

@@ -91,6 +91,7 @@ func (l *eventLoop) run(ctx context.Context) error {
 	l.reporter.watchCertificates()
 	l.start(l.o.Clock())
 	l.turn(ctx)
+	l.groups.saveOutages(l.o.Boot, l.workers.files)
 	if l.reload.exit != nil {
 		return l.reload.leaveUp()
 	}
@@ -283,6 +284,7 @@ func (l *eventLoop) checkOncePerSecond(now time.Duration) {
 	l.reporter.track(now)
 	l.notifier.Poll(l.stepper.cluster(now), l.groups.eachName, &l.dangers, l.o.Ledger != nil, whyEnded(l.session))
 	l.reporter.notifyVerdicts(now)
+	l.groups.saveOutages(l.o.Boot, l.workers.files)
 	l.watchers.wake()
 }
 

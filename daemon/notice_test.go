@@ -167,6 +167,7 @@ func TestVRRPIsNotifiedToo(t *testing.T) {
 		c.notified("a crash",
 			"db2 notifies claiming: db2 is taking over db (epoch 1)",
 			"db2 notifies holder: db2 holds db (epoch 1)",
+			"db2 notifies failover: db failed over from db1 to db2, down for 3.6 s: db1 stopped sending VRRP adverts",
 		)
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/fitness"
+	"github.com/solevip/solevip/daemon/internal/history"
 	"github.com/solevip/solevip/daemon/internal/runner"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
@@ -31,7 +32,7 @@ func (s *stepper) perform(now time.Duration, g *group, a claim.Action) {
 	if _, bind := a.(claim.Bind); !bind { // every renewal has one
 		g.log.Action(s.cluster(now), g.machine, a)
 	}
-	switch a := a.(type) {
+	switch a := g.noteLeaving(now, s.ledger.Record(), a, s.stopping).(type) {
 	case claim.Propose:
 		s.proposer.propose(s.failures.Annotate(s.ledger.Record(), a.Command), func(now time.Duration, p claim.Proposed) {
 			g.logRefusal(p, s.log)
@@ -273,7 +274,9 @@ func (s *stepper) routeAll(now time.Duration, g *group, e vrrp.Event) {
 // read the ledger, and grants nothing.
 func (s *stepper) wanted(now time.Duration, r *router, up bool, why string) {
 	g := r.group
-	r.wants = up
+	if r.wants = up; !up {
+		g.vrrpLost = history.LostRouter{}
+	}
 	if g.o.Protection != arbiter.ProtectVRRP {
 		if up {
 			s.log.Debug("VRRP reports no active router; reading the ledger", "group", g.o.Name, "reason", why)
@@ -283,6 +286,9 @@ func (s *stepper) wanted(now time.Duration, r *router, up bool, why string) {
 	}
 	if up {
 		g.log.RouterWants(r.active.Name, why)
+		if h, at, _ := r.fsm.Last(); r.active.Name != "" && h.Advert.Priority != vrrp.PriorityReleased {
+			g.vrrpLost.Note(now, r.active.Name, at, r.fsm.DownInterval())
+		}
 		r.active = snapshot.Peer{}
 	}
 	if i := slices.IndexFunc(g.routers, func(r *router) bool { return !r.wants }); up && i >= 0 {

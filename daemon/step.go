@@ -20,6 +20,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/runner"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/health"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/status/lasterror"
@@ -214,6 +215,7 @@ func (s *stepper) step(now time.Duration, g *group, events ...claim.Event) {
 	if !s.stopping && !g.leftover { // a stopping daemon notifies only of its stop
 		s.notifier.Stepped(cl, g.o.Name, &g.last, g.unfit, func() []snapshot.Router { return g.routerSnapshots(now) })
 	}
+	s.notifier.Changed(g.o.Name, ended)
 }
 
 // assess asks package fitness whether this node may hold a group, and withdraws from it or rejoins.
@@ -321,9 +323,18 @@ func (s *stepper) tendDatabase(now time.Duration, g *group) {
 	}
 	cl := s.cluster(now)
 	is := g.snapshot(cl)
-	g.db.proof.Note(now, status.DatabaseCase(cl, is))
+	facts, entry := status.DatabaseCase(cl, is), cl.Record.Groups[is.LedgerName]
+	g.db.proof.Note(now, facts)
+	_, stalled := g.db.proof.Stalled()
+	// A server that refuses only solevip's account may well serve its clients.
+	stalled = stalled && entry.Data.Writer != "" && !facts.Side(entry.Holder.Node).LockedOut
+	g.stopwatch.Stalls(now, stalled, stalled && facts.Side(entry.Holder.Node).Up)
 	if g.keeper == nil {
 		return
+	}
+	if r := is.Server.Report; r.Serves && entry.Data.Writer == cl.Self && !entry.Data.IsDetached() {
+		crashed := !r.Up && r.Process == database.ProcessGone && !r.Stop.Ordered
+		s.notifier.Changed(g.o.Name, s.publisher.Restarted(cl, &g.stopwatch, g.o.Name, crashed, r.Up && r.Writable))
 	}
 	g.keeper.Tell(keeperInput(cl, is, g.o.Database.Peers))
 	g.saveMissed(s.o.RunDir, cl.Record.Sealed(), s.log)

@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"regexp"
 	"slices"
@@ -166,5 +167,35 @@ func TestAGroupThatIsHeldWithoutTheLedgerMeetsItsAlert(t *testing.T) {
 	scrape := scraped(t, node{status: api.Status{Groups: []api.Group{{Name: "g", Held: true, Failsafe: true}}}}, counted())
 	if !slices.Contains(scrape, `solevip_group_failsafe{cluster="orders",group="g"} 1`) {
 		t.Error(scrape)
+	}
+}
+
+func TestFailoversAreCountedFromTheHistory(t *testing.T) {
+	now := time.Now().Truncate(time.Second)
+	change := func(kind api.ChangeKind, ago time.Duration, groups ...string) api.Change {
+		return api.Change{Kind: kind, At: now.Add(-ago).Format(time.RFC3339Nano), Groups: groups}
+	}
+	scrape := scraped(t, node{status: api.Status{
+		Groups: []api.Group{{Name: "a"}, {Name: "b"}, {Name: "c"}, {Name: "plain", Protection: "vrrp"}},
+		History: []api.Change{
+			change(api.ChangePlanned, 0, "a", "c"), change(api.ChangeRestart, 0, "b"), change("", 0, "c"),
+			change(api.ChangeFailover, time.Minute, "a", "b"), change(api.ChangeFailover, 50*time.Minute, "a"),
+			change(api.ChangeFailover, 61*time.Minute, "a"),
+		},
+	}}, counted())
+	for _, want := range []string{
+		`solevip_group_recent_failovers{cluster="orders",group="a"} 2`,
+		`solevip_group_recent_failovers{cluster="orders",group="b"} 1`,
+		`solevip_group_recent_failovers{cluster="orders",group="c"} 0`,
+		`solevip_group_recent_restarts{cluster="orders",group="b"} 1`,
+		`solevip_group_last_failover_timestamp_seconds{cluster="orders",group="c"} 0`,
+		fmt.Sprint(`solevip_group_last_failover_timestamp_seconds{cluster="orders",group="a"} `, float64(now.Unix()-60)),
+	} {
+		if !slices.Contains(scrape, want) {
+			t.Errorf("the scrape lacks %s", want)
+		}
+	}
+	if slices.Contains(scrape, `solevip_group_recent_failovers{cluster="orders",group="plain"} 0`) {
+		t.Error("a group without a history is said to have had no failover")
 	}
 }

@@ -59,6 +59,9 @@ var (
 	groupOpen     = desc("solevip_group_unprotected", "1 while this node could not take the group over from some peer.", "group")
 	groupBlocked  = desc("solevip_group_blocked", "1 while no node may take over the group, because its previous holder is not confirmed stopped.", "group")
 	groupContest  = desc("solevip_group_contested", "1 while another host has a VIP of the group.", "group")
+	lastFailover  = desc("solevip_group_last_failover_timestamp_seconds", "When the group's last failover in the history ended; 0 if there is none. Not shown for protection vrrp.", "group")
+	failovers     = desc("solevip_group_recent_failovers", "Failovers of the group in the last hour, by the history. Not shown for protection vrrp.", "group")
+	restarts      = desc("solevip_group_recent_restarts", "How often in the last hour the group came back on the same node after a fault, by the history. Not shown for protection vrrp.", "group")
 	checkState    = desc("solevip_check_state", "1 for the state of a group's health check on this node.", "group", "check", "state")
 )
 
@@ -139,11 +142,35 @@ func (g gauges) status(s api.Status) {
 	for _, x := range s.Groups {
 		g.group(x)
 	}
+	g.history(s, time.Now())
 	for _, c := range s.Served {
 		for _, n := range c.Nodes {
 			if n.BeatAgeMS >= 0 {
 				g.value(servedBeat, seconds(n.BeatAgeMS), c.Cluster, n.Name)
 			}
+		}
+	}
+}
+
+// history shows the failovers and restarts. Unlike a counter, the history outlasts a reload.
+func (g gauges) history(s api.Status, now time.Time) {
+	last, recent := map[string]int64{}, map[[2]string]float64{}
+	for _, c := range s.History {
+		at, _ := time.Parse(time.RFC3339, c.At)
+		for _, name := range c.Groups {
+			if c.Kind == api.ChangeFailover {
+				last[name] = max(last[name], at.Unix())
+			}
+			if now.Sub(at) < time.Hour {
+				recent[[2]string{name, string(c.Kind)}]++
+			}
+		}
+	}
+	for _, x := range s.Groups {
+		if x.Protection != "vrrp" {
+			g.value(lastFailover, float64(last[x.Name]), x.Name)
+			g.value(failovers, recent[[2]string{x.Name, string(api.ChangeFailover)}], x.Name)
+			g.value(restarts, recent[[2]string{x.Name, string(api.ChangeRestart)}], x.Name)
 		}
 	}
 }

@@ -34,6 +34,9 @@ const (
 	QuorumBack  Kind = "quorum"      //
 	Rebuild     Kind = "rebuild"     // an automatic rebuild of this node's replica has started, is done, or has failed
 
+	Failover Kind = "failover" // this node has brought up a group that a fault took down on another node
+	Restart  Kind = "restart"  // the same, if it went down on this node
+
 	Down       Kind = "down"        // the verdict on a group is that it is down, and that has lasted
 	NoFailover Kind = "no-failover" // or that it is up, and no other member can take over
 	Recovered  Kind = "recovered"   // the end of both
@@ -73,6 +76,9 @@ type Event struct {
 	On       bool   `json:"on,omitempty"`      // of a maintenance
 	Operator string `json:"operator,omitempty"`
 	Reason   string `json:"reason,omitempty"`
+	// DownMS is the length of the outage before a failover or a restart. With Partial it is a lower bound.
+	DownMS  int64 `json:"down_ms,omitempty"`
+	Partial bool  `json:"partial,omitempty"`
 	// Verdict is set in the events down, no-failover and recovered. In the first two, Reason is its
 	// cause, and the other fields are those of an [api.Problem].
 	Verdict api.State `json:"verdict,omitempty"`
@@ -102,7 +108,7 @@ func (e Event) about() string {
 		kind = QuorumLost
 	case NoFailover, Recovered:
 		kind = Down
-	case Fenced, Alarm: // each has a word of its own
+	case Fenced, Alarm, Failover, Restart: // each has a word of its own
 		return e.Key
 	}
 	return string(kind) + " " + e.Group
@@ -111,7 +117,7 @@ func (e Event) about() string {
 // Grave reports whether somebody should look now.
 func (e Event) Grave() bool {
 	switch e.Kind {
-	case Blocked, Unprotected, Alarm, QuorumLost, Down, NoFailover:
+	case Blocked, Unprotected, Alarm, QuorumLost, Down, NoFailover, Failover, Restart:
 		return true
 	case RoleChanged:
 		return e.Role == Fault

@@ -14,7 +14,7 @@ const longestSubject = 140 // bytes
 func Letter(events []Event, missed int) (subject, body string) {
 	chief := events[len(events)-1]
 	for _, e := range events {
-		if e.Grave() && !chief.Grave() || e.Kind == Down && chief.Kind != Down {
+		if e.Grave() && !chief.Grave() || (e.Kind == Down || e.Kind == Failover) && chief.Kind != Down {
 			chief = e
 		}
 	}

@@ -173,6 +173,21 @@ func (t *Teller) Unprotected(at time.Time, group string, why []string) []Event {
 	return []Event{t.event(at, Event{Kind: Unprotected, Group: group, Reason: is, Text: fmt.Sprintf("%s is unprotected: %s", group, is)})}
 }
 
+// Changed returns the event of a group's failover or restart. Other changes have none.
+func (t *Teller) Changed(at time.Time, group string, c api.Change) []Event {
+	e := Event{
+		Kind: Restart, Group: group, Epoch: c.Epoch, Holder: c.To, Previous: c.From, Evidence: c.Evidence,
+		Reason: c.Cause(), DownMS: c.DownMS, Partial: c.Partial, Text: group + " " + c.Text(),
+	}
+	if c.Kind == api.ChangeFailover {
+		e.Kind = Failover
+		e.Text = fmt.Sprintf("%s failed over from %s to %s, down for %s: %s", group, c.From, c.To, c.Down(), c.Cause())
+	} else if c.Kind != api.ChangeRestart {
+		return nil
+	}
+	return []Event{t.event(at, e)}
+}
+
 // Alarm tells of something that an operator must look at; group may be "".
 func (t *Teller) Alarm(at time.Time, group, text string) Event {
 	return t.event(at, Event{Kind: Alarm, Group: group, Text: text})

@@ -27,6 +27,29 @@ groups:
           summary: "{{ $labels.group }} is up, but no failover is possible"
           description: "The group would not survive the failure of its holder. solevip status {{ $labels.group }} on any node shows the cause and the next step."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#no-failover-is-possible
+      # One failover is a ticket, and three in an hour are a page. Planned moves don't count.
+      - alert: SolevipFailedOver
+        expr: max by (cluster, group) (solevip_group_recent_failovers) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.group }} failed over within the last hour"
+          description: "solevip history {{ $labels.group }} on any node shows the cause, and how long the group was down."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/monitoring.md#history
+      - alert: SolevipFailedOver
+        expr: max by (cluster, group) (solevip_group_recent_failovers) >= 3
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.group }} failed over {{ $value }} times within the last hour"
+          description: "solevip history {{ $labels.group }} on any node shows the causes."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/monitoring.md#history
+      - alert: SolevipRestartedInPlace
+        expr: max by (cluster, group) (solevip_group_recent_restarts) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.group }} failed within the last hour, and came back on the same node"
+          description: "solevip history {{ $labels.group }} on any node shows the cause, and how long the group was down."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/monitoring.md#history
       # If it lasts, it pages as SolevipNoFailover.
       - alert: SolevipHeldWithoutLedger
         expr: max by (cluster, group) (solevip_group_failsafe) == 1

@@ -111,7 +111,7 @@ func batched(r arbiter.Record, c arbiter.Command) (group string, size int) {
 	case arbiter.Assign:
 		return c.Group, groupBytes + 2*len(c.Addresses)
 	case arbiter.Release:
-		return c.Group, groupBytes + len(r.Groups[c.Group].Addresses) + len(c.Why) + len(c.MovedTo) + max(len(c.Unclean), len(r.Groups[c.Group].Unclean.Why))
+		return c.Group, groupBytes + len(r.Groups[c.Group].Addresses) + len(r.Groups[c.Group].Reset) + len(c.Why) + len(c.MovedTo) + max(len(c.Unclean), len(r.Groups[c.Group].Unclean.Why))
 	case arbiter.Intent:
 		return c.Group, groupBytes
 	case arbiter.Clear:

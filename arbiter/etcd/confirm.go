@@ -112,6 +112,9 @@ func confirmed(past, now *view, m meta, file ...string) difference {
 	restored := arbiter.Restored(arbiter.Record{Nodes: nodes, Groups: groups, Fences: now.record.Fences}, file...)
 	d := difference{puts: map[string]string{metaKey: encode(m)}}
 	for name, g := range restored.Groups {
+		if c := m.Confirmed; c != nil && (arbiter.Record{Version: m.Version}).KnowsFaults() {
+			g.Reset = arbiter.Brief("etcd was restored or replaced, and " + c.Operator + " ran ledger confirm: " + c.Reason)
+		}
 		d.puts[groupKey(name)] = encode(groupValue{g, []string{m.Op}})
 	}
 	for name, n := range now.record.Nodes { // what was armed then may have been stopped since

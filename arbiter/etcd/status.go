@@ -79,7 +79,7 @@ func (l *Ledger) grave(answered bool) []problem.Problem {
 	case l.wentBack != "":
 		p = problem.Problem{
 			Code: problem.LedgerRolledBack, What: "solevip's cluster state in etcd was rolled back or replaced, so no failover is possible: " + l.wentBack,
-			Remedy: "if etcd was restored or emptied, accept its present state with solevip ledger confirm --reason TEXT; a group that is still up then goes down for a moment",
+			Remedy: "if etcd was restored or emptied, accept its present state with solevip ledger confirm --reason TEXT; a group that is still up then goes down for somewhat longer than ledger.ttl",
 		}
 	case unreadable:
 		p = problem.Of(l.trouble, problem.LedgerUnreadable)

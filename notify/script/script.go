@@ -72,6 +72,10 @@ func (o Options) run(ctx context.Context, p Program, env []string) error {
 
 // environ is what a program is told of an event. What doesn't apply is empty.
 func environ(e notify.Event, missed int) []string {
+	down := ""
+	if e.DownMS > 0 {
+		down = strconv.FormatInt(e.DownMS, 10)
+	}
 	return []string{
 		"SOLEVIP_EVENT=" + string(e.Kind),
 		"SOLEVIP_CLUSTER=" + e.Cluster,
@@ -87,6 +91,7 @@ func environ(e notify.Event, missed int) []string {
 		"SOLEVIP_OUTCOME=" + e.Outcome,
 		"SOLEVIP_OPERATOR=" + e.Operator,
 		"SOLEVIP_REASON=" + e.Reason,
+		"SOLEVIP_DOWN_MS=" + down,
 		"SOLEVIP_VERDICT=" + string(e.Verdict),
 		"SOLEVIP_CODE=" + string(e.Code),
 		"SOLEVIP_REMEDY=" + e.Remedy,

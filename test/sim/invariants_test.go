@@ -46,6 +46,7 @@ type Audit struct {
 	Count
 
 	incomplete *incompleteCopy
+	chronicle  chronicle
 }
 
 // Count is how much happened, so that a test can see that something did.
@@ -89,6 +90,9 @@ func newAudit(w *World) *Audit {
 // look is G1: at any instant at most one node answers for a group, a boot aside that a device lied
 // about.
 func (a *Audit) look() {
+	if a.w.plan.Observed {
+		a.chronicle.look(a.w)
+	}
 	for _, d := range a.w.data {
 		d.look()
 	}
@@ -139,6 +143,7 @@ func (a *Audit) agreed(from *Process, c arbiter.Command, sent time.Duration, bef
 	a.suffices(c, before, after)
 	a.intends(c, before, after)
 	a.detached(c, after)
+	a.chronicle.agreed(a.w, c, before)
 	a.passesOverIncomplete(after)
 	a.itemsAgreed(from, c, sent, before, after)
 	for _, d := range a.w.data {

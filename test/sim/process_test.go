@@ -170,7 +170,7 @@ func (p *Process) options() daemon.Options {
 		o.Groups = append(o.Groups, p.group(i, name))
 	}
 	if w.plan.Observed {
-		o.PublishEvery = p.file.ttl
+		o.PublishEvery, o.Notify = p.file.ttl, w.audit.chronicle.notified
 	}
 	if slices.Contains(w.voters(), "arb") {
 		o.Nodes = append(o.Nodes, daemon.Node{Name: "arb", Arbiter: true, Address: w.nodes[w.plan.Members].address})

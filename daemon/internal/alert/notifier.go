@@ -98,6 +98,13 @@ func (n *Notifier) Stepped(cl *snapshot.Cluster, group string, is *claim.View, u
 	n.send(n.events.Group(time.Now(), f)...)
 }
 
+// Changed notifies of a change that has just ended on this node, if a fault caused it. c may be nil.
+func (n *Notifier) Changed(group string, c *arbiter.Change) {
+	if n != nil && c != nil {
+		n.send(n.events.Changed(time.Now(), group, status.Change(*c))...)
+	}
+}
+
 // Fences notifies of the fences that have ended in a record.
 func (n *Notifier) Fences(r arbiter.Record) {
 	if n == nil || n.known && slices.Equal(n.fences, r.Fences) {

@@ -25,6 +25,9 @@ type Publisher struct {
 	changes  []arbiter.Change // not proposed yet
 	unsure   arbiter.History  // proposed, and not agreed yet
 
+	parsed arbiter.History  // the text of past
+	past   []arbiter.Change // avoids parsing it for every group
+
 	down map[string]groupSet // by node; avoids parsing the same text for every group
 }
 
@@ -46,7 +49,17 @@ func (p *Publisher) Observe(cl *snapshot.Cluster, w *Stopwatch, group string, se
 		return nil
 	}
 	in := cl.Record.Groups[group]
+	if in.Epoch == 0 && w.Addresses != "" {
+		in = cl.Record.LastHeld(group, w.Addresses)
+	}
 	is := sighting{now: cl.Now, group: in, pulse: cl.Pulses[in.Holder.Node], suspectRuns: cl.Record.Current(in.Suspect)}
+	is.knowsFaults, is.fences, is.lateBeat = cl.Record.KnowsFaults(), cl.Record.Fences, w.last.lateBeat
+	if is.pulse.Node.Beat != w.last.pulse.Node.Beat || in.Holder != w.last.group.Holder {
+		is.lateBeat = is.pulse.At == is.pulse.Began || cl.Outage.Away(is.pulse.At, cl.TTL)
+	}
+	if cl.Outage.Away(cl.Now, cl.TTL) && p.missed(cl, w, group) {
+		w.started = false
+	}
 	// An outage begins at the holder's last renewal, and no record arrives with a promise.
 	if former := w.last.group.Holder.Node; former == cl.Self {
 		w.last.pulse.At = max(w.last.pulse.At, cl.Renewal.PromisedAt)
@@ -70,13 +83,31 @@ func (p *Publisher) Observe(cl *snapshot.Cluster, w *Stopwatch, group string, se
 		p.add(*c)
 		ended = c
 	}
-	if o := w.outage; o != nil && o.since == 0 {
-		o.since = time.Now().Add(o.began - cl.Now).UnixMilli()
-		if o.change.Partial && in.At > 0 && (in.Holder.IsZero() || !in.Suspect.IsZero()) { // it is older than this daemon
-			o.since = min(o.since, in.At)
+	if o := w.outage; o != nil && o.Since == 0 {
+		o.Since = time.Now().Add(o.Began - cl.Now).UnixMilli()
+		if o.Partial && in.At > 0 && (in.Holder.IsZero() || !in.Suspect.IsZero()) { // it is older than this daemon
+			o.Since = min(o.Since, in.At)
 		}
 	}
 	return ended
+}
+
+// lateBeats is more beats than a node has under way when the ledger stops.
+const lateBeats = 8
+
+// missed reports whether the group may have been up while this node was without the ledger, or its
+// daemon was stopped. What the stopwatch saw before that is of no use then.
+func (p *Publisher) missed(cl *snapshot.Cluster, w *Stopwatch, group string) bool {
+	o, holder := w.outage, w.last.group.Holder.Node
+	if o == nil || o.Why == "" {
+		return holder != cl.Self && cl.Record.Nodes[holder].Beat > w.last.pulse.Node.Beat+lateBeats
+	}
+	if p.parsed != cl.Record.History {
+		p.parsed, p.past = cl.Record.History, cl.Record.History.Changes()
+	}
+	return slices.ContainsFunc(p.past, func(c arbiter.Change) bool {
+		return c.At > o.Since && (slices.Contains(c.Groups, group) || c.Count > int64(len(c.Groups)))
+	})
 }
 
 // ConcernsAll reports whether even groups with an unchanged entry must be observed after a record.

@@ -9,8 +9,10 @@ package history
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
@@ -29,10 +31,16 @@ type sighting struct {
 	formerRuns bool
 	// unclean is why the node that lost the group last could not stop it, or "".
 	unclean arbiter.Unclean
+	// lateBeat says that the holder's last beat may be much older than the pulse shows.
+	lateBeat    bool
+	knowsFaults bool
+	fences      []arbiter.Fence
 }
 
 // Stopwatch times the outages of one group. The zero value is ready.
 type Stopwatch struct {
+	Addresses string // of the group; they identify it after a rename
+
 	started bool
 	last    sighting
 	askedAt time.Duration // when a planned move was requested
@@ -40,6 +48,11 @@ type Stopwatch struct {
 	// end an outage before this time.
 	doubtUntil time.Duration
 	outage     *outage // nil while the group is up
+	leaving    leaving
+
+	stall     stall         // as the holder reports it now
+	upStall   stall         // as of the last sighting in which the addresses were up
+	crashedAt time.Duration // when this node's primary crashed behind its addresses, or 0
 }
 
 // Saw reports whether the group's entry in the ledger is the one that was observed last.
@@ -52,18 +65,23 @@ func (w *Stopwatch) Outage() snapshot.Outage {
 		return snapshot.Outage{}
 	}
 	return snapshot.Outage{
-		Ongoing: true, Since: o.since, Partial: o.change.Partial, From: o.change.From, Why: o.change.Why,
-		Failures: int(o.change.Failures), Failure: o.change.Failure, FailedWith: o.failedWith,
+		Ongoing: true, Since: o.Since, Partial: o.Partial, From: o.From, Why: o.Why,
+		Failures: int(o.Failures), Failure: o.Failure, FailedWith: o.FailedWith,
 	}
 }
 
-// outage is a change of holder in progress.
+// outage is a change of holder in progress. Its fields are exported for [Saved].
 type outage struct {
-	change                arbiter.Change
-	began, taken, cleared time.Duration
-	claimed               bool   // a take was seen
-	since                 int64  // began by the wall clock, in Unix milliseconds
-	failedWith            string // Failure without its node
+	arbiter.Change
+	Began, Taken, Cleared time.Duration
+	Claimed               bool   // a take was seen
+	Since                 int64  // Began by the wall clock, in Unix milliseconds
+	FailedWith            string // Failure without its node
+	Stall                 stall  // of the database, before the addresses went down
+	Reset                 bool   // a restore or an import of the ledger caused it
+	// OldFences counts the failed fences of the lost holder that are older than the outage, or are
+	// in Failures already.
+	OldFences int
 }
 
 // see notes a sighting. It returns a change when the group has just come up under a new epoch.
@@ -82,6 +100,7 @@ func (w *Stopwatch) see(is sighting, ttl time.Duration) *arbiter.Change {
 	}
 	if w.outage == nil {
 		if is.up && !silent && is.group.Epoch == was.group.Epoch {
+			w.upStall = w.stall
 			return nil
 		}
 		w.begin(was, is, silent)
@@ -89,8 +108,8 @@ func (w *Stopwatch) see(is sighting, ttl time.Duration) *arbiter.Change {
 	o := w.outage
 	o.advance(was, is)
 	switch {
-	case is.up && o.claimed:
-		w.outage, w.doubtUntil = nil, 0
+	case is.up && o.Claimed:
+		w.outage, w.doubtUntil, w.stall, w.upStall, w.crashedAt = nil, 0, stall{}, stall{}, 0
 		return o.end(is)
 	case is.up && is.now >= w.doubtUntil: // the holder has kept it
 		w.outage = nil
@@ -100,65 +119,107 @@ func (w *Stopwatch) see(is sighting, ttl time.Duration) *arbiter.Change {
 
 // start takes the first sighting. The group may have been down for any time by then.
 func (w *Stopwatch) start(is sighting) {
-	w.started, w.last, w.askedAt = true, is, is.now
+	w.started, w.last, w.askedAt, w.outage, w.upStall = true, is, is.now, nil, stall{}
 	if g := is.group; !is.up {
-		w.outage = &outage{began: is.now}
-		w.outage.change.From, w.outage.change.Partial = cmp.Or(g.Suspect.Node, g.Holder.Node, g.Previous), g.Epoch > 0
+		w.outage = &outage{Began: is.now}
+		w.outage.From, w.outage.Partial = cmp.Or(g.Suspect.Node, g.Holder.Node, g.Previous), g.Epoch > 0
 		if g.Holder.IsZero() || !g.Suspect.IsZero() {
-			w.outage.change.Why = is.cause(w.outage.change.From)
+			w.outage.explain(w.outage.From, is)
 		}
 	}
 }
 
 // begin starts an outage: now if the holder reported it, or else at the holder's last beat.
 func (w *Stopwatch) begin(was, is sighting, silent bool) {
-	o := &outage{began: is.now}
-	o.change.From = was.group.Holder.Node
+	o := &outage{Began: is.now, Stall: cmp.Or(w.upStall, w.stall)}
+	o.From, o.Partial = was.group.Holder.Node, was.lateBeat
+	o.OldFences, _ = was.failedFences(was.group.Holder)
 	switch {
-	case silent || is.group.Holder != was.group.Holder && !is.released(o.change.From):
-		o.began, o.change.Partial = was.pulse.At, was.pulse.At == was.pulse.Began
+	case silent || is.group.Holder != was.group.Holder && !is.released(o.From):
+		o.Began = was.pulse.At
 	case was.group.Next != "":
-		o.change.DemoteMS = (is.now - w.askedAt).Milliseconds()
+		o.DemoteMS = (is.now - w.askedAt).Milliseconds()
 	}
 	w.outage = o
 }
 
 // advance notes the stages that ended between two sightings.
 func (o *outage) advance(was, is sighting) {
-	taken := is.group.Epoch != was.group.Epoch
+	taken := is.group.Epoch != was.group.Epoch && is.group.Reset == ""
+	// A holder that leaves while the fence is still due has not caused the delay.
+	fenceDue := !was.group.Suspect.IsZero() && was.group.Suspect == is.group.Suspect
 	switch holder := was.group.Holder; {
+	case fenceDue && o.Why != "":
 	case holder.IsZero() && taken && is.group.Holder.IsZero(): // one record has the take and the release
-		o.fail(is.group.Previous, is)
+		o.fail(1, is.group.Previous, is.whyLeft(is.group.Previous))
 	case holder.IsZero() || holder == is.group.Holder && !taken:
-	case o.change.Why == "":
-		o.change.Why = is.cause(holder.Node)
+	case o.Why == "":
+		o.explain(holder.Node, is)
 	default:
-		o.fail(holder.Node, is)
+		o.fail(1, holder.Node, is.whyLeft(holder.Node))
 	}
-	if taken {
-		o.claimed, o.taken = true, is.now
+	if n, last := is.failedFences(cmp.Or(is.group.Suspect, was.group.Suspect)); n > o.OldFences {
+		o.fail(n-o.OldFences, last.By.Node, fmt.Sprintf("fencing of %s failed: %v", last.Target.Node, last.Why()))
+		o.OldFences = n
 	}
-	if taken || !was.group.Suspect.IsZero() {
-		o.cleared = is.now
+	if taken && !(o.Claimed && fenceDue) {
+		o.Claimed, o.Taken = true, is.now
 	}
-	if o.change.Evidence == "" && o.change.Why != "" && is.group.Suspect.IsZero() {
-		o.change.Evidence = is.group.Evidence
+	if (taken || !was.group.Suspect.IsZero()) && is.group.Suspect.IsZero() {
+		o.Cleared = is.now
+	}
+	if o.Evidence == "" && o.Why != "" && is.group.Suspect.IsZero() {
+		o.Evidence = is.group.Evidence
+	}
+}
+
+// explain notes why a node lost the group, and whether that was planned.
+func (o *outage) explain(node string, is sighting) {
+	g, kind := is.group, api.ChangeKind("")
+	switch to, _ := PlannedMove(g); {
+	case node == "":
+		kind = api.ChangeStart
+	case g.Reset != "":
+		kind, o.Reset = api.ChangePlanned, true
+	case !is.released(node) || g.Fault:
+		kind = api.ChangeFailover
+	case to != "" || is.knowsFaults:
+		kind = api.ChangePlanned
+	}
+	o.Why, o.Kind = is.cause(node), string(kind)
+	if s := o.Stall; kind == api.ChangeFailover && s.At != 0 && s.At < o.Began {
+		o.Began, o.Partial, o.Since, o.DemoteMS = s.At, s.Late, 0, 0
 	}
 }
 
 func (o *outage) end(is sighting) *arbiter.Change {
-	o.change.To, o.change.Epoch, o.change.Count = is.group.Holder.Node, is.group.Epoch, 1
-	o.change.WaitMS = (o.taken - o.began).Milliseconds()
-	o.change.FenceMS = (o.cleared - o.taken).Milliseconds()
-	o.change.PromoteMS = (is.now - o.cleared).Milliseconds()
-	return &o.change
+	o.To, o.Epoch, o.Count = is.group.Holder.Node, is.group.Epoch, 1
+	o.WaitMS = (o.Taken - o.Began).Milliseconds()
+	o.FenceMS = (o.Cleared - o.Taken).Milliseconds()
+	o.PromoteMS = (is.now - o.Cleared).Milliseconds()
+	if o.Reset && o.Evidence != arbiter.Released && o.Evidence != arbiter.NewBoot { // the holder was dead, too
+		o.Kind = string(api.ChangeFailover)
+	}
+	if o.Kind == string(api.ChangeFailover) && o.From == o.To {
+		o.Kind = string(api.ChangeRestart)
+	}
+	return &o.Change
 }
 
-// fail counts a holder that never brought the group up.
-func (o *outage) fail(node string, is sighting) {
-	o.change.Failures++
-	o.failedWith = is.whyLeft(node)
-	o.change.Failure = node + ": " + o.failedWith
+// fail counts a node's failed attempts to bring the group up.
+func (o *outage) fail(times int, node, why string) {
+	o.Failures += int64(times)
+	o.FailedWith, o.Failure = why, node+": "+why
+}
+
+// failedFences counts the ledger's failed attempts to fence a boot, and returns the last.
+func (s sighting) failedFences(target arbiter.Boot) (n int, last arbiter.Fence) {
+	for i := 0; i < len(s.fences) && !target.IsZero(); i++ {
+		if f := &s.fences[i]; f.State == arbiter.FenceFailed && f.Target == target && f.Evidence == "" {
+			n, last = n+max(f.Times, 1), *f
+		}
+	}
+	return n, last
 }
 
 // released reports whether a node gave the group up itself. After a failed demote hook it remains
@@ -172,11 +233,14 @@ func (s sighting) released(node string) bool {
 	case g.Suspect.Node != node:
 		return g.Holder.IsZero() && s.formerRuns
 	}
-	return s.group.Holder.IsZero() && s.suspectRuns
+	return s.group.Holder.IsZero() && s.group.Previous == node && s.suspectRuns
 }
 
 // cause is why an outage began. A node's own reason for a release may not name that node.
 func (s sighting) cause(node string) string {
+	if node != "" && s.group.Reset != "" {
+		return s.group.Reset
+	}
 	if to, _ := PlannedMove(s.group); node != "" && s.released(node) && to == "" && s.group.Why != "" {
 		return node + " stepped down: " + s.whyLeft(node)
 	}
@@ -194,7 +258,7 @@ func (s sighting) whyLeft(node string) string {
 		why, unclean = "switchover to "+to, cmp.Or(unclean, alsoFailed)
 	case s.released(node):
 		why = cmp.Or(g.Why, node+" released the group")
-	case !g.Holder.IsZero():
+	case !g.Holder.IsZero() || g.Suspect.Node == node && g.Previous != node:
 		why = node + " stopped responding"
 	case g.Evidence == arbiter.NewBoot:
 		why = node + " rebooted"

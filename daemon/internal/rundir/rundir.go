@@ -176,6 +176,18 @@ func ReadIncidents(runDir string, groups []string) map[string]notify.Incident {
 	return open
 }
 
+func outagesPath(runDir string) string { return filepath.Join(runDir, "outages.json") }
+
+// ReadOutages returns the outages that a former process was timing. If the file can't be read, the
+// result is zero, and the history says "at least".
+func ReadOutages[T any](runDir string) (ongoing T) {
+	var read T
+	if b, err := os.ReadFile(outagesPath(runDir)); runDir != "" && err == nil && json.Unmarshal(b, &read) == nil {
+		return read
+	}
+	return ongoing
+}
+
 // Marker is a small file about a group's database. Without a run directory it never exists, and
 // writing it does nothing.
 type Marker struct{ path string }

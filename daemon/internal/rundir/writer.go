@@ -27,6 +27,7 @@ type Writer struct {
 	mu          sync.Mutex
 	waiting     map[string]Group
 	reloadState *pendingReloadState        // nil: none waits
+	outages     any                        // likewise
 	incidents   map[string]notify.Incident // nil: none wait
 	failed      map[string]string          // group: the error that was logged last
 
@@ -72,6 +73,14 @@ func (w *Writer) PutIncidents(open map[string]notify.Incident) {
 	w.notify()
 }
 
+// PutOutages queues the ongoing outages, for [ReadOutages] in the next process.
+func (w *Writer) PutOutages(ongoing any) {
+	w.mu.Lock()
+	w.outages = ongoing
+	w.mu.Unlock()
+	w.notify()
+}
+
 // TryReloadState is [Writer.PrepareReloadState] that waits for the result.
 func (w *Writer) TryReloadState(ctx context.Context, h ReloadState) error {
 	written := make(chan error, 1)
@@ -109,8 +118,8 @@ func (w *Writer) Run(ctx context.Context) {
 
 func (w *Writer) flush() {
 	w.mu.Lock()
-	waiting, last, incidents := w.waiting, w.reloadState, w.incidents
-	w.waiting, w.reloadState, w.incidents = make(map[string]Group, len(waiting)), nil, nil
+	waiting, last, incidents, outages := w.waiting, w.reloadState, w.incidents, w.outages
+	w.waiting, w.reloadState, w.incidents, w.outages = make(map[string]Group, len(waiting)), nil, nil, nil
 	w.mu.Unlock()
 	var first error
 	defer w.groups.close()
@@ -129,6 +138,11 @@ func (w *Writer) flush() {
 	if incidents != nil {
 		if err := writeFile(incidentsPath(w.dir), incidents); err != nil {
 			w.log.Warn("file of incidents not written; after a restart a notification may be repeated, or lack its all-clear", "error", err)
+		}
+	}
+	if outages != nil {
+		if err := writeFile(outagesPath(w.dir), outages); err != nil {
+			w.log.Warn("file of outages not written; after a restart the history may lack an outage's start", "error", err)
 		}
 	}
 	if last == nil {

@@ -29,13 +29,19 @@ func (c *HistoryCache) Changes(h arbiter.History) []api.Change {
 func historyStatus(h arbiter.History) []api.Change {
 	var out []api.Change
 	for _, c := range slices.Backward(h.Changes()) {
-		out = append(out, api.Change{
-			At: wallTime(c.At), Groups: c.Groups, Count: int(c.Count), Epoch: c.Epoch, From: c.From, To: c.To, Why: c.Why,
-			Evidence: string(c.Evidence), Failures: int(c.Failures), Failure: c.Failure, Partial: c.Partial,
-			DemoteMS: c.DemoteMS, WaitMS: c.WaitMS, FenceMS: c.FenceMS, PromoteMS: c.PromoteMS, DownMS: c.DownMS(),
-		})
+		out = append(out, Change(c))
 	}
 	return out
+}
+
+// Change is an entry of the history for people.
+func Change(c arbiter.Change) api.Change {
+	return api.Change{
+		At: wallTime(c.At), Groups: c.Groups, Count: int(c.Count), Epoch: c.Epoch, From: c.From, To: c.To, Why: c.Why,
+		Kind: api.ChangeKind(c.Kind), Evidence: string(c.Evidence), Failures: int(c.Failures), Failure: c.Failure,
+		DemoteMS: c.DemoteMS, WaitMS: c.WaitMS, FenceMS: c.FenceMS, PromoteMS: c.PromoteMS, DownMS: c.DownMS(),
+		Partial: c.Partial,
+	}
 }
 
 // outages lists the ongoing outages, newest first. Groups that went down for the same cause share

@@ -1,0 +1,128 @@
+package sim
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/notify"
+)
+
+// chronicle compares the ledger's history and the failover events with what really happened.
+type chronicle struct {
+	last map[string]*servedBy   // by group
+	gaps map[epochOf]*outageWas // the outage that ended with an epoch
+
+	mu     sync.Mutex // daemons notify from their own goroutines
+	events map[epochOf]int
+}
+
+// servedBy is the last node that answered for a group.
+type servedBy struct {
+	boot  arbiter.Boot
+	epoch uint64
+	outageWas
+	downAt time.Duration // 0 while it answers
+}
+
+type outageWas struct {
+	lasted          time.Duration
+	silent, ordered bool // the holder lost the group without a release; it released it for a switchover
+}
+
+func (c *chronicle) look(w *World) {
+	if c.last == nil {
+		c.last, c.gaps = map[string]*servedBy{}, map[epochOf]*outageWas{}
+	}
+	for _, g := range w.groups {
+		var up *address
+		for _, n := range w.nodes {
+			if n.answers(g) && (up == nil || n.kernel.up[g].epoch > up.epoch) {
+				up = n.kernel.up[g]
+			}
+		}
+		switch was := c.last[g]; {
+		case up != nil && (was == nil || up.epoch > was.epoch):
+			if was != nil && was.downAt != 0 {
+				was.lasted = w.now - was.downAt
+				c.gaps[epochOf{g, up.epoch}] = &was.outageWas
+			}
+			c.last[g] = &servedBy{boot: up.boot, epoch: up.epoch}
+		case up != nil:
+			was.downAt = 0
+		case was != nil && was.downAt == 0:
+			was.downAt = w.now
+		}
+	}
+}
+
+func (c *chronicle) notified(e notify.Event) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.events == nil {
+		c.events = map[epochOf]int{}
+	}
+	if e.Kind == notify.Failover {
+		c.events[epochOf{plain(e.Group), e.Epoch}]++
+	}
+}
+
+// agreed notes how a holder lost its group, and judges the changes that a node publishes.
+func (c *chronicle) agreed(w *World, cmd arbiter.Command, before arbiter.Record) {
+	switch cmd := cmd.(type) {
+	case arbiter.Take:
+		if was, g := c.last[plain(cmd.Group)], before.Groups[cmd.Group]; was != nil && was.boot == g.Holder && was.epoch == g.Epoch {
+			was.silent = true
+		}
+	case arbiter.Release:
+		if was := c.last[plain(cmd.Group)]; was != nil && was.boot == cmd.Boot && was.epoch == cmd.Epoch {
+			was.ordered = cmd.MovedTo != "" && !cmd.Fault
+		}
+	case arbiter.Publish:
+		for _, change := range cmd.History.Changes() {
+			if change.Count == 1 && change.Evidence != "" { // a restart in place shares its epoch
+				c.judge(w, change)
+			}
+		}
+	}
+}
+
+func (c *chronicle) judge(w *World, change arbiter.Change) {
+	key, kind := epochOf{plain(change.Groups[0]), change.Epoch}, api.ChangeKind(change.Kind)
+	c.mu.Lock()
+	events := c.events[key]
+	c.mu.Unlock()
+	reported := time.Duration(change.DownMS()) * time.Millisecond
+	switch was := c.gaps[key]; {
+	case events > 1 || (events == 1) != (kind == api.ChangeFailover):
+		w.fail("history", "%d failover events for %+v", events, change)
+	case was == nil || change.Partial:
+	case reported < was.lasted*98/100-2*w.plan.longest():
+		w.fail("history", "the group was down for %v, but the history has %+v", was.lasted, change)
+	case was.silent && kind != api.ChangeFailover && kind != api.ChangeRestart, was.ordered && kind != api.ChangePlanned:
+		w.fail("history", "the outage was %+v, but the history has %+v", *was, change)
+	}
+}
+
+// TestTheHistoryIsTrue plays storms in which the nodes publish their history, so that the chronicle
+// has something to judge.
+func TestTheHistoryIsTrue(t *testing.T) {
+	for name, k := range map[string]kind{
+		"fence":     under(fenced, observed),
+		"lease":     under(leased, observed, three),
+		"restarts":  under(fenced, observed, restarts),
+		"changes":   under(leased, observed, changes),
+		"failsafe":  under(fenced, observed, withAbsences),
+		"databases": under(fenced, observed, withDatabases),
+	} {
+		t.Run(name, func(t *testing.T) {
+			for seed := *from; seed < *from+(*seeds+2)/3; seed += *step {
+				if w := run(t, k.mixed(seed), tracer(), (*World).storm); w.Found != "" {
+					t.Error(w.report(t))
+				}
+			}
+		})
+	}
+}
