@@ -8,6 +8,8 @@ type Findings struct {
 	CanFence map[string]bool `json:"can_fence,omitempty"`
 	// NoQuorumWithout names the nodes whose loss would leave this one without a quorum.
 	NoQuorumWithout []string `json:"no_quorum_without,omitempty"`
+	// PoweredOn names the fenced nodes whose devices have reported to this one that the power is on again.
+	PoweredOn []string `json:"powered_on,omitempty"`
 	// Problems are those that the node found itself, and Warnings their sentences.
 	Problems []Problem `json:"problems,omitempty"`
 	Warnings []string  `json:"warnings,omitempty"`

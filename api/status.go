@@ -87,7 +87,9 @@ type Machine struct {
 	BeatAgeMS int64 `json:"beat_age_ms"`
 	Silent    bool  `json:"silent,omitempty"` // it beat, and has not done so for longer than a lease lasts
 	Fenced    bool  `json:"fenced"`           // this boot was proved or attested dead
-	Barred    bool  `json:"barred,omitempty"` // it came back after a fence and waits to be unfenced
+	// PoweredOn says that it is Fenced, and that its machine has power again. It has not rejoined yet.
+	PoweredOn bool `json:"powered_on,omitempty"`
+	Barred    bool `json:"barred,omitempty"` // it came back after a fence and waits to be unfenced
 	// Failsafe says that its beats don't reach the ledger, and that it keeps groups up by the other
 	// members' promises. It is not Silent then.
 	Failsafe bool `json:"failsafe,omitempty"`

@@ -63,6 +63,8 @@ func (n Machine) registration() string {
 		return "in failsafe mode"
 	case n.Self && (n.Silent || n.BeatAgeMS < 0):
 		return "running, but not in contact with the cluster"
+	case n.PoweredOn:
+		return "fenced, powered on again"
 	case n.Fenced:
 		return "fenced, off"
 	case n.Silent && n.Standby != "":

@@ -32,6 +32,8 @@ type Pulse struct {
 	// PromisedAt is when this node gave it a promise last, or 0.
 	PromisedAt time.Duration
 	PromisedUp int // how many groups it had up then; only the status reads it
+	// FencedAt is when its boot was first seen to be fenced; only the status reads it.
+	FencedAt time.Duration
 }
 
 // Observe takes the node as a newer record has it. Only a beat restarts the watch: nothing else
@@ -42,6 +44,9 @@ func (p *Pulse) Observe(now time.Duration, n arbiter.Node) {
 	}
 	if p.Node.Boot != n.Boot {
 		p.Began = now
+	}
+	if n.Fenced && !p.Node.Fenced {
+		p.FencedAt = now
 	}
 	p.Node = n
 }

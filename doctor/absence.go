@@ -88,6 +88,8 @@ func (o Other) Judge(s api.Status) Standing {
 		sum = o.resting(n)
 	case o.Contact >= MachineAnswers:
 		sum = o.stopped(n, known)
+	case n.PoweredOn && !o.Fence.Off:
+		sum = o.line(Problem, verdict.PoweredOn(o.Name, ""))
 	case n.Fenced:
 		sum = o.line(Problem, fenced(s, o.Name))
 	case known:

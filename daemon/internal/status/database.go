@@ -26,6 +26,7 @@ func DatabaseCase(cl *snapshot.Cluster, g *snapshot.Group) proof.Case {
 	return proof.Case{
 		Known: known, Name: g.Name, Members: g.Config.Members, Unread: unread(cl, cl.Record.Groups[g.LedgerName].Data),
 		Services: len(g.Config.Services) > 0, Async: g.Config.Async,
+		PoweredOn: func(node string) bool { return poweredOn(cl, node) },
 		Heard: func(node string) bool {
 			return cl.Pulses[node].At > cl.Pulses[node].Began && (node == cl.Self || !cl.Failsafe(node))
 		},
@@ -129,9 +130,9 @@ func databaseNode(cl *snapshot.Cluster, g *snapshot.Group, name string) api.Data
 		n.Why = "" // see failoverWarnings
 	}
 	switch {
-	case cl.Record.Nodes[name].Fenced:
+	case cl.Record.Nodes[name].Fenced && !poweredOn(cl, name):
 		n.Off, n.Up, n.MayTakeOver, n.Note = true, false, false, ""
-	case !c.Alive(name):
+	case cl.Record.Nodes[name].Fenced || !c.Alive(name):
 		n.Unknown, n.Up, n.MayTakeOver, n.Note = true, false, false, ""
 	case !c.Heard(name):
 		n.Unknown, n.Up, n.Note = true, false, ""

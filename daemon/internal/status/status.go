@@ -79,6 +79,7 @@ func nodeStatus(snap *snapshot.Snapshot, n snapshot.Node, own *claim.WatchdogVie
 	}
 	if p, ok := cl.Pulses[n.Name]; ok {
 		m.BeatAgeMS, m.Fenced = (cl.Now - p.At).Milliseconds(), p.Node.Fenced
+		m.PoweredOn = poweredOn(cl, n.Name)
 		m.Barred, m.Standby = p.Node.Barred, cl.Record.Nodes[n.Name].Standby
 		_, m.Returned = cl.FormerBoot(n.Name)
 		m.Failsafe, m.FailsafePossible = holdsByPromises(snap, n.Name), mayRenewUnseen(cl, n.Name)

@@ -59,7 +59,7 @@ func (j *judge) addNode(n snapshot.Node) {
 	out.Failsafe = holdsByPromises(j.snap, n.Name)
 	switch f := findingsOf(j.snap, n.Name); {
 	case out.Presence == verdict.IsFenced:
-		out.FencedFor = fencedFor(j.cl, in.Boot)
+		out.FencedFor, out.PoweredOn = fencedFor(j.cl, in.Boot), poweredOn(j.cl, n.Name)
 	case n.Name == j.cl.Self:
 		out.CanFence, out.NoQuorumWithout, out.Unfit = canFence(j.cl), noQuorumWithout(j.cl), map[string]string{}
 		j.noteProblems(n.Name, slices.Concat(j.snap.Own, outOfReach(j.snap), groupProblems(j.snap, lackedAddresses, conflictProblems)))

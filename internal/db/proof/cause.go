@@ -20,6 +20,8 @@ type Case struct {
 	Services bool
 	// Heard reports whether a node's boot was seen to beat. Until then its report may be of any age.
 	Heard func(node string) bool
+	// PoweredOn reports whether a fenced node has power again. It may be nil.
+	PoweredOn func(node string) bool
 }
 
 // cause is a problem, and what may excuse it for a while.
@@ -37,6 +39,11 @@ func (c Case) group() arbiter.Group { return c.Record.Groups[c.Group] }
 func (c Case) gone(node string) bool {
 	n, known := c.Record.Nodes[node]
 	return !known || n.Fenced || !c.Alive(node)
+}
+
+// off reports whether a node was fenced, and is not known to have power again.
+func (c Case) off(node string) bool {
+	return c.Record.Nodes[node].Fenced && (c.PoweredOn == nil || !c.PoweredOn(node))
 }
 
 // everyCandidate reports whether a condition holds for all members that could be the standby.
@@ -250,7 +257,7 @@ func (c Case) unpaired(writer, replica Side) cause {
 func (c Case) unable(s Side) cause {
 	data := c.group().Data
 	switch told, _ := c.Record.Nodes[s.Node].Server(c.Group); {
-	case c.Record.Nodes[s.Node].Fenced:
+	case c.off(s.Node):
 		return cause{Problem: problem.Problem{Code: problem.NodeFenced, Node: s.Node, What: s.Node + " is powered off", Remedy: "find out why it failed, then power it on"}}
 	case c.gone(s.Node):
 		return cause{Problem: problem.Problem{Code: problem.NodeSilent, Node: s.Node, What: s.Node + " is not responding", Remedy: "check the machine, and start solevip there"}}

@@ -112,7 +112,7 @@ func (c Case) Outdated(s Side) problem.Problem {
 
 func (c Case) writerGone() problem.Problem {
 	data, state := c.group().Data, "not responding"
-	if c.Record.Nodes[data.Writer].Fenced {
+	if c.off(data.Writer) {
 		state = "powered off"
 	}
 	p := problem.Problem{

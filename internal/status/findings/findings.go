@@ -26,6 +26,7 @@ type stored struct {
 	Boot            string            `json:"boot,omitempty"`
 	CanFence        map[string]bool   `json:"can_fence,omitempty"`
 	NoQuorumWithout []string          `json:"no_quorum_without,omitempty"`
+	PoweredOn       []string          `json:"powered_on,omitempty"`
 	Failed          *lasterror.Packed `json:"failed,omitempty"`
 	Services        []byte            `json:"services,omitempty"` // see [Pack]
 	Warnings        []string          `json:"warnings,omitempty"`
@@ -43,6 +44,7 @@ func Encode(f api.Findings, failed *lasterror.Packed, services []byte, by arbite
 	all := slices.Clone(f.Problems)
 	slices.SortStableFunc(all, func(a, b api.Problem) int { return cmp.Compare(rank(b.Code), rank(a.Code)) })
 	bare := stored{Version: f.Version, Boot: digest(by), CanFence: f.CanFence, NoQuorumWithout: f.NoQuorumWithout, Failed: failed, Services: services, MoreWarnings: len(all)}
+	bare.PoweredOn = f.PoweredOn
 	if !bare.fits() { // a verdict needs the fence paths more
 		bare.Services = nil
 	}
@@ -136,7 +138,7 @@ func Of(r *arbiter.Record, node string) *api.Findings {
 		return nil
 	}
 	f := api.Findings{Version: s.Version, CanFence: s.CanFence, NoQuorumWithout: s.NoQuorumWithout, Warnings: s.Warnings, MoreWarnings: s.MoreWarnings}
-	f.Problems = problem.FromTexts(s.Warnings...)
+	f.Problems, f.PoweredOn = problem.FromTexts(s.Warnings...), s.PoweredOn
 	for i, text := range s.Warnings {
 		if len(s.Labels) == len(s.Warnings) {
 			f.Problems[i] = s.Labels[i].problem(text)

@@ -26,6 +26,25 @@ func Fenced(node, why string) problem.Problem {
 	return p
 }
 
+// PoweredOn is the problem of a fenced node whose machine has power again. The reason may be "".
+func PoweredOn(node, why string) problem.Problem {
+	p := problem.Problem{
+		Code: problem.NodeFenced, Node: node, What: node + " was fenced and is powered on again, but has not rejoined",
+		Remedy: "wait until " + node + " has booted; if it doesn't rejoin, check its console, and that solevip starts there",
+	}
+	if why != "" {
+		p.What += " (" + why + ")"
+	}
+	return p
+}
+
+func (n Node) fenced(name string) problem.Problem {
+	if n.PoweredOn {
+		return PoweredOn(name, n.FencedFor)
+	}
+	return Fenced(name, n.FencedFor)
+}
+
 // CannotFence is the problem of a member whose check of another's fence devices failed. The reason may be "".
 func CannotFence(node, target, why string) problem.Problem {
 	p := problem.Problem{
@@ -165,7 +184,7 @@ func (c *Cluster) noSpareVote(holder string, missing []string) Cause {
 	}
 	absent := Silent(missing[0])
 	if n := c.Nodes[missing[0]]; n.Presence == IsFenced {
-		absent = Fenced(missing[0], n.FencedFor)
+		absent = n.fenced(missing[0])
 	} else if n.Failsafe {
 		absent = noQuorum(missing[0]).Problem
 	} else if n.Presence == IsAlive {

@@ -32,11 +32,12 @@ const (
 	IsAlive
 )
 
-// Node is what the ledger has of a node. Only Presence, Failsafe and FencedFor count unless it is alive.
+// Node is what the ledger has of a node. Only the first four fields count unless it is alive.
 type Node struct {
 	Presence  Presence
 	Failsafe  bool   // it does not beat, but renews by promises
 	FencedFor string // the reason of its last fence, if one is known
+	PoweredOn bool   // since that fence
 	Barred    bool
 	Standby   string            // who took it out of service, and why
 	Unfit     map[string]string // why it can't hold a group, by group

@@ -38,7 +38,7 @@ func (n Node) againstHolding(g *Group, m Member) obstacle {
 	case m.Passive:
 		return obstacle{stage: stageReplica, Cause: m.HandoverData}
 	case n.Presence == IsFenced:
-		return obstacle{stage: stagePresence, Cause: Cause{Problem: Fenced(m.Name, n.FencedFor)}}
+		return obstacle{stage: stagePresence, Cause: Cause{Problem: n.fenced(m.Name)}}
 	case n.Failsafe:
 		return obstacle{stage: stagePresence, Cause: noQuorum(m.Name)}
 	case n.Presence == IsSilent:

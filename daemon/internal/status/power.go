@@ -1,0 +1,54 @@
+package status
+
+import (
+	"slices"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/status/findings"
+	"github.com/solevip/solevip/internal/status/verdict"
+)
+
+// poweredOn reports whether a fenced node has power again: solevip has switched it on, or a running
+// member's device check has found it on.
+func poweredOn(cl *snapshot.Cluster, node string) bool {
+	if !cl.Record.Nodes[node].Fenced {
+		return false
+	}
+	for _, f := range slices.Backward(cl.Record.Fences) {
+		if f.Target.Node == node && f.State == arbiter.FenceOn {
+			return true
+		}
+		if f.Target.Node == node {
+			break
+		}
+	}
+	return readsOn(cl, node) || slices.ContainsFunc(cl.Nodes, func(n snapshot.Node) bool {
+		if n.Name == cl.Self || cl.Presence(n.Name) != verdict.IsAlive {
+			return false
+		}
+		f := findings.Of(&cl.Record, n.Name)
+		return f != nil && slices.Contains(f.PoweredOn, node)
+	})
+}
+
+// readOn names the nodes for which [readsOn] is true.
+func readOn(cl *snapshot.Cluster) (nodes []string) {
+	for _, n := range cl.Nodes {
+		if readsOn(cl, n.Name) {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	return nodes
+}
+
+// readsOn reports whether a check since a node's fence has found its power on, and no device says off.
+func readsOn(cl *snapshot.Cluster, node string) bool {
+	says := func(power fence.Power) bool {
+		return slices.ContainsFunc(cl.Paths[node].Checks, func(c snapshot.DeviceCheck) bool {
+			return c.At > cl.Pulses[node].FencedAt && c.Health.Err == nil && c.Health.Power == power
+		})
+	}
+	return cl.Record.Nodes[node].Fenced && says(fence.PowerOn) && !says(fence.PowerOff)
+}
