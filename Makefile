@@ -110,7 +110,7 @@ race: ## run the quick tests of daemon, database and raftnode under the race det
 # One process for each processor: within one, seeds could not be replayed if goroutines ran at the same time.
 sim: ## simulate SEEDS clusters, from seed FROM
 	$(GO) test -c -o bin/sim.test ./test/sim
-	cd test/sim && seq 0 $$(($$(nproc) - 1)) | xargs -P 0 -I@ sh -c 'exec ../../bin/sim.test -test.run "TestGuarantees|Stories|TestSpoiledPairs|TestAilments|TestDryRuns|TestVerdicts" \
+	cd test/sim && seq 0 $$(($$(nproc) - 1)) | xargs -P 0 -I@ sh -c 'exec ../../bin/sim.test -test.run "TestGuarantees|Stories|TestSpoiledPairs|TestAilments|TestDryRuns|TestVerdicts|TestNoProblem" \
 		-test.timeout 0 -sim.seeds=$(SEEDS) -sim.from=$$(($(FROM) + @)) -sim.step=$$(nproc)'
 	$(GO) test -c -o bin/ledgers.test ./test/sim/ledgers
 	cd test/sim/ledgers && seq 0 $$(($$(nproc) - 1)) | xargs -P 0 -I@ sh -c 'exec ../../../bin/ledgers.test -test.run TestGuarantees \

@@ -15,6 +15,12 @@ type Served struct{ Life string }
 
 func (Served) event() {}
 
+// Replicating says that this node's server is proved to be a healthy replica of the primary. That ends
+// what the status shows of an earlier promotion that failed. No guarantee depends on it.
+type Replicating struct{}
+
+func (Replicating) event() {}
+
 // whyNoData says why this node may not ask for the group because of the database behind it, if so.
 func (f *facts) whyNoData() reason {
 	name := f.near.DataIn(f.cfg.Group, f.cfg.Addresses) // the file may have a new name for it

@@ -32,6 +32,8 @@ func (s *story) aboutDatabases(w []string) error {
 	case "serves":
 		s.served[s.cfg.Self.Node] = rest
 		s.step(claim.Served{Life: rest})
+	case "replicates":
+		s.step(claim.Replicating{})
 	case "forgets-database": // the file of the next process has none
 		s.cfg.Database = false
 	case "tells":

@@ -12,7 +12,28 @@ import (
 
 // lastErrors are the steps that failed here, and have not succeeded since. They are for people: no
 // guarantee depends on them.
-type lastErrors struct{ start, demote, unbind lastError }
+type lastErrors struct {
+	start, demote, unbind lastError
+	forgotten             problem.Failure // the last one of [lastErrors.forgetPromotion]
+}
+
+// unbound notes that the VIPs were taken down. An error that had prevented that is gone, so it no longer
+// prevents bringing them up either.
+func (l *lastErrors) unbound() {
+	if l.start.shown.Step == problem.StepBind && alike(l.start.shown, l.unbind.newest) {
+		l.start.shown = problem.Failure{}
+	}
+	l.unbind = lastError{}
+}
+
+// forgetPromotion ends the failure of a database's promotion, if its server replicates in a later epoch.
+// An error that has come back after that is not one that a replica shows, so it stays.
+func (l *lastErrors) forgetPromotion(epoch uint64) {
+	again := !l.forgotten.IsZero() && alike(l.forgotten, l.start.shown)
+	if l.start.shown.Step == problem.StepOpen && epoch > l.start.epoch && !again {
+		l.start, l.forgotten = lastError{}, l.start.shown
+	}
+}
 
 // lastError is the failure of something that is tried again and again. The other nodes learn it
 // from the ledger, so what is shown stays while attempts differ only in a time or a random name.
@@ -74,7 +95,7 @@ func (e Demoted) failure() problem.Failure {
 }
 
 // Failures says how the group's last start and its last stop failed here. The first is zero again
-// when a start succeeds, the second when a stop does.
+// when a start succeeds, or after [Replicating]. The second is when a stop succeeds.
 func (m *Machine) Failures() (start, stop problem.Failure) {
 	if stop = m.failed.demote.shown; stop.IsZero() {
 		stop = m.failed.unbind.shown

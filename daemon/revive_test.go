@@ -1,6 +1,7 @@
 package daemon_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -140,4 +141,34 @@ func TestOrderAndClaimAreOneShot(t *testing.T) {
 		c.await("db2 binds web", time.Minute)
 		c.want("shots", c.tape.count("db2 shoots"), 1)
 	})
+}
+
+func TestAFencedNodeThatHasPowerAgainIsNotShownAsOff(t *testing.T) {
+	for _, by := range []string{"solevip", "an operator"} {
+		story(t, func(t *testing.T, c *cluster) {
+			if by == "solevip" {
+				c.revive = []string{"db1"}
+			}
+			defer c.publishingWithArbiter()()
+			c.kill("db1")
+			c.await("db2 announces db", time.Minute)
+			shown := func(state, remedy string) {
+				t.Helper()
+				for _, node := range []string{"db2", "arb"} {
+					s := c.status(node)
+					db1 := s.Nodes[slices.IndexFunc(s.Nodes, func(n api.Machine) bool { return n.Name == "db1" })]
+					c.want("switched on by "+by+", seen from "+node, db1.State(), state)
+					c.says(s.Groups[0].Verdict.Cause, remedy)
+					c.says(s.Problems[0], remedy)
+				}
+			}
+			time.Sleep(5 * time.Second)
+			if by != "solevip" {
+				shown("fenced, off", "power it on")
+				c.machine["db1"].bmc.set(func(b *bmc) { b.power = fence.PowerOn })
+				time.Sleep(time.Minute)
+			}
+			shown("fenced, powered on again", "wait until db1 has booted")
+		})
+	}
 }

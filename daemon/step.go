@@ -344,6 +344,9 @@ func (s *stepper) tendDatabase(now time.Duration, g *group) {
 		g.db.incarnation = r.Life
 		s.step(now, g, claim.Served{Life: r.Life})
 	}
+	if start, _ := g.machine.Failures(); start.Step == problem.StepOpen && status.DatabaseCase(cl, is).Replicates(cl.Self) {
+		s.step(now, g, claim.Replicating{})
+	}
 	s.assess(now, g)
 }
 

@@ -276,6 +276,7 @@ func (d *statements) Open(ctx context.Context, wait bool) error {
 			s.n.w.fail("G7", "%s opens its server, and the ledger has not agreed to that", s.n.name)
 		}
 		if s.has(openFails) {
+			d.p.failedOpens++
 			return errDisk
 		}
 		s.well, s.stalled, s.closing = s.n.w.now, false, false

@@ -52,6 +52,7 @@ func (p *Process) hook(ctx context.Context, h hook.Hook, stage string, f hook.Fa
 		came = err
 		if stage == "promote" {
 			s.good, p.failedToPromote[group] = err == nil, err != nil
+			p.unproved[group] = p.unproved[group] || err != nil
 			return
 		}
 		s.ending, s.ended = false, w.now

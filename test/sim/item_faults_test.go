@@ -103,7 +103,7 @@ func (n *Node) maintain(long time.Duration) {
 func (it *Item) ail(mood itemMood, long time.Duration) {
 	n := it.stack.n
 	n.w.log("%v %s, for %v", it, mood, long)
-	n.moods[it.spec.Name], it.failedToStart = mood, false
+	n.moods[it.spec.Name], it.failedToStart, it.ailed = mood, false, true
 	n.w.after(long, func() {
 		if n.moods[it.spec.Name] == mood {
 			delete(n.moods, it.spec.Name)

@@ -22,6 +22,7 @@ type Item struct {
 	own   time.Duration // a unit's own time-out for a start and for a stop, or 0
 
 	failedToStart bool // at the last attempt, in its present mood
+	ailed         bool // at some time
 	itemNotes
 }
 

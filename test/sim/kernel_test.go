@@ -36,7 +36,7 @@ func (k *Kernel) fails() bool { return k.n.w.now < k.broken }
 // bind brings a group's addresses up, or moves their end. A permit that has ended binds nothing.
 func (k *Kernel) bind(by *Process, p claim.Permit) error {
 	w, n, group := k.n.w, k.n, plain(p.Group())
-	if k.fails() {
+	if by.unproved[group] = k.fails(); k.fails() {
 		return errKernel
 	}
 	if !p.Valid(n.read()) {
@@ -77,6 +77,7 @@ func (k *Kernel) unbind(by *Process, name string) error {
 	k.n.w.audit.unbinds(by, name)
 	delete(by.permits, name)
 	if k.fails() {
+		delete(by.unproved, plain(name)) // its retry will show that the kernel works again
 		return errKernel
 	}
 	if k.n.w.plan.DeadKeeps && k.n.replica.Nodes[k.n.name].Fenced {

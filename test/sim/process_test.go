@@ -54,6 +54,9 @@ type Process struct {
 	ended    string                  // why it says that its boot may do nothing more
 
 	failedToPromote map[string]bool // at the last attempt, by group
+	// unproved has the groups with a failed start, if only another start can show that it works now.
+	unproved    map[string]bool
+	failedOpens int
 }
 
 // file is what a node's file says.
@@ -95,6 +98,7 @@ func newProcess(n *Node) *Process {
 		began: n.w.now,
 		n:     n, boot: n.bootID(), file: n.file, old: n.old, gone: make(chan struct{}), pushes: make(chan arbiter.Record, 1),
 		checks: map[string]*check{}, permits: map[string]claim.Permit{}, failedToPromote: map[string]bool{},
+		unproved: map[string]bool{},
 	}
 	p.life, p.stop = context.WithCancelCause(context.Background())
 	return p

@@ -45,7 +45,7 @@ func readOn(cl *snapshot.Cluster) (nodes []string) {
 
 // readsOn reports whether a check since a node's fence has found its power on, and no device says off.
 func readsOn(cl *snapshot.Cluster, node string) bool {
-	says := func(power fence.Power) bool {
+	says := func(power fence.PowerState) bool {
 		return slices.ContainsFunc(cl.Paths[node].Checks, func(c snapshot.DeviceCheck) bool {
 			return c.At > cl.Pulses[node].FencedAt && c.Health.Err == nil && c.Health.Power == power
 		})
