@@ -7,7 +7,7 @@ import (
 	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
-// A [Server] may have the abilities below, and those in prover.go, mover.go and setup.go.
+// A [Server] may have the abilities below, and those in prover.go, mover.go, rehearsal.go and setup.go.
 
 // Stoppable is a [Server] that can tell an operator's stop from a crash.
 type Stoppable interface {

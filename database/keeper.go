@@ -98,10 +98,11 @@ func NewKeeper(o Options) *Keeper {
 	k.prover, _ = o.Server.(Prover)
 	k.hold = newReplyHold(o, k.view, k.record, k.checkNow.send)
 	_, marksGaps := o.Server.(GapMarker)
+	_, rehearses := o.Server.(Rehearser)
 	k.machine.Config = control.Config{
 		Group: o.Group, AloneAfter: o.AloneAfter, Never: o.Never, Unfenced: o.Unfenced, DownAfter: cmp.Or(o.DownAfter, defaultDownAfter),
 		Heartbeats: k.prover != nil, HoldsReplies: k.hold != nil && o.Guard != nil, MarksGaps: marksGaps,
-		Rebuilds: o.Copy != nil, RebuildOnMissingLog: o.RebuildOnMissingLog,
+		Rebuilds: o.Copy != nil, RebuildOnMissingLog: o.RebuildOnMissingLog, Rehearses: rehearses,
 	}
 	return k
 }

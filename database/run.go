@@ -40,6 +40,8 @@ func (k *Keeper) decide(ctx context.Context) {
 		if step, is := a.(control.RunStep); is {
 			owned = false
 			k.lanes.Role.Start(ctx, func(ctx context.Context) { k.runStep(ctx, step) }, k.release)
+		} else if a == (control.Rehearse{}) {
+			k.startRehearsal(ctx)
 		} else {
 			k.startUpkeep(ctx, a)
 		}

@@ -19,6 +19,8 @@ type State struct {
 	// Life is a text that changes when the server may have forgotten what it acknowledged as a replica. It holds
 	// neither spaces nor control characters.
 	Life string
+	// Started changes with each start of the server. Only a [Rehearser] needs to set it.
+	Started string
 	// Copy identifies this copy of the data: one word that stays through restarts and rewinds, and
 	// changes when the files are replaced or restored. It is "" where that isn't known.
 	Copy string

@@ -114,6 +114,17 @@ func writeBlock(dir string) error {
 	return nil
 }
 
+// MayCreate fails if the caller isn't allowed to create a file in a directory. It leaves none there.
+func MayCreate(dir string) error {
+	f, err := os.OpenFile(dir, unix.O_TMPFILE|os.O_WRONLY, 0o600)
+	if err == nil {
+		f.Close()
+	} else if errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS) {
+		return err
+	}
+	return nil
+}
+
 // diskOf identifies the file system of a directory.
 func diskOf(dir string) (uint64, error) {
 	var st unix.Stat_t

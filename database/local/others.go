@@ -41,6 +41,8 @@ func (Process) Disconnect(netip.AddrPort) error    { return errSystem }
 
 func roomOf(string) (room, error) { return room{}, errors.ErrUnsupported }
 
+func MayCreate(string) error { return nil }
+
 func writeBlock(string) error { return nil }
 
 func diskOf(string) (uint64, error) { return 0, errSystem }

@@ -170,6 +170,7 @@ func (pr *probe) state(f facts) database.State {
 		Up:       true,
 		Writable: f.set["read_only"] == "OFF",
 		Life:     pr.incarnation(f),
+		Started:  fmt.Sprint(f.process),
 		Copy:     pr.data.copyID(),
 		Position: f.position().String(),
 		Received: f.replica["gtid_io_pos"],

@@ -30,6 +30,7 @@ type Server struct {
 	replication *replication
 	seeder      *seeder
 	installer   *installer
+	rehearsal   *mysqlbase.Rehearsal
 }
 
 // New finds the server. It needn't run.
@@ -54,6 +55,7 @@ func New(o Options) (*Server, error) {
 	s.replication = &replication{o: &o, host: host, db: db, data: data, optionFile: file, replicas: replicas, role: s.role, sqlThread: thread, tasks: tasks}
 	s.seeder = &seeder{o: &o, host: host, db: db, data: data, probe: s.probe}
 	s.installer = &installer{o: &o, host: host, db: db, optionFile: file, replication: s.replication}
+	s.rehearsal = newRehearsal(host)
 	return s, nil
 }
 
@@ -71,6 +73,11 @@ func (s *Server) Port() uint16 { return s.o.Port }
 
 // Look implements [database.Server].
 func (s *Server) Look(ctx context.Context) database.State { return s.probe.observe(ctx) }
+
+// Rehearse implements [database.Rehearser].
+func (s *Server) Rehearse(ctx context.Context) ([]dbstate.Finding, error) {
+	return s.rehearsal.Run(ctx)
+}
 
 // Progress implements [database.Meter].
 func (s *Server) Progress(ctx context.Context) (database.Progress, error) {

@@ -62,10 +62,9 @@ func TestWhatClientsWouldMissIsReported(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "a", 1)
 	must(t, n.Start(n.ctx(), database.Replica))
-	n.do(`INSERT INTO mysql.global_priv VALUES ('%', 'modern', '{"plugin": "ed25519"}')`)
 	all, err := n.Settings(n.ctx())
 	must(t, err)
-	for name, want := range map[string]string{"the list of missing authentication plugins": "ed25519", "the check of clients' certificates": "OFF"} {
+	for name, want := range map[string]string{"the check of clients' certificates": "OFF"} {
 		if !slices.ContainsFunc(all, func(s database.Setting) bool { return s.Name == name && s.Value == want }) {
 			t.Errorf("%s isn't %s: %+v", name, want, all)
 		}

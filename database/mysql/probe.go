@@ -221,7 +221,7 @@ const blockedLogins = "a CREATE USER or GRANT that waits for the synchronous sta
 
 func (f facts) state() database.State {
 	out := database.State{
-		Up: true, Writable: !f.on("read_only"), Life: f.incarnation(), Copy: f.copy, Version: f.set["version"], Lag: -1,
+		Up: true, Writable: !f.on("read_only"), Life: f.incarnation(), Started: fmt.Sprint(f.process), Copy: f.copy, Version: f.set["version"], Lag: -1,
 		Position: position(f.set["gtid_executed"], f.replica["source_uuid"]), Received: f.replica["retrieved_gtid_set"],
 		Waits: f.waits(), Waiting: f.waiting(), Commits: f.set["gtid_executed"],
 	}

@@ -27,6 +27,7 @@ type Server struct {
 	replication *replication
 	seeder      *seeder
 	installer   *installer
+	rehearsal   *mysqlbase.Rehearsal
 }
 
 // New finds the server. It needn't run.
@@ -50,6 +51,7 @@ func New(o Options) (*Server, error) {
 		role: s.role, evicting: make(chan struct{}, 1)}
 	s.seeder = &seeder{o: &o, host: host, db: db, files: files, probe: s.probe}
 	s.installer = &installer{o: &o, host: host, db: db, replication: s.replication}
+	s.rehearsal = newRehearsal(host)
 	return s, nil
 }
 
@@ -62,6 +64,11 @@ func (s *Server) Stop() {
 
 // Look implements [database.Server].
 func (s *Server) Look(ctx context.Context) database.State { return s.probe.observe(ctx) }
+
+// Rehearse implements [database.Rehearser].
+func (s *Server) Rehearse(ctx context.Context) ([]dbstate.Finding, error) {
+	return s.rehearsal.Run(ctx)
+}
 
 // Progress implements [database.Meter].
 func (s *Server) Progress(ctx context.Context) (database.Progress, error) {

@@ -42,9 +42,6 @@ func TestAdoptedSettingsOutlastARestart(t *testing.T) {
 	if got := settings(); !got["max_connections"].Pending || got["max_connections"].Next != "77" || got["TLS"].Value == "" || got["the machine's time zone"].Value == "" {
 		t.Errorf("before the restart: %+v", got)
 	}
-	if got, known := settings()["the list of missing authentication plugins"]; !known || got.Value != "" {
-		t.Errorf("plugins of a new server: %+v", got)
-	}
 	must(t, n.host.Stop(n.ctx))
 	n.start()
 	got := settings()

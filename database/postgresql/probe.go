@@ -248,6 +248,7 @@ func (p *probe) examine(ctx context.Context) (database.State, error) {
 	}
 	p.lifecycle.endsAtCrash.Store(life)
 	state := f.State()
+	state.Started = fmt.Sprint(first)
 	if state.Recovery = p.pg.recoveryStage(ctx, f); state.Recovery != "" { // the advice for a standby would undo it
 		c.Close()
 		return state, nil

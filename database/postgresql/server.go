@@ -49,6 +49,7 @@ type Server struct {
 	replication *replication
 	seeder      *seeder
 	installer   *installer
+	rehearser   *rehearser
 
 	pg    *instance
 	conns *connections
@@ -96,7 +97,7 @@ func assemble(pg *instance) *Server {
 	archive := &archive{pg: pg, conns: conns}
 	account := &account{pg: pg, conns: conns, accounts: store}
 
-	s := &Server{pg: pg, conns: conns}
+	s := &Server{pg: pg, conns: conns, rehearser: &rehearser{pg: pg, conns: conns}}
 	s.probe = &probe{pg: pg, conns: conns, lifecycle: lifecycle, replicas: replicas, archive: archive, logical: logical, account: account, reads: reads}
 	s.probe.logins.Server, s.probe.logins.Login = pg.kernel(), s.probe.tryLogin
 	s.process = &process{pg: pg, conns: conns, lifecycle: lifecycle}
@@ -131,6 +132,11 @@ func (s *Server) Stopped() database.Stop { return s.probe.stopped() }
 
 // AwaitExit implements [database.ExitWatcher].
 func (s *Server) AwaitExit(ctx context.Context) error { return s.probe.awaitExit(ctx) }
+
+// Rehearse implements [database.Rehearser].
+func (s *Server) Rehearse(ctx context.Context) ([]dbstate.Finding, error) {
+	return s.rehearser.run(ctx)
+}
 
 // Progress implements [database.Meter].
 func (s *Server) Progress(ctx context.Context) (database.Progress, error) {

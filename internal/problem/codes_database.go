@@ -36,6 +36,14 @@ const (
 	UnsafeSetting      Code = "database-unsafe-setting"
 )
 
+// These are what the rehearsal of a takeover finds.
+const (
+	CannotConfigure    Code = "database-cannot-configure"
+	DataUnreadable     Code = "database-data-unreadable"
+	LoginPluginMissing Code = "database-login-plugin-missing"
+	StaysReadOnly      Code = "database-stays-read-only"
+)
+
 // These are further faults that a node finds in its own server.
 const (
 	DiskLow                Code = "database-disk-low"

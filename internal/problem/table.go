@@ -17,7 +17,7 @@ type Row struct {
 	// Supersedes lists the codes that only follow from this one on the same node, and are not shown
 	// beside it. SupersedesAll does the same for every node.
 	Supersedes, SupersedesAll []Code
-	// RefusesSwitchover says that a node with this [BarsTakeover] problem would serve nobody.
+	// RefusesSwitchover says that a node with this problem would serve nobody.
 	RefusesSwitchover bool
 }
 

@@ -45,6 +45,11 @@ var databaseRows = map[Code]Row{
 	ServerNotFound:     {Severity: NoFailover, Until: ServerCheck},
 	LoginsRefused:      {Severity: NoFailover, Until: ServerCheck},
 
+	CannotConfigure:    {Severity: NoFailover, Until: ServerCheck, RefusesSwitchover: true},
+	DataUnreadable:     {Severity: NoFailover, Until: ServerCheck, RefusesSwitchover: true},
+	LoginPluginMissing: {Severity: NoFailover, Until: ServerCheck, RefusesSwitchover: true},
+	StaysReadOnly:      {Severity: NoFailover, Until: ServerCheck, RefusesSwitchover: true},
+
 	ConnectionsFull: {Severity: Degraded, Until: ServerCheck},
 	LoginsSlow:      {Severity: Degraded, Until: ServerCheck},
 

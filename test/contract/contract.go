@@ -21,6 +21,7 @@ type Driver interface {
 	database.ExitWatcher
 	database.Mover
 	database.Prover
+	database.Rehearser
 }
 
 // Member is one server with a table of numbered rows. Only Driver goes through the driver. The

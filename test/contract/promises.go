@@ -23,6 +23,7 @@ var Promises = []Promise{
 	{Name: "Close ends open transactions", check: closeEndsTransactions, unless: NoTransactions},
 	{Name: "Reopen undoes Close", check: reopenUndoesClose},
 	{Name: "Open can make commits wait for a replica", check: openWaits},
+	{Name: "a rehearsal passes on a healthy pair, and changes nothing", check: rehearsalIsHarmless},
 	{Name: "a switchover loses nothing", check: switchover},
 
 	{Name: "a start is read-only in every role", check: startIsReadOnly},

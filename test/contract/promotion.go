@@ -149,3 +149,21 @@ func interruptedRejoin(c *cluster) {
 		c.protect()
 	}
 }
+
+// rehearsalIsHarmless also holds a lock, for which a rehearsal must not wait.
+func rehearsalIsHarmless(c *cluster) {
+	c.catchesUp(c.standby)
+	blocked, unblock := context.WithCancel(c.ctx())
+	defer unblock()
+	c.must(c.standby, "a lock", c.standby.BlockReplay(blocked))
+	for _, m := range []*member{c.primary, c.standby} {
+		before := c.look(m)
+		found, err := m.Rehearse(c.ctx())
+		c.must(m, "Rehearse", err)
+		c.require(len(found) == 0, "the rehearsal of %s fails: %v", m, found)
+		after := c.look(m)
+		c.require(before.Started != "" && after.Started == before.Started, "Started of %s is %q, and then %q", m, before.Started, after.Started)
+		c.require(after.Life == before.Life && after.Writable == before.Writable && after.Waits == before.Waits && after.Source == before.Source,
+			"the rehearsal has changed %s from %+v to %+v", m, before, after)
+	}
+}

@@ -25,6 +25,7 @@ var plainAllowed = map[string]string{
 	"database/internal/mysqlbase.ServerID":       "it reads /etc/machine-id",
 	"database/internal/setup.MemoryBudget":       "it reads the kernel's files",
 	"database/local.ChownLike":                   "its directory is a new temporary one",
+	"database/local.MayCreate":                   "its caller has the user's rights",
 	"database/local.Unpack":                      "it starts its program as the user",
 	"database/local.withPrefix":                  "it returns only names that solevip gives",
 	"database/local.writeBlock":                  "its caller has the user's rights",

@@ -138,7 +138,7 @@ func (s *Server) state() database.State {
 		}
 	}
 	out.FullDisk, out.Commits = s.fullDisk(), fmt.Sprint(s.ended)
-	out.Replay.Pending = len(s.received) > 0
+	out.Replay.Pending, out.Started = len(s.received) > 0, fmt.Sprint(s.lives)
 	if s.queried {
 		out.Unsure, out.Replay.Blocked = "a query blocks replay", "a query blocks replay"
 	}

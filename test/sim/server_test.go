@@ -43,6 +43,7 @@ type Server struct {
 	blocked      time.Duration // when a lock began to cause that, so that the server doesn't admit it; or 0
 	queried      bool          // a long query blocks replay; the server reports that, and a promotion ends it
 	paused       bool          // an administrator has paused replay; Follow, a promotion and a restart end that
+	lacksKey     bool          // its rehearsal fails
 	drainFails   bool          // the next drain fails at once
 	watchedAt    time.Duration // when a planned move began to look at the partner; 0 once it closes
 

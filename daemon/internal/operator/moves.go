@@ -135,6 +135,10 @@ func planMove(snap *snapshot.Snapshot, g *snapshot.Group, req api.SwitchoverRequ
 			m.unproved = known.Obstacle(to) == "" && !cl.Record.Maintenance.On
 			return m, &api.Error{What: fmt.Sprintf("%s can't take over %s: %s", to, g.Name, why), Hint: askAgain(g.Name)}
 		}
+		if why := status.Unrehearsed(cl, g, to); !why.IsZero() && !req.Force {
+			m.unproved = why.Passing
+			return m, refusedTarget(g.Name, to, why)
+		}
 		m.replaces = true
 		return m, nil
 	}
@@ -158,7 +162,7 @@ func refusedTarget(group, to string, why verdict.Cause) error {
 	case why.Code == problem.NodeUnfit:
 		hint = "fix that first, or add --force: if the target still can't take over, another node does"
 	case why.Code.Row().RefusesSwitchover:
-		hint += "; --force moves the group anyway"
+		hint += orForce
 	}
 	return &api.Error{What: fmt.Sprintf("%s can't take over %s: %s", to, group, why.What), Hint: hint}
 }
@@ -415,6 +419,9 @@ func (q *Moves) Standby(ctx context.Context, req api.StandbyRequest) error {
 	waits := err == nil && req.On // without a snapshot, nothing is waited for
 	if waits {
 		if err := cmp.Or(refuseIfCutOff(snap.Cluster, req.Node), refuseBlindStop(snap, req.Node, snap.Groups...)); err != nil {
+			return err
+		}
+		if err := refuseUnrehearsed(ctx, q.Loop, snap, req); err != nil {
 			return err
 		}
 		served = status.ServedBy(snap, req.Node)

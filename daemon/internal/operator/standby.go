@@ -9,7 +9,9 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/daemon/internal/fitness"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/daemon/internal/status"
 	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/internal/status/verdict"
 )
 
 // replaceTime is how long a request waits for the primary to replace its synchronous standby.
@@ -76,4 +78,34 @@ func awaitReplaced(ctx context.Context, loop Loop, node string, before *snapshot
 			return none, data.Partner != "" && data.Partner != node || next == "" || fitness.Obstacle(cl, g, next) != ""
 		})
 	}
+}
+
+// orForce ends the hint of a move that a rehearsal has refused.
+const orForce = "; --force moves the group anyway"
+
+// refuseUnrehearsed refuses to take a node out of service if one of its groups would go to a member
+// whose rehearsal has failed.
+func refuseUnrehearsed(ctx context.Context, loop Loop, snap *snapshot.Snapshot, req api.StandbyRequest) error {
+	for _, g := range snap.Groups {
+		in := snap.Cluster.Record.Groups[g.LedgerName]
+		if req.Force || in.Holder.Node != req.Node || g.Config.Reads != "" {
+			continue
+		}
+		forecast := status.Forecast(snap, g)
+		_, to, _ := chooseTarget(snap.Cluster, g, forecast, in.Data.Partner) // without a target, nothing is refused
+		why, _ := poll(ctx, loop, g.Name, proofTime, func(cl *snapshot.Cluster, g *snapshot.Group) (verdict.Cause, bool) {
+			why := status.Unrehearsed(cl, g, to)
+			return why, !why.Passing
+		})
+		if refusal := forecast[to].Refusal; why.IsZero() && refusal.Code.Row().RefusesSwitchover {
+			why = refusal
+		}
+		if !why.IsZero() {
+			return &api.Error{
+				What: fmt.Sprintf("%s stays in service, because %s can't take over %s: %s", req.Node, to, g.Name, why.What),
+				Hint: cmp.Or(why.Advice(), "try again") + orForce,
+			}
+		}
+	}
+	return nil
 }

@@ -56,7 +56,18 @@ func (j *judge) addHandoverData(m *verdict.Member, g *snapshot.Group) {
 			Code: v.Code, Group: g.Name, Node: cmp.Or(v.Node, m.Name), What: v.Why,
 			Remedy: "to see the state of each server", Command: problem.Solevip("db", "status", g.Name),
 		}}
+	} else if db == g {
+		m.HandoverData = Unrehearsed(j.cl, g, m.Name)
 	}
+}
+
+// Unrehearsed is why an operator's move to a member needs --force, or zero.
+func Unrehearsed(cl *snapshot.Cluster, g *snapshot.Group, node string) verdict.Cause {
+	why, pending := fitness.Proof(cl, g).Unrehearsed(node)
+	if !why.IsZero() {
+		why.Group = g.Name
+	}
+	return verdict.Cause{Passing: pending, Problem: why}
 }
 
 // applyForecast makes the older fields of a database agree with the forecast. An obstacle of the

@@ -29,6 +29,8 @@ type (
 	RunTask struct{ Task dbstate.Task }
 	// MarkGap records in the data that a gap in the log lasts until now, in the upkeep lane.
 	MarkGap struct{ Number uint64 }
+	// Rehearse tries out a takeover in the upkeep lane. [Rehearsed] returns the result.
+	Rehearse struct{}
 )
 
 // Actions that leave the server as it is.
@@ -70,6 +72,7 @@ func (Flush) action()           {}
 func (CommitHeartbeat) action() {}
 func (RunTask) action()         {}
 func (MarkGap) action()         {}
+func (Rehearse) action()        {}
 func (Observe) action()         {}
 func (VerifyData) action()      {}
 func (CheckNow) action()        {}

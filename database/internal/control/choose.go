@@ -31,6 +31,7 @@ func (e Decide) apply(m *Machine, now time.Duration) {
 		m.emit(HeartbeatNow{}) // the first of an epoch
 	}
 	m.scheduleUpkeep(now)
+	m.scheduleRehearsal(now)
 	if !e.RoleLaneFree || m.server.number <= m.server.outdated {
 		return
 	}

@@ -74,6 +74,11 @@ type (
 		Task      dbstate.Task
 		Succeeded bool
 	}
+	// Rehearsed follows a [Rehearse].
+	Rehearsed struct {
+		Found []dbstate.Finding
+		Err   error
+	}
 	// UpkeepPaused precedes whatever makes the server read-only.
 	UpkeepPaused struct{}
 	// HeartbeatDue is answered with [CommitHeartbeat], with [VerifyData], or not at all.

@@ -65,7 +65,7 @@ func (m *Machine) facts(now time.Duration) proof.Facts {
 	if now-s.at > checkOverdue {
 		f.Unsure = "the check of the database server is overdue"
 	}
-	if m.ledger.isPrimary() {
+	if f.Rehearsal, _ = m.rehearsed(); m.ledger.isPrimary() {
 		return m.primaryFacts(now, f)
 	}
 	return m.replicaFacts(now, f)

@@ -10,6 +10,7 @@
 //   - replica.go keeps the other members replicating.
 //   - rebuild.go decides when a replica that can't continue is rebuilt without an operator.
 //   - promote.go and demote.go have the conditions of a role change that the daemon asks for.
+//   - rehearsal.go schedules the rehearsal of a takeover, and says which findings count.
 //   - restored.go protects a backup that an operator has restored.
 //   - upkeep.go schedules what runs beside the steps, such as an eviction.
 //
@@ -36,6 +37,7 @@ type Config struct {
 	Heartbeats            bool // the driver can commit and read heartbeats
 	HoldsReplies          bool // hold_answers is in effect
 	MarksGaps             bool // the driver can record a gap in the log
+	Rehearses             bool // the driver can rehearse a takeover
 	Rebuilds              bool // the keeper can fetch a copy from the primary
 	RebuildOnMissingLog   bool
 }
@@ -53,6 +55,7 @@ type Machine struct {
 	replacement replacement
 	replica     replica
 	rebuild     rebuild
+	rehearsal   rehearsal
 	rejoin      rejoin
 	refusal     refusing
 	heartbeat   heartbeat

@@ -73,7 +73,7 @@ func (m *Machine) grade(now time.Duration, own proof.Facts, member Member) grade
 		return unusable
 	case p.Partner.ReplaysSlowly() || r.passedOver.names(member.Node, now, retryPause):
 		return slow
-	case member.Unfit != "" || p.Partner.Obstacle != "" || p.Partner.Loses != "":
+	case member.Unfit != "" || p.Partner.Obstacle != "" || p.Partner.Loses != "" || p.Partner.Rehearsal.Failed != "":
 		return copyOnly
 	}
 	return ready

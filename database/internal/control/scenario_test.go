@@ -34,6 +34,7 @@ import (
 //	wait DURATION         check the server and decide, once a second
 //	done NAME [ERROR]     end a running step or task; some errors have a [Cause]
 //	proved                the driver has proved a standby, which is now proposed to the ledger
+//	rehearsed [error|step|table]  end the rehearsal, without a result or with such a finding
 //	replay                begin a promotion, which stays in the replay of the received log
 //	restarting            the running restart stops the primary
 //	demote [planned]      begin a demotion, which "done demotion" ends
@@ -122,6 +123,12 @@ func (p *player) play(line string) {
 		p.step(StandbyProved{})
 	case "restarting":
 		p.step(Began{Restarting})
+	case "rehearsed":
+		p.step(map[string]Rehearsed{
+			"error": {Err: errors.New("no response")},
+			"step":  {Found: []dbstate.Finding{{Problem: dbstate.Problem{Text: "a step is refused"}}}},
+			"table": {Found: []dbstate.Finding{{Problem: dbstate.Problem{Text: "a table is unreadable"}, Needs: "table"}}},
+		}[rest])
 	case "replay":
 		p.step(Began{Promotion})
 		p.step(Began{Replay})
@@ -210,6 +217,8 @@ func (p *player) second() {
 	p.report("unsure", p.m.State().Unsure)
 	p.report("fault", p.m.Fault(p.now))
 	p.step(Decide{RoleLaneFree: p.roleLane == ""})
+	rehearsal := p.m.facts(p.now).Rehearsal
+	p.report("rehearsal", cmp.Or(rehearsal.Failed, rehearsal.Pending))
 	p.report("nominee", p.m.Nominee())
 	p.report("status", p.m.Status().Doing)
 	p.report("notice", p.m.Status().Notice.Text)
@@ -264,6 +273,8 @@ func (p *player) step(e Event) {
 				names = append(names, member.Node)
 			}
 			p.report("may acknowledge", strings.Join(names, " "))
+		case Rehearse:
+			p.print("-> upkeep: rehearse")
 		case MarkGap:
 			p.print(fmt.Sprint("-> upkeep: mark-gap ", a.Number))
 		case Demote:

@@ -28,7 +28,8 @@ func (m *Machine) Status() Status {
 		Doing: m.steps.doing, Failed: m.steps.failed, Errant: m.Errant(), OldestWait: m.oldestWait(), Replies: m.replies,
 		Undecided: g.hasStandby() && !m.In(Startup) && !m.In(MakingWritable) && !g.Maintenance,
 	}
-	r.Problems = slices.Concat(r.Problems, m.stallProblems(r.At))
+	_, rehearsed := m.rehearsed()
+	r.Problems = slices.Concat(r.Problems, m.stallProblems(r.At), rehearsed)
 	r.Problems, r.Notice = m.explainDeadEnd(r.Problems), m.rebuild.notice
 	if m.trust.primaryLacks { // nothing may advise a rebuild
 		r.Failed, r.Errant, r.Doing = "", nil, "don't rebuild this node: "+g.Data.Writer+" may be missing writes that this node has"

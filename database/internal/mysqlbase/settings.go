@@ -48,7 +48,6 @@ const (
 	zoneName       = "the machine's time zone"
 	authorityName  = "the check of clients' certificates"
 	everywhereName = "listening on all addresses"
-	pluginsName    = "the list of missing authentication plugins"
 )
 
 // manual are the settings that both servers should share, and that a person must change.
@@ -57,7 +56,6 @@ var manual = map[string]string{
 	zoneName:                   "set it with timedatectl set-timezone, and restart the server",
 	authorityName:              "set ssl_ca yourself, or accounts that require a certificate can't log in",
 	everywhereName:             "set bind_address = * in the server's option file, and restart the server",
-	pluginsName:                "accounts that use these plugins can't log in; load the plugins in the server's option file, and restart the server",
 	"require_secure_transport": "set it yourself, once TLS works on both servers",
 }
 
@@ -93,9 +91,6 @@ func (h *Host) Settings(ctx context.Context, explicitQuery, tlsQuestion string) 
 	if addresses := slices.DeleteFunc(strings.Split(values["bind_address"], ","), Loopback); len(addresses) > 0 { // the setup mends loopback
 		values[everywhereName] = OnOff(slices.ContainsFunc(addresses, func(a string) bool { return a == "" || a == "*" || a == "0.0.0.0" || a == "::" }))
 	}
-	if missing, err := c.missingPlugins(ctx); err == nil {
-		values[pluginsName] = strings.Join(missing, ", ")
-	}
 	var out []database.Setting
 	newerName := strings.NewReplacer("slave", "replica", "master", "source", "tx_", "transaction_") // some variables have two names
 	for _, name := range slices.Sorted(maps.Keys(values)) {
@@ -111,19 +106,6 @@ func (h *Host) Settings(ctx context.Context, explicitQuery, tlsQuestion string) 
 		out = append(out, set)
 	}
 	return out, ctx.Err()
-}
-
-// missingPlugins are those that accounts need and the server hasn't loaded. A copy brings the
-// accounts, but not the options that load their plugins.
-func (c *Session) missingPlugins(ctx context.Context) (missing []string, err error) {
-	loaded, err1 := c.Pairs(ctx, "SELECT plugin_name AS name, plugin_status AS value FROM information_schema.plugins")
-	needed, err2 := c.Rows(ctx, "SELECT DISTINCT plugin FROM mysql.user ORDER BY 1")
-	for _, r := range needed {
-		if name := strings.ToLower(r["plugin"]); name != "" && loaded[name] != "ACTIVE" {
-			missing = append(missing, name)
-		}
-	}
-	return missing, cmp.Or(err1, err2)
 }
 
 var (

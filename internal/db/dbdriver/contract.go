@@ -62,6 +62,11 @@ type Probe interface {
 	HasReceived(ctx context.Context, position string) (bool, error)
 	// Unfinished lists the clients' open write transactions and backups, never from a cache.
 	Unfinished(ctx context.Context) ([]database.Work, error)
+	// Rehearse tries out what a promotion and then the clients will use, and returns what would fail.
+	// It changes no data and no setting, logs nothing for replicas, reads no table's rows, and gives
+	// up on a lock. It is called every few seconds in any role, and never beside itself, so it repeats
+	// costly parts only after a start or a change. Look sets [database.State.Started] for it.
+	Rehearse(ctx context.Context) ([]dbstate.Finding, error)
 }
 
 // Process starts and kills the server.
@@ -275,6 +280,7 @@ var _ interface {
 	database.Meter
 	database.Mover
 	database.Prover
+	database.Rehearser
 	database.ReplaceChecker
 	database.Restorer
 	database.Stoppable

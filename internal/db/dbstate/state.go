@@ -19,8 +19,8 @@ type State struct {
 	Up, Writable, LockedOut, Hangs, Exiting           bool
 	Connected, Applying, Acknowledges, Renamed, Waits bool
 
-	Life, Copy, Position, Received, Commits string
-	Unsure, Version, FullDisk, Backup       string
+	Life, Copy, Position, Received, Commits    string
+	Unsure, Version, FullDisk, Backup, Started string
 
 	Source    netip.AddrPort
 	Replay    Replay

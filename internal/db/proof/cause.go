@@ -216,6 +216,8 @@ func (c Case) successor() (node string, why cause) {
 			Code: verdict.Code, Node: data.Writer, What: fmt.Sprintf("%s can't fence %s", partner.Node, data.Writer),
 			Remedy: "repair the fence device, then", Command: problem.Solevip("fence", "test", data.Writer), RunOn: partner.Node,
 		}}
+	case verdict.Level == Complete && verdict == partner.unrehearsed():
+		return partner.Node, cause{Problem: partner.rehearsalProblem()}
 	case verdict.Level == Complete:
 		return partner.Node, cause{Problem: problem.Problem{Code: verdict.Code, Node: verdict.Node, What: verdict.Why}}
 	case verdict.Code == problem.NoPartner: // the ledger refuses its partner only for another life

@@ -142,6 +142,8 @@ func TestAWriterIsNotDownBeforeItsFirstHeartbeat(t *testing.T) {
 func TestWhyNoPartnerCanTakeOver(t *testing.T) {
 	for name, row := range map[string]causeRow{
 		"it can":                   {func(*site) {}, "", "", false},
+		"its rehearsal is pending": {func(s *site) { s.Partner.Rehearsal.Pending = "not finished" }, problem.Unconfirmed, "db2: not finished", true},
+		"its rehearsal has failed": {func(s *site) { s.Partner.Rehearsal = Rehearsal{Code: problem.DataUnreadable, Failed: "no key"} }, problem.DataUnreadable, "db2: no key", false},
 		"it is behind":             {func(s *site) { s.Partner.Applied = 60 }, problem.Behind, "replay on db2 is 40 s behind", true},
 		"its server has crashed":   {func(s *site) { s.crash(&s.Partner) }, problem.ServerDown, "db2's database server is down", false},
 		"its server has restarted": {func(s *site) { s.Partner.Life = "second" }, problem.ServerRestarted, "db2", true},
@@ -184,6 +186,22 @@ func TestEveryReasonHasACode(t *testing.T) {
 		s.change(&p)
 		if v := Judge(p); v.Code == "" || v.Node == "" {
 			t.Errorf("%s: %+v", s.name, v.Reason)
+		}
+	}
+}
+
+func TestARehearsalRefusesNoMoveOfAPrimaryThatStopsOrFails(t *testing.T) {
+	for name, change := range map[string]func(*Side){
+		"":                 func(*Side) {},
+		"it is stopping":   func(s *Side) { s.Stopped = true },
+		"it has crashed":   func(s *Side) { s.Up = false },
+		"its commits hang": func(s *Side) { s.HindranceCode = problem.WritesHang },
+	} {
+		s := serving()
+		s.Partner.Rehearsal = Rehearsal{Code: problem.DataUnreadable, Failed: "no key"}
+		change(&s.Writer)
+		if why, _ := s.seen().Unrehearsed("db2"); why.IsZero() == (name == "") {
+			t.Errorf("%q: the refusal is %q", name, why.What)
 		}
 	}
 }

@@ -118,6 +118,8 @@ type Facts struct {
 	// Obstacle is why this node could not take the group from a silent writer, whatever its data.
 	Obstacle string `json:"obstacle,omitempty"`
 
+	Rehearsal Rehearsal `json:"rehearsal,omitzero"`
+
 	// Replication is nil in the report of an older release.
 	Replication *Replication `json:"replication,omitempty"`
 }

@@ -130,6 +130,8 @@ func TestEveryFactButTheNumbersIsNews(t *testing.T) {
 		case reflect.Struct:
 			if field.Name == "Logins" {
 				changed.Logins.Work = true
+			} else if field.Name == "Rehearsal" {
+				changed.Rehearsal.Done = true
 			} else {
 				v.FieldByName("To").SetUint(5)
 			}

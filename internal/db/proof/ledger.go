@@ -66,7 +66,7 @@ func (k Known) side(node string) Side {
 // Verdict says whether a node may take the database. The ledger says who is entitled. While the
 // writer serves, the partner also needs fresh proof. Once it is gone nothing can be proved any more,
 // and the ledger's word stands unless the partner knows better.
-func (k Known) Verdict(node string) Verdict { return k.verdict(node, judgeFailover) }
+func (k Known) Verdict(node string) Verdict { return k.verdict(node, judgeRehearsed) }
 
 func (k Known) verdict(node string, judge func(Pair) Verdict) Verdict {
 	in := k.Record.Groups[k.Group]

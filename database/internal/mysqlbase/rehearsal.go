@@ -1,0 +1,160 @@
+package mysqlbase
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/solevip/solevip/database/internal/rehearsal"
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// Rehearsal tries out what a promotion and the clients will use. The exported fields are what differs
+// between the two servers.
+type Rehearsal struct {
+	Host *Host
+	// Variables are those that a promotion sets, and Privileges what its other statements need.
+	Variables, Privileges []string
+	Notes                 []string // the files in the data directory that it replaces
+	// NoWait turns the rest of a SELECT into a statement that gives up when a table is locked.
+	NoWait string
+	// Accounts selects plugins, a list of names, and one account that needs them. It leaves out locked
+	// accounts and roles.
+	Accounts string
+	// Kinds selects a name, as schema/table, and a value that is equal for tables that are stored alike.
+	Kinds string
+	// LoadPlugin is the remedy for a login plugin, and Keys the one for an encrypted table.
+	LoadPlugin func(name string) string
+	Keys       string
+
+	tables rehearsal.Survey
+}
+
+// Run does the work of [database.Rehearser].
+func (r *Rehearsal) Run(ctx context.Context) ([]dbstate.Finding, error) {
+	c, err := r.Host.Watch(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	steps, err := r.promote(ctx, c)
+	if err != nil || len(steps) > 0 { // the rest may need the same privileges
+		return steps, err
+	}
+	loaded, err := c.Pairs(ctx, "SELECT plugin_name AS name, plugin_status AS value FROM information_schema.plugins")
+	if err != nil {
+		return nil, err
+	}
+	clients, err1 := r.logIn(ctx, c, loaded)
+	// The applier stops at a table that it can't create. So only a start or a plugin changes the result.
+	tables, err2 := r.tables.Get(fmt.Sprint(r.Host.Find(), loaded), rehearsal.Rarely, func() ([]dbstate.Finding, error) { return r.openTables(ctx, c, loaded) })
+	return slices.Concat(clients, tables), cmp.Or(err1, err2)
+}
+
+const errNotAllowed, errUnknownVariable, errWrongValue = 1227, 1193, 1231
+
+var globalGrant = regexp.MustCompile(`^GRANT (.+?) ON \*\.\* TO `)
+
+// promote assigns an invalid value to each variable, which the server rejects after it has checked the
+// privilege. The replication statements have no harmless form, so their privileges are looked up.
+func (r *Rehearsal) promote(ctx context.Context, c *Session) (found []dbstate.Finding, err error) {
+	const grant = "on the primary, grant ALL ON *.* to solevip's account, then run solevip reload on this node"
+	for _, variable := range r.Variables {
+		switch err := c.Exec(ctx, "SET GLOBAL "+variable+" = 'solevip rehearsal'"); number(err) {
+		case errWrongValue:
+		case errNotAllowed:
+			found = append(found, rehearsal.Step("solevip's account may not set "+variable, grant))
+		case errUnknownVariable:
+			found = append(found, rehearsal.Step("the plugin that has "+variable+" is not loaded", "run solevip db init on this node"))
+		default:
+			return nil, err
+		}
+	}
+	rows, err := c.Rows(ctx, "SHOW GRANTS") // with those of the active roles
+	var has []string
+	for _, row := range rows {
+		for _, line := range row {
+			if m := globalGrant.FindStringSubmatch(line); m != nil {
+				has = append(has, strings.Split(strings.ReplaceAll(m[1], ", ", ","), ",")...)
+			}
+		}
+	}
+	for _, needed := range r.Privileges {
+		bySuper := strings.HasSuffix(needed, "ADMIN") && slices.Contains(has, "SUPER")
+		if !slices.Contains(has, needed) && !slices.Contains(has, "ALL PRIVILEGES") && !bySuper {
+			found = append(found, rehearsal.Step("solevip's account lacks the privilege "+needed, grant))
+		}
+	}
+	return append(found, rehearsal.Files(r.Host.o.Data, nil, r.Notes...)...), err
+}
+
+var pluginName = regexp.MustCompile(`\w+`)
+
+// logIn finds what a client would meet first. A copy brings the accounts, but not the options that
+// load their plugins.
+func (r *Rehearsal) logIn(ctx context.Context, c *Session, loaded map[string]string) (found []dbstate.Finding, err error) {
+	accounts, err1 := c.Rows(ctx, r.NoWait+r.Accounts)
+	for _, a := range accounts {
+		for _, plugin := range pluginName.FindAllString(strings.ToLower(a["plugins"]), -1) {
+			if loaded[plugin] != "ACTIVE" && plugin != "mysql_no_login" {
+				found = append(found, rehearsal.Lacks(problem.LoginPluginMissing, "plugin "+plugin,
+					"accounts such as "+a["account"]+" can't log in, because the plugin "+plugin+" is not loaded", r.LoadPlugin(plugin)))
+			}
+		}
+	}
+	row, err2 := c.Row(ctx, "SELECT @@global.transaction_read_only AS refuses")
+	if Is(err2, errUnknownVariable) { // MariaDB before 11.1
+		row, err2 = c.Row(ctx, "SELECT @@global.tx_read_only AS refuses")
+	}
+	if row["refuses"] == "1" {
+		found = append(found, rehearsal.Lacks(problem.StaysReadOnly, "writes", "transactions are read-only by default, so clients can't write after a promotion",
+			"SET GLOBAL TRANSACTION READ WRITE, and remove transaction_read_only from the server's option file"))
+	}
+	return found, cmp.Or(err1, err2)
+}
+
+// perKind is how many of the tables that are stored alike are opened. More would displace those in use
+// from the server's caches.
+const perKind = 100
+
+// unreadable are the errors of a table that lacks its engine, its file, its key or a plugin.
+var unreadable = []uint16{1030, 1286, 1296, 1524, 1812, 1877, 1932, 3185, 4161}
+
+// openTables reads no row. It opens no table of another engine that is loaded: that could repair a
+// MyISAM table, log the emptying of a MEMORY table, or connect to another server.
+func (r *Rehearsal) openTables(ctx context.Context, c *Session, loaded map[string]string) (found []dbstate.Finding, _ error) {
+	brief, cancel := Soon(ctx, rehearsal.SurveyTime)
+	defer cancel()
+	kinds, _ := c.Pairs(brief, r.Kinds) // without them, all tables count as alike
+	tables, failed := c.Rows(brief, `/*M! SET STATEMENT lock_wait_timeout = 0 FOR */ SELECT table_schema AS place, table_name AS name, engine
+		FROM information_schema.tables WHERE table_type <> 'VIEW' AND table_schema NOT IN `+ownSchemas+" ORDER BY 1, 2")
+	opened := map[string]int{}
+	for _, t := range tables {
+		engine := strings.ToLower(t["engine"])
+		kind := engine + kinds[strings.ToLower(t["place"]+"/"+t["name"])]
+		if opened[kind]++; opened[kind] > perKind || engine != "innodb" && loaded[engine] == "ACTIVE" {
+			continue
+		}
+		_, err := c.Rows(brief, r.NoWait+"1 FROM "+name(t["place"])+"."+name(t["name"])+" LIMIT 0")
+		if slices.Contains(unreadable, number(err)) { // MariaDB's message would advise to drop the table
+			remedy := "if it is encrypted, " + r.Keys + "; otherwise see the server's error log for the missing file or plugin"
+			if engine != "innodb" {
+				remedy = "install and load the table's storage engine on this node"
+			}
+			table := t["place"] + "." + t["name"]
+			found = append(found, rehearsal.Lacks(problem.DataUnreadable, "table "+table,
+				fmt.Sprintf("the table %s can't be opened (error %d)", table, number(err)), remedy))
+		} else if err != nil && !Refused(err) {
+			failed = err
+			break
+		}
+	}
+	if brief.Err() != nil { // a server with very many tables must be able to pass
+		return found, ctx.Err()
+	}
+	return found, failed
+}

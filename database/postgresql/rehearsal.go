@@ -1,0 +1,152 @@
+package postgresql
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/solevip/solevip/database/internal/rehearsal"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// rehearser tries out what a promotion and the clients will use. Mistakes in the configuration files
+// are found by each check.
+type rehearser struct {
+	pg    *instance
+	conns *connections
+
+	configuration, libraries rehearsal.Survey
+}
+
+// CREATE EXTENSION is replayed without its library, and nothing shows that cheaply. So the databases
+// are searched regularly, and less often on the primary, where that statement would fail.
+const librariesEvery, primaryLibrariesEvery = 14 * time.Second, time.Minute
+
+const overviewQuery = `SELECT pg_is_in_recovery() AS standby, concat(pg_postmaster_start_time(), pg_conf_load_time(), rolsuper) AS basis
+	FROM pg_roles WHERE rolname = current_user;
+SELECT oid, spcname AS name FROM pg_tablespace WHERE oid >= 16384;
+SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY 1`
+
+func (r *rehearser) run(ctx context.Context) ([]dbstate.Finding, error) {
+	var all [][]pgsql.Row
+	if err := r.conns.using(ctx, r.conns.checks, func(c *session) (err error) {
+		all, err = c.All(ctx, overviewQuery)
+		return err
+	}); err != nil || len(all[0]) == 0 {
+		return nil, cmp.Or(err, errors.New("solevip's role no longer exists"))
+	}
+	server, every := all[0][0], primaryLibrariesEvery
+	if server["standby"] == "t" {
+		every = librariesEvery
+	}
+	// ALTER SYSTEM opens both files for writing. A promotion replaces the note, and removes the signal.
+	found := rehearsal.Files(r.pg.o.Data, []string{datadir.SettingsFile, datadir.SettingsFile + ".tmp"}, datadir.NoteFile, datadir.StandbyFile)
+	for _, space := range all[1] { // its disk may not be mounted
+		link := r.pg.data().Path("pg_tblspc/" + space["oid"])
+		dir, dropped := os.Readlink(link)
+		if files, err := r.pg.data().Owner().ReadDir(link); dropped == nil && (err != nil || !slices.ContainsFunc(files, isVersionDir)) {
+			found = append(found, rehearsal.Lacks(problem.DataUnreadable, "tablespace "+space["name"],
+				"the files of the tablespace "+space["name"]+" can't be read in "+dir, "mount its disk, and restart the server; or rebuild this replica"))
+		}
+	}
+	steps, err1 := r.configuration.Get(server["basis"], rehearsal.Rarely, func() ([]dbstate.Finding, error) { return r.configure(ctx) })
+	missing, err2 := r.libraries.Get(fmt.Sprint(r.pg.postmaster()), every, func() ([]dbstate.Finding, error) { return r.findLibraries(ctx, all[2]), ctx.Err() })
+	return slices.Concat(steps, found, missing), cmp.Or(err1, err2)
+}
+
+func isVersionDir(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), "PG_") }
+
+// invalidChange passes all of the server's checks of permission, and then fails on its value. A valid
+// ALTER SYSTEM would rewrite the file, and could undo an edit that a step or an operator makes meanwhile.
+const invalidChange, errInvalidValue = "ALTER SYSTEM SET default_transaction_read_only = 'solevip rehearsal'", "22023"
+
+// obstaclesQuery finds what would refuse or override the other statements of a promotion. That resets
+// default_transaction_read_only only in postgresql.auto.conf.
+const obstaclesQuery = `SELECT f FROM unnest('{pg_promote, pg_reload_conf, pg_wal_replay_resume}'::regproc[]) AS f WHERE NOT has_function_privilege(f, 'EXECUTE');
+SELECT name FROM pg_settings WHERE source = 'command line' AND name IN ('primary_conninfo', 'synchronous_standby_names');
+SELECT sourcefile AS file FROM (SELECT * FROM pg_file_settings WHERE lower(name) = 'default_transaction_read_only'
+	AND sourcefile NOT LIKE '%/postgresql.auto.conf' ORDER BY seqno DESC LIMIT 1) AS last WHERE setting ~* '^(on|t|y|1)'`
+
+// configure uses the kept connection, as a promotion does: a full server may give no other.
+func (r *rehearser) configure(ctx context.Context) (found []dbstate.Finding, err error) {
+	c, err := r.conns.take(ctx, r.conns.checks)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	_ = c.Do(ctx, "SET log_min_messages = fatal") // if that is refused, the server only logs the expected error
+	err = c.Do(ctx, invalidChange)
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), checkTime)
+	defer cancel()
+	_ = c.Do(last, "RESET log_min_messages")
+	switch refused, _ := errors.AsType[*pgconn.PgError](err); {
+	case pgsql.HasCode(err, errInvalidValue):
+	case pgsql.HasCode(err, "0A000"): // feature_not_supported
+		found = append(found, rehearsal.Step("ALTER SYSTEM is refused, because allow_alter_system is off",
+			"set allow_alter_system = on in the server's configuration file, and reload the server"))
+	case pgsql.HasCode(err, "42501"): // insufficient_privilege
+		return []dbstate.Finding{rehearsal.Step("ALTER SYSTEM is refused: "+refused.Message, r.makeSuperuser())}, nil
+	default:
+		return nil, err
+	}
+	all, err := c.All(ctx, obstaclesQuery)
+	if err != nil {
+		return nil, err
+	}
+	for _, row := range all[0] {
+		found = append(found, rehearsal.Step("solevip's role may not call "+row["f"], r.makeSuperuser()))
+	}
+	for _, row := range all[1] {
+		found = append(found, rehearsal.Step(row["name"]+" is set on the server's command line, so ALTER SYSTEM can't change it", "remove that option, and restart the server"))
+	}
+	for _, row := range all[2] {
+		found = append(found, rehearsal.Lacks(problem.StaysReadOnly, "writes", "default_transaction_read_only is on in "+row["file"]+", so clients can't write after a promotion",
+			"remove that line, and reload the server"))
+	}
+	return found, nil
+}
+
+func (r *rehearser) makeSuperuser() string {
+	return "on the primary: ALTER ROLE " + pgsql.Ident(r.pg.o.User) + " SUPERUSER"
+}
+
+// librariesQuery lists the missing libraries of the functions that were added to a database. It loads
+// none, because a library's own code could crash the server.
+const librariesQuery = `SET lock_timeout = 1; SELECT DISTINCT path FROM pg_proc, (SELECT setting AS dir FROM pg_config WHERE name = 'PKGLIBDIR') AS lib,
+	LATERAL (SELECT CASE WHEN probin LIKE '%/%' THEN replace(probin, '$libdir', dir)
+		WHEN current_setting('dynamic_library_path') = '$libdir' THEN dir || '/' || probin END AS path) AS file
+	WHERE oid >= 16384 AND path LIKE '/%' AND (pg_stat_file(path, true)).size IS NULL AND (pg_stat_file(path || '.so', true)).size IS NULL ORDER BY 1`
+
+// findLibraries skips a database that is locked, was dropped or refuses the login, and those for which
+// it has no time left.
+func (r *rehearser) findLibraries(ctx context.Context, databases []pgsql.Row) (found []dbstate.Finding) {
+	ctx, cancel := context.WithTimeout(ctx, rehearsal.SurveyTime)
+	defer cancel()
+	for _, db := range databases {
+		c, err := r.conns.connect(ctx, db["datname"])
+		if err != nil {
+			continue
+		}
+		all, err := c.All(ctx, librariesQuery)
+		if c.Drop(); err != nil {
+			continue
+		}
+		for _, row := range all[len(all)-1] {
+			found = append(found, rehearsal.Lacks(problem.DataUnreadable, "library "+path.Base(row["path"]),
+				"functions in the database "+db["datname"]+" need the library "+row["path"]+", which is missing", "install the extension's package on this node"))
+		}
+	}
+	return found
+}

@@ -1,0 +1,55 @@
+package proof
+
+import "github.com/solevip/solevip/internal/problem"
+
+// Rehearsal is what a daemon reports of its server's rehearsal of a takeover. It is zero in releases
+// before 0.5.0. It changes only the status and the operator's moves: the standby stays, and a
+// failover goes ahead.
+type Rehearsal struct {
+	// Pending says why there is no result for the running server yet.
+	Pending string `json:"pending,omitempty"`
+	// Done says that Lacks is known: short hashes of what the server can't use, see [dbstate.Finding].
+	Done  bool   `json:"done,omitempty"`
+	Lacks string `json:"lacks,omitempty"`
+
+	// The first finding that counts.
+	Code   problem.Code `json:"code,omitempty"`
+	Failed string       `json:"failed,omitempty"`
+	Remedy string       `json:"remedy,omitempty"`
+}
+
+// unrehearsed is zero unless the server's rehearsal is pending, or has failed.
+func (s Side) unrehearsed() Verdict {
+	switch r := s.Rehearsal; {
+	case r.Failed != "":
+		return Verdict{Complete, Reason{r.Code, s.Node, s.Node + ": " + r.Failed}}
+	case r.Pending != "":
+		return Verdict{Unproved, Reason{problem.Unconfirmed, s.Node, s.Node + ": " + r.Pending}}
+	}
+	return Verdict{}
+}
+
+// judgeRehearsed is [judgeFailover], but [Proved] also needs the standby's rehearsal.
+func judgeRehearsed(p Pair) Verdict {
+	verdict := judgeFailover(p)
+	if why := p.Partner.unrehearsed(); verdict.Level == Proved && why.found() {
+		return why
+	}
+	return verdict
+}
+
+// rehearsalProblem adds the fix to the reason of [Side.unrehearsed].
+func (s Side) rehearsalProblem() problem.Problem {
+	why := s.unrehearsed()
+	return problem.Problem{Code: why.Code, Node: why.Node, What: why.Why, Remedy: s.Rehearsal.Remedy}
+}
+
+// Unrehearsed is why an operator's move to a replica needs --force, or zero. With pending, the
+// rehearsal has no result yet. A primary that is stopping or failing may always hand over.
+func (k Known) Unrehearsed(node string) (why problem.Problem, pending bool) {
+	s, primary := k.Side(node), k.writer()
+	if node == primary.Node || k.ending() || primary.Leaves() || primary.Ails() {
+		return why, false
+	}
+	return s.rehearsalProblem(), s.Rehearsal.Failed == "" && s.Rehearsal.Pending != ""
+}
