@@ -42,6 +42,9 @@ func (e Decide) apply(m *Machine, now time.Duration) {
 	m.steps.noteGoal(m.ledger.Data.Writer, m.ShouldAcknowledge())
 	m.considerRebuild(now)
 	step, why := m.choose(now, own)
+	if m.steps.failed != "" && m.failureIsOver(now, step) {
+		m.steps.failed, m.steps.notSetUp = "", false
+	}
 	m.replica.volunteers = step == Follow && m.ShouldAcknowledge()
 	if left := m.WaitsForNominee(now); left > 0 {
 		m.emit(SetTimer{AloneAfterTimer, left + time.Millisecond})
@@ -61,6 +64,22 @@ func (e Decide) apply(m *Machine, now time.Duration) {
 	if step != nothing {
 		m.emit(RunStep{step, why})
 	}
+}
+
+// failureIsOver reports whether the server does what the failed step was for, because it has recovered
+// by itself or an operator has helped. No later step may come to replace the error then.
+func (m *Machine) failureIsOver(now time.Duration, next Step) bool {
+	switch s := m.server; {
+	case !s.Up || m.Errant() != nil: // only a Follow proves that errant transactions are gone
+		return false
+	case m.steps.last == Start:
+		return true
+	case next != nothing || m.steps.backsOff(now) || s.Unsure != "":
+		return false
+	case s.Writable:
+		return m.serves()
+	}
+	return m.server.Connected && m.server.Applying && m.server.Source == m.Primary().Address
 }
 
 // choose returns the next step, and its reason. The first match wins, and demotions come first.

@@ -33,6 +33,7 @@ import (
 //	held all|committers   say whose replies are held during the transfer
 //	wait DURATION         check the server and decide, once a second
 //	done NAME [ERROR]     end a running step or task; some errors have a [Cause]
+//	errors                from now on, also show the error of the last step
 //	proved                the driver has proved a standby, which is now proposed to the ledger
 //	rehearsed [error|step|table]  end the rehearsal, without a result or with such a finding
 //	replay                begin a promotion, which stays in the replay of the received log
@@ -70,6 +71,8 @@ type player struct {
 	hangs    bool
 	roleLane string            // what runs there
 	said     map[string]string // the last value of each part of the status
+
+	showsError bool
 }
 
 func (p *player) play(line string) {
@@ -119,6 +122,8 @@ func (p *player) play(line string) {
 		}
 	case "done":
 		p.end(rest)
+	case "errors":
+		p.showsError = true
 	case "proved":
 		p.step(StandbyProved{})
 	case "restarting":
@@ -221,6 +226,9 @@ func (p *player) second() {
 	p.report("rehearsal", cmp.Or(rehearsal.Failed, rehearsal.Pending))
 	p.report("nominee", p.m.Nominee())
 	p.report("status", p.m.Status().Doing)
+	if p.showsError {
+		p.report("error", p.m.Status().Failed)
+	}
 	p.report("notice", p.m.Status().Notice.Text)
 	p.report("claims a rebuild", map[bool]string{true: "yes"}[p.m.rebuild.claimed])
 	var remedy string
