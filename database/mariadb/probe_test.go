@@ -4,6 +4,7 @@ package mariadb
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net/netip"
 	"os"
@@ -139,6 +140,36 @@ func TestAFullServerIsUpAndIsDriven(t *testing.T) {
 	must(t, a.Unpair(a.ctx()))
 	a.await("commits end", func() bool { return a.look().Commits != waiting })
 	a.await("the limit is put back", func() bool { return a.get("SELECT @@max_connections") == "15" })
+}
+
+// The kept connections are enough afterwards, so nothing but a test logs in again.
+func TestARefusedLoginIsReportedOnlyWhileItLasts(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	a := newNode(t, "a", 1)
+	must(t, a.Start(a.ctx(), database.Writer))
+	must(t, a.Open(a.ctx(), false))
+	a.await("the connections are made", func() bool {
+		a.look()
+		return a.get(fmt.Sprint("SELECT COUNT(*) >= ", mysqlbase.Kept, " FROM information_schema.processlist WHERE user = SUBSTRING_INDEX(USER(), '@', 1)")) == "1"
+	})
+	a.do("ALTER USER CURRENT_USER() WITH MAX_USER_CONNECTIONS 1")
+	var busy []*mysqlbase.Session
+	for _, take := range slices.Repeat([]func(context.Context) (*mysqlbase.Session, error){a.host.Session, a.host.Watch}, 4) {
+		brief, cancel := context.WithTimeout(a.ctx(), 300*time.Millisecond)
+		if c, err := take(brief); err == nil {
+			busy = append(busy, c)
+		}
+		cancel()
+	}
+	for _, c := range busy {
+		c.Close()
+	}
+	a.awaitProblem(problem.LoginsRefused)
+	a.do("ALTER USER CURRENT_USER() WITH MAX_USER_CONNECTIONS 0")
+	a.await("the warning ends", func() bool {
+		return !slices.ContainsFunc(a.look().Problems, func(p database.Problem) bool { return p.Code == problem.LoginsRefused })
+	})
 }
 
 // Each place that comes free is taken at once, as by a pool whose clients queue.

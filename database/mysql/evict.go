@@ -19,7 +19,7 @@ const (
 	evictTime = 400 * time.Millisecond
 	// leaveTime is how long the server may list a connection that it has ended.
 	leaveTime = 2 * time.Second
-	// evictionShown is how long an eviction stays in the status.
+	// evictionShown is how long an eviction stays in the status, unless the replica is corrected.
 	evictionShown = 10 * time.Minute
 )
 
@@ -135,6 +135,26 @@ func (r *replicas) noteEvicted(a acknowledger) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.evicted, r.evictedAt = a, time.Now()
+}
+
+// noteCorrected ends the report of an eviction once that replica is back, and doesn't acknowledge.
+func (r *replicas) noteCorrected(ctx context.Context, c session) {
+	r.mu.Lock()
+	a, at := r.evicted, r.evictedAt
+	r.mu.Unlock()
+	if time.Since(at) > evictionShown {
+		return
+	}
+	back, _ := c.Rows(ctx, `SELECT thread_id FROM performance_schema.threads JOIN performance_schema.user_variables_by_thread USING (thread_id)
+		WHERE processlist_command LIKE 'Binlog Dump%' AND processlist_host = ? GROUP BY thread_id
+		HAVING MAX(variable_name IN ('replica_uuid', 'slave_uuid') AND variable_value = ?)
+			AND NOT MAX(variable_name IN ('rpl_semi_sync_replica', 'rpl_semi_sync_slave') AND variable_value <> '0' OR variable_name = ?)`,
+		a.host, a.uuid, ownDump)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(back) > 0 && r.evictedAt.Equal(at) {
+		r.evictedAt = time.Time{}
+	}
 }
 
 func (r *replicas) isLeaving(a acknowledger) bool {

@@ -165,6 +165,7 @@ func (p *probe) readFacts(ctx context.Context, was, f facts) (facts, error) {
 			return f, err
 		}
 	}
+	p.replicas.noteCorrected(ctx, c)
 	if was.process != f.process {
 		was.failure = failure{}
 	}

@@ -46,6 +46,12 @@ func TestLookReportsAForeignReplicaAndUpkeepEvictsIt(t *testing.T) {
 	foreign.await("it has stopped", func() bool { return !foreign.look().Connected })
 	a.await("the standby confirms", func() bool { return a.Upkeep(a.ctx, dbstate.Confirm) == nil })
 
+	if acks(); a.probe.replicas.evictionProblems() == nil {
+		t.Error("the eviction is not reported")
+	}
+	must(t, foreign.Follow(foreign.ctx, a.peer, false))
+	a.await("the report ends", func() bool { acks(); return a.probe.replicas.evictionProblems() == nil })
+
 	b.do("STOP REPLICA IO_THREAD")
 	if a.Upkeep(a.ctx, dbstate.Confirm) == nil {
 		t.Error("a disconnected standby has confirmed")

@@ -113,6 +113,13 @@ func (k *kept) take(ctx context.Context, l *lane) (*link, error) {
 	}
 }
 
+// forgetFailure follows any successful login. While enough connections are kept, only a test logs in.
+func (k *kept) forgetFailure() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.failed = nil
+}
+
 // loginLasts reports whether a slow login is under way. It is called with the lock.
 func (k *kept) loginLasts() bool { return len(k.logins) > 0 && time.Since(k.logins[0]) > slowLogin }
 

@@ -54,6 +54,9 @@ func (h *Host) connect(ctx context.Context, c *mysql.Config) (*link, error) {
 // connectHere logs in at the server on this machine, and also returns the socket.
 func (h *Host) connectHere(ctx context.Context) (l *link, socket net.Conn, err error) {
 	l, socket, err = h.connectBySocket(ctx, mysql.NewConfig())
+	if err == nil {
+		h.kept.forgetFailure()
+	}
 	return l, socket, h.login.record(err)
 }
 
