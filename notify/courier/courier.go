@@ -27,6 +27,16 @@ type Target interface {
 	Deliver(ctx context.Context, events []notify.Event, missed int) error
 }
 
+// probeError is a failure of [Target.Deliver] whose end can be proved without an event.
+type probeError interface {
+	error
+	// Probe repeats the step that failed, such as opening a connection.
+	Probe(context.Context) error
+}
+
+// probePause is the time between two probes of a target for which no event waits any more.
+const probePause = 20 * time.Second
+
 // Route is a target, and what it is told how.
 type Route struct {
 	Target Target
@@ -79,10 +89,14 @@ func (o *Office) Problems() []problem.Problem {
 	for _, r := range o.routes {
 		r.mu.Lock()
 		if r.trouble != "" {
-			out = append(out, problem.Problem{
+			p := problem.Problem{
 				Code: problem.NotificationFailed, Device: r.Target.Name(),
 				What: fmt.Sprintf("notifications don't reach %s: %s", r.Target.Name(), r.trouble), Remedy: "repair the target, or correct it in the configuration",
-			})
+			}
+			if r.probe == nil && r.waiting() == 0 { // nothing is retried
+				p.Remedy, p.Command = p.Remedy+"; then wait for the next notification, or run", problem.Solevip("reload")
+			}
+			out = append(out, p)
 		}
 		r.mu.Unlock()
 	}
@@ -116,7 +130,8 @@ type route struct {
 	lanes   map[string]*lane
 	closed  bool
 	trouble string
-	untold  int // since it was logged
+	probe   probeError // the trouble, if it is of that kind
+	untold  int        // since it was logged
 }
 
 // lane is a [notify.Lane] and what wakes its goroutine.
@@ -163,9 +178,14 @@ func (r *route) close() {
 }
 
 // left is how many lanes have something that was never told.
-func (r *route) left() (n int) {
+func (r *route) left() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	return r.waiting()
+}
+
+// waiting counts the events that are still to be delivered. The lock is held.
+func (r *route) waiting() (n int) {
 	for _, l := range r.lanes {
 		n += l.Len()
 	}
@@ -190,7 +210,7 @@ func (r *route) await(l *lane) bool {
 	for {
 		r.mu.Lock()
 		at, some := l.Wake()
-		closed := r.closed
+		closed, probe := r.closed, r.probe
 		r.mu.Unlock()
 		wait := at - r.office.now()
 		switch {
@@ -199,15 +219,31 @@ func (r *route) await(l *lane) bool {
 		case some && wait <= 0:
 			return true
 		}
-		var timer <-chan time.Time
+		var timer, probeDue <-chan time.Time
 		if some {
 			timer = time.After(wait)
+		} else if probe != nil {
+			probeDue = time.After(probePause)
 		}
 		select {
 		case <-timer:
+		case <-probeDue:
+			r.recheck(probe)
 		case <-l.poke:
 		case <-r.office.life.Done():
 		}
+	}
+}
+
+// recheck ends the trouble if the probe succeeds. Its time limit is short, because the next event waits.
+func (r *route) recheck(failure probeError) {
+	ctx, cancel := context.WithTimeout(r.office.life, 3*time.Second)
+	defer cancel()
+	if failure.Probe(ctx) == nil {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.trouble, r.probe = "", nil
+		r.log.Info("the notification target is reachable again")
 	}
 }
 
@@ -237,9 +273,8 @@ func (r *route) note(err error) {
 	case is == "" && r.trouble != "" && err == nil:
 		r.log.Info("notifications are delivered again")
 	}
-	if is != "" || err == nil {
-		r.trouble = is
-	}
+	r.trouble = is
+	r.probe, _ = errors.AsType[probeError](err)
 	if err == nil && r.untold > 0 {
 		r.log.Warn("notifications were lost", "untold", r.untold)
 		r.untold = 0

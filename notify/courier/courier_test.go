@@ -247,3 +247,42 @@ func TestNobodyListeningIsNoTrouble(t *testing.T) {
 		}
 	})
 }
+
+// unreachable is a failure whose probe succeeds from an instant on.
+type unreachable struct{ until time.Time }
+
+func (unreachable) Error() string { return "connection refused" }
+
+func (u unreachable) Probe(context.Context) error {
+	if time.Now().Before(u.until) {
+		return u
+	}
+	return nil
+}
+
+func TestAFailureEndsWithoutAnotherEvent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hook, pipe, script := newTarget(0), newTarget(0), newTarget(0)
+		repaired := time.Now().Add(time.Hour)
+		hook.answer = func(int) error { return fmt.Errorf("webhook: %w", unreachable{repaired}) }
+		script.answer = func(int) error { return notify.ErrRefused }
+		pipe.answer = func(int) error {
+			if time.Now().Before(repaired) {
+				return errors.New("permission denied")
+			}
+			return notify.ErrNobody
+		}
+		o := Open(quiet(), Route{Target: hook, Policy: notify.ToServers(time.Minute)}, Route{Target: pipe, Policy: notify.ToReaders},
+			Route{Target: script, Policy: notify.ToScripts})
+		defer closeWithin(o, time.Second)
+		o.Tell(role("a", 1))
+		time.Sleep(time.Hour - time.Second)
+		if got := o.Problems(); len(got) != 3 || got[0].Command != "" || got[1].Command != "" {
+			t.Errorf("before the repair: %v", got)
+		}
+		time.Sleep(probePause + time.Second)
+		if got := o.Problems(); len(got) != 1 || got[0].Command != "solevip reload" {
+			t.Errorf("after the repair, only the script should be left: %v", got)
+		}
+	})
+}

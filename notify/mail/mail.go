@@ -91,7 +91,7 @@ func (m *Mail) Deliver(ctx context.Context, events []notify.Event, missed int) e
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, m.o.Timeout, fmt.Errorf("time limit of %v: %w", m.o.Timeout, context.DeadlineExceeded))
 	defer cancel()
-	err = m.send(ctx, msg)
+	connected, err := m.send(ctx, msg)
 	if deadline, _ := ctx.Deadline(); !time.Now().Before(deadline) {
 		<-ctx.Done() // the connection may notice the time limit first
 	}
@@ -99,11 +99,16 @@ func (m *Mail) Deliver(ctx context.Context, events []notify.Event, missed int) e
 	case err == nil || msg.IsDelivered():
 		return nil
 	case ctx.Err() != nil:
-		return fmt.Errorf("mail: %w (%s)", context.Cause(ctx), m.said(err))
+		err = fmt.Errorf("mail: %w (%s)", context.Cause(ctx), m.said(err))
 	case final(err):
 		return fmt.Errorf("%w: mail: %s", notify.ErrRefused, m.said(err))
+	default:
+		err = fmt.Errorf("mail: %s", m.said(err))
 	}
-	return fmt.Errorf("mail: %s", m.said(err))
+	if !connected {
+		return web.Unreachable{Err: err, Address: m.o.Server}
+	}
+	return err
 }
 
 // said is an error without the login, which some servers repeat, and without the message's ID, so that the same trouble reads the same for
@@ -157,7 +162,7 @@ func (m *Mail) messageID(key string) string {
 }
 
 // send opens a session for one message. The connection is closed whatever happens, and when ctx ends.
-func (m *Mail) send(ctx context.Context, msg *gomail.Msg) error {
+func (m *Mail) send(ctx context.Context, msg *gomail.Msg) (connected bool, _ error) {
 	var conn net.Conn
 	defer func() {
 		if conn != nil {
@@ -178,14 +183,14 @@ func (m *Mail) send(ctx context.Context, msg *gomail.Msg) error {
 	}
 	client, err := gomail.NewClient(m.host, m.options(dial)...)
 	if err != nil {
-		return fmt.Errorf("%w: %w", notify.ErrRefused, err)
+		return false, fmt.Errorf("%w: %w", notify.ErrRefused, err)
 	}
 	session, err := client.DialToSMTPClientWithContext(ctx)
 	if err != nil {
-		return err
+		return conn != nil, err
 	}
 	defer client.CloseWithSMTPClient(session) // says QUIT; the mail is sent or not by then
-	return client.SendWithSMTPClient(session, msg)
+	return true, client.SendWithSMTPClient(session, msg)
 }
 
 func (m *Mail) options(dial gomail.DialContextFunc) []gomail.Option {

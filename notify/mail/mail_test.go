@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/internal/network/web"
 	"github.com/solevip/solevip/notify"
 	"github.com/solevip/solevip/test/smtpd"
 	"github.com/solevip/solevip/test/tier"
@@ -128,6 +129,9 @@ func TestServerThatIsDownIsTriedAgain(t *testing.T) {
 	o := Options{Server: l.Addr().String(), Encryption: StartTLS, From: "a@b.example", To: "c@d.example", Timeout: time.Minute}
 	if err := deliver(t, o); err == nil || errors.Is(err, notify.ErrRefused) || !strings.Contains(err.Error(), "connection refused") {
 		t.Errorf("got %v", err)
+	}
+	if u, is := errors.AsType[web.Unreachable](deliver(t, o)); !is || u.Address != o.Server {
+		t.Errorf("the failure can't be probed: %+v", u)
 	}
 }
 

@@ -12,9 +12,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/solevip/solevip/internal/network/web"
@@ -85,17 +87,24 @@ func (w *Webhook) post(ctx context.Context, e notify.Event, missed int) error {
 	}
 	client := web.Client(w.tls, w.o.Timeout, web.Always)
 	defer client.CloseIdleConnections()
-	resp, err := client.Do(req)
+	var connected atomic.Bool
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
+	resp, err := client.Do(req.WithContext(httptrace.WithClientTrace(ctx, trace)))
 	switch {
-	case err != nil && ctx.Err() != nil:
-		return fmt.Errorf("%s: %w", w.name, context.Cause(ctx))
+	case err == nil:
+		defer resp.Body.Close()
+		return w.judge(resp, web.Said(resp.Body, w.secrets, errorLimit))
+	case ctx.Err() != nil:
+		err = context.Cause(ctx)
 	case errors.Is(err, web.ErrRedirect):
 		return fmt.Errorf("%w: %s: %w", notify.ErrRefused, w.name, web.WithoutURL(err))
-	case err != nil:
-		return fmt.Errorf("%s: %w", w.name, web.WithoutURL(err))
+	default:
+		err = web.WithoutURL(err)
 	}
-	defer resp.Body.Close()
-	return w.judge(resp, web.Said(resp.Body, w.secrets, errorLimit))
+	if !connected.Load() {
+		err = web.UnreachableAt(req.URL, w.tls, err)
+	}
+	return fmt.Errorf("%s: %w", w.name, err)
 }
 
 // errorLimit bounds what of an answer ends up in the log, in bytes.

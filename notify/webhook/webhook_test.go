@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/internal/network/web"
 	"github.com/solevip/solevip/notify"
 )
 
@@ -163,5 +164,26 @@ func TestAddressThatIsNone(t *testing.T) {
 		if _, err := New(Options{URL: u}); err == nil || strings.Contains(err.Error(), "s3cret") {
 			t.Errorf("%q: %v", u, err)
 		}
+	}
+}
+
+func TestOnlyAFailedConnectionIsProbed(t *testing.T) {
+	r := start(t, true, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
+	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: r.Certificate().Raw})
+	if err := deliver(t, Options{URL: r.URL, CA: ca}); err == nil || errors.As(err, new(web.Unreachable)) {
+		t.Errorf("a request without an answer: %v", err)
+	}
+	if u, is := errors.AsType[web.Unreachable](deliver(t, Options{URL: r.URL})); !is || u.Probe(t.Context()) == nil {
+		t.Errorf("a certificate that is not trusted: %v", u)
+	}
+
+	r.Close()
+	u, is := errors.AsType[web.Unreachable](deliver(t, Options{URL: r.URL, CA: ca}))
+	if !is || u.Probe(t.Context()) == nil {
+		t.Fatalf("a server that is down: %v", u)
+	}
+	u.Address = start(t, true, nil).Listener.Addr().String() // another test may have the old port by now
+	if err := u.Probe(t.Context()); err != nil {
+		t.Errorf("a server that is back: %v", err)
 	}
 }

@@ -208,3 +208,34 @@ func WithoutURL(err error) error {
 	}
 	return err
 }
+
+// Unreachable is a failure to connect to a server.
+type Unreachable struct {
+	Err     error
+	Address string      // host:port
+	TLS     *tls.Config // nil if the connection began without TLS
+}
+
+// UnreachableAt describes a failure to connect to the server of a URL.
+func UnreachableAt(u *url.URL, trust *tls.Config, err error) Unreachable {
+	if u.Scheme != "https" {
+		trust = nil
+	}
+	return Unreachable{err, place(u), trust}
+}
+
+func (u Unreachable) Error() string { return u.Err.Error() }
+func (u Unreachable) Unwrap() error { return u.Err }
+
+// Probe connects again, and sends no request.
+func (u Unreachable) Probe(ctx context.Context) error {
+	dial := (&net.Dialer{}).DialContext
+	if u.TLS != nil {
+		dial = (&tls.Dialer{Config: u.TLS}).DialContext
+	}
+	conn, err := dial(ctx, "tcp", u.Address)
+	if err == nil {
+		conn.Close()
+	}
+	return err
+}
