@@ -36,12 +36,14 @@ type Reloader struct {
 
 	reloading chan struct{} // a lock, held during a reload
 	replaced  bool          // the next process is about to start; protected by reloading
+	edited    bool          // the last reload refused a text other than the one in force; likewise
 	requests  sync.RWMutex  // read-locked during each request of an operator
 }
 
 // NewReloader wraps a daemon that was built from conf.
 func NewReloader(d *daemon.Daemon, s *Source, f app.Paths, node string, conf config.Config, log *slog.Logger) *Reloader {
 	r := &Reloader{Daemon: d, source: s, flags: f, node: node, log: log, reloading: make(chan struct{}, 1)}
+	r.edited = s.RolledBack() && !s.isUnchanged()
 	for _, g := range conf.Groups {
 		list := g.ServiceList()
 		r.work = max(r.work, g.Hooks.Promote.Timeout+list.StartTime(), g.Hooks.Demote.Timeout+list.StopTime(), g.Hooks.Post.Timeout)
@@ -49,14 +51,16 @@ func NewReloader(d *daemon.Daemon, s *Source, f app.Paths, node string, conf con
 	return r
 }
 
-// OnSignal reloads at each SIGHUP, until the cleanup runs.
+// OnSignal reloads at each SIGHUP, and withdraws a refusal that is over, until the cleanup runs.
 func (r *Reloader) OnSignal(cleanup *app.Cleanup, hup <-chan os.Signal) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		for {
+		for tick := time.Tick(restoredPause); ; {
 			select {
+			case <-tick:
+				r.noteRestored()
 			case <-hup:
 				_, _ = r.Reload(ctx) // Reload logs the result
 			case <-ctx.Done():
@@ -70,6 +74,23 @@ func (r *Reloader) OnSignal(cleanup *app.Cleanup, hup <-chan os.Signal) {
 		return nil
 	})
 }
+
+// noteRestored withdraws the refusal of an edit once the file has the text that is in force again.
+func (r *Reloader) noteRestored() {
+	select {
+	case r.reloading <- struct{}{}:
+		defer func() { <-r.reloading }()
+	default:
+		return
+	}
+	if r.edited && r.source.isUnchanged() {
+		r.edited = false
+		r.Refuse(nil)
+		r.log.Info("the refused edit of the configuration file was undone")
+	}
+}
+
+const restoredPause = 5 * time.Second
 
 const (
 	checkTimeout = time.Minute      // long, because check also runs the fence agents
@@ -97,7 +118,7 @@ func (r *Reloader) Reload(ctx context.Context) (api.Configuration, error) {
 	found, err := r.check(ctx)
 	keep, refused := found.groups, found.refusals
 	if err == nil {
-		c.Refused = refused
+		c.Refused, r.edited = refused, len(refused) > 0 && !r.source.isUnchanged()
 		r.Refuse(refused)
 	}
 	if err == nil && len(refused) == 0 {
@@ -125,7 +146,7 @@ func (r *Reloader) Reload(ctx context.Context) (api.Configuration, error) {
 
 // ReloadUnchanged reloads unless the file was edited, because an edit may be unfinished.
 func (r *Reloader) ReloadUnchanged(ctx context.Context) {
-	if text, _ := config.Read(r.source.file); slices.Equal(text, r.source.text) {
+	if r.source.isUnchanged() {
 		_, _ = r.Reload(ctx) // Reload logs the result
 	}
 }

@@ -125,6 +125,15 @@ func (s *Source) PreviousTexts() *config.Texts { return s.previousTexts }
 // isNew reports whether the text differs from the one that the previous process used.
 func (s *Source) isNew() bool { return s.previous != nil && !bytes.Equal(s.text, s.previous) }
 
+// isUnchanged reports whether the operator's file has the text that this process uses.
+func (s *Source) isUnchanged() bool {
+	if info, err := os.Stat(s.file); err != nil || !info.Mode().IsRegular() { // a pipe would block
+		return false
+	}
+	text, _ := config.Read(s.file)
+	return bytes.Equal(text, s.text)
+}
+
 // isTrial reports whether the text, or a file or variable that it refers to, has changed in a way
 // that may cut this node off. Otherwise a rollback can't help a late renewal, and uses up the lease.
 func (s *Source) isTrial() bool {
