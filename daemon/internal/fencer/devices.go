@@ -65,7 +65,7 @@ func (d *Devices) Machines(r arbiter.Record) fence.Machines {
 const checkPause = time.Minute
 
 // recheckPause is when a device that has just begun to fail is checked again, so that one lost answer
-// pages nobody and replaces no standby. That is done once, because BMCs lock out repeated logins.
+// pages nobody and replaces no standby. BMCs lock out repeated logins, so only [mayRepeat] allows more.
 const recheckPause = 10 * time.Second
 
 // pauseOf is a node's own pause, up to a fifth shorter than [checkPause]. It keeps nodes that
@@ -81,9 +81,10 @@ func (d *Devices) Monitor(ctx context.Context, deliver func(node string, checks 
 	tick := time.NewTicker(pauseOf(d.Self))
 	defer tick.Stop()
 	failing := map[string]bool{}
-	for {
+	for due := d.Nodes; ; {
 		var recheck <-chan time.Time
-		for _, node := range d.Nodes {
+		var again []string
+		for _, node := range due {
 			plan := d.Plans[node]
 			if plan == nil || node == d.Self || ctx.Err() != nil {
 				continue
@@ -95,18 +96,29 @@ func (d *Devices) Monitor(ctx context.Context, deliver func(node string, checks 
 			checks := d.Check(ctx, plan, d.Request(fence.Shot{Target: node, Node: d.Self}, known))
 			deliver(node, checks)
 			fails := fence.Fault(checks) != nil && !Busy(checks)
-			if fails && !failing[node] {
-				recheck = time.After(recheckPause)
+			if fails && (!failing[node] || mayRepeat(checks)) {
+				recheck, again = time.After(recheckPause), append(again, node)
 			}
 			failing[node] = fails
 		}
 		select {
 		case <-tick.C:
+			due = d.Nodes
 		case <-recheck:
+			due = again
 		case <-ctx.Done():
 			return
 		}
 	}
+}
+
+// mayRepeat reports whether no device can have refused a login in these checks. An agent that runs
+// out of time may have been retrying a wrong password.
+func mayRepeat(checks []fence.Health) bool {
+	harmless := []problem.Code{"", problem.FenceNoAnswer, problem.FenceStarting, problem.FenceUnusable}
+	return !slices.ContainsFunc(checks, func(h fence.Health) bool {
+		return !slices.Contains(harmless, h.Cause().Code) || errors.Is(h.Err, context.DeadlineExceeded)
+	})
 }
 
 // Check reads a node's devices, and fences nobody. A level that reads off while the node keeps

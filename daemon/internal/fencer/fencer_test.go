@@ -1,9 +1,12 @@
 package fencer
 
 import (
+	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -41,4 +44,39 @@ func TestAFenceWithoutADeviceProvesNothing(t *testing.T) {
 	if got.Off || got.Causes.First().Code != problem.NoFenceDevice {
 		t.Errorf("the result is %+v", got)
 	}
+}
+
+type failingDevice struct{ err error }
+
+func (failingDevice) Name() string                            { return "bmc" }
+func (d failingDevice) Off(context.Context, fence.Shot) error { return d.err }
+
+func (d failingDevice) Status(context.Context, fence.Shot) (fence.PowerState, error) {
+	if d.err != nil {
+		return fence.PowerUnknown, d.err
+	}
+	return fence.PowerOn, nil
+}
+
+func TestOnlyADeviceThatRefusedNoLoginIsCheckedOften(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 45*time.Second) // before the second regular check
+		defer cancel()
+		d := &Devices{Plans: map[string]*fence.Plan{}, Client: ledger.NewClient(ctx, nil, time.Second, nil, nil)}
+		for node, err := range map[string]error{
+			"healthy":  nil,
+			"silent":   problem.Mark(problem.FenceNoAnswer, errors.New("no answer")),
+			"refusing": problem.Mark(problem.FenceLoginRefused, errors.New("wrong password")),
+			"agent":    problem.Mark(problem.FenceProgramFailed, errors.New("exit status 1")),
+			"hanging":  context.DeadlineExceeded,
+		} {
+			d.Nodes = append(d.Nodes, node)
+			d.Plans[node], _ = fence.NewPlan([]fence.Level{{failingDevice{err}}}, fence.Budgets{})
+		}
+		checks := map[string]int{}
+		d.Monitor(ctx, func(node string, _ []fence.Health) { checks[node]++ })
+		if want := map[string]int{"healthy": 1, "silent": 5, "refusing": 2, "agent": 2, "hanging": 2}; !maps.Equal(checks, want) {
+			t.Errorf("checks: %v, want %v", checks, want)
+		}
+	})
 }
