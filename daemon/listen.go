@@ -108,6 +108,7 @@ func (ls *listener) heard(now time.Duration, r *router, h vrrp.Heard) {
 	case h.Advert.Priority == vrrp.PriorityReleased || was != vrrp.Active:
 	case r.fsm.State() == vrrp.Active:
 		// In a protected group the virtual router raises the alarm.
+		ls.stepper.alarms.Heard(now, r.group.o.Name, h.From.String(), h.Advert.Interval)
 		if other := snapshot.SenderName(ls.nodes, h.From); r.group.contest(now, other, ls.log) && !r.group.protected() {
 			ls.stepper.alarm(r.group, api.Problem{
 				Code: problem.TwoActive, What: other + " was active at the same time, and " + ls.o.Node + " stays active",

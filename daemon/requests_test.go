@@ -582,9 +582,9 @@ func TestForeignAdvertRaisesOneAlarmAndChangesNothing(t *testing.T) {
 		}
 		c.want("alarms in the status", alarms, 1)
 		c.want("alarms that are notified", c.tape.count("db1 notifies alarm: group db: 10.0.0.3 advertises this group at priority 254"), 1)
-		time.Sleep(6 * time.Minute)
+		time.Sleep(time.Minute)
 		if w := c.status("db1").Warnings; len(w) > 0 {
-			t.Errorf("long after: %q", w)
+			t.Errorf("a minute after: %q", w)
 		}
 	})
 }

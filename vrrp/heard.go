@@ -179,6 +179,6 @@ func (m *Machine) alarm(k kind, from netip.Addr, format string, args ...any) {
 	}
 	m.alarmed[c] = m.now
 	p := problemOf[k]
-	p.What = fmt.Sprintf(format, args...)
+	p.Device, p.What = from.String(), fmt.Sprintf(format, args...)
 	m.do(Alarm{Text: p.String(), Problem: p})
 }

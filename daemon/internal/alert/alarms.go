@@ -14,7 +14,7 @@ type Alarms []alarm
 
 type alarm struct {
 	problem api.Problem
-	at      time.Duration
+	until   time.Duration
 }
 
 const maxAlarms = 16
@@ -23,15 +23,24 @@ const maxAlarms = 16
 func (a *Alarms) Raise(now time.Duration, p api.Problem) (isNew bool) {
 	isNew = !slices.Contains(a.Shown(now), p)
 	*a = slices.DeleteFunc(*a, func(old alarm) bool { return old.problem == p })
-	*a = append(*a, alarm{p, now})
+	*a = append(*a, alarm{p, now + problem.QuietTime})
 	*a = (*a)[max(0, len(*a)-maxAlarms):]
 	return isNew
+}
+
+// Heard makes the alarms about another router end a minute after this advert, unless more follow.
+func (a Alarms) Heard(now time.Duration, group, router string, interval time.Duration) {
+	for i, one := range a {
+		if p := one.problem; p.Group == group && p.Device == router && p.Code.Row().Until == problem.Packets {
+			a[i].until = now + max(time.Minute, 3*interval)
+		}
+	}
 }
 
 // Shown returns the alarms that have not expired, oldest first.
 func (a Alarms) Shown(now time.Duration) (out []api.Problem) {
 	for _, one := range a {
-		if now < one.at+problem.QuietTime {
+		if now < one.until {
 			out = append(out, one.problem)
 		}
 	}
