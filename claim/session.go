@@ -113,7 +113,7 @@ func (s *Session) observe(now time.Duration, r arbiter.Record) {
 	case s.registered && n.Boot != s.self:
 		s.end = problem.Problem{
 			Code: problem.NameTaken, Node: s.self.Node, What: fmt.Sprintf("another machine registered as %s (%v)", s.self.Node, n.Boot),
-			Remedy: "two machines must not share a name",
+			Remedy: "two machines must not share a name: stop or rename one of them, then restart solevip",
 		}
 	case n.Fenced && n.Boot.Kernel == s.self.Kernel:
 		if r.Buried(s.self) { // and not another container of the same kernel

@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // dogTime is after how long a watchdog resets its machine.
@@ -371,5 +372,19 @@ func TestGroupsShareTheWatchdog(t *testing.T) {
 		c.want("stops", c.tape.count("db1 stops its watchdog"), 1)
 		c.want("told again after each take", c.ledger.record().Nodes["db2"].Watchdog.Proves(), true)
 		c.want("resets", c.tape.count("db1 is reset")+c.tape.count("db2 is reset"), 0)
+	})
+}
+
+func TestADeviceThatIsNotRetriedNamesTheReload(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		c.watched()
+		c.machine["db1"].dog.set(func(d *dog) { d.fail = errors.New("device or resource busy") })
+		c.held()
+		c.want("while it is retried", c.problemOf("db1", problem.WatchdogBroken).Command, "")
+		if _, err := c.machine["db1"].running.Switchover(t.Context(), api.SwitchoverRequest{Group: "db"}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(ttl)
+		c.want("on a backup", c.problemOf("db1", problem.WatchdogBroken).Command, "solevip reload")
 	})
 }

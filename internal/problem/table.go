@@ -84,7 +84,7 @@ const (
 	HostCheck
 	// Packets are the adverts or ARP answers that arrive, or no longer do.
 	Packets
-	// Quiet is a time of [QuietTime] in which an event has not recurred.
+	// Quiet is a time, mostly [QuietTime], in which an event has not recurred.
 	Quiet
 	// Retry is the success of an attempt that solevip keeps repeating.
 	Retry

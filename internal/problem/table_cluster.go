@@ -49,7 +49,7 @@ var clusterRows = map[Code]Row{
 	ServiceStray:      {Severity: Warning, Until: Quiet, Scope: PerDevice},
 	ServiceInvalid:    {Severity: NoFailover, Until: HealthCheck},
 	ServiceUnknown:    {Severity: Warning, Until: HealthCheck},
-	ServiceAdded:      {Severity: Warning, Until: HealthCheck},
+	ServiceAdded:      {Severity: Warning, Until: Retry},
 	ServicePending:    {Severity: Advice, Until: Order},
 	HookPending:       {Severity: Advice, Until: Order},
 

@@ -8,11 +8,12 @@ var ledgerRows = map[Code]Row{
 
 	LedgerImportWaits:  {Severity: NoFailover, Until: Renewal},
 	LedgerRolledBack:   {Severity: NoFailover, Until: Order},
-	LedgerUnreadable:   {Severity: NoFailover, Until: Reload},
-	LedgerCopiesDiffer: {Severity: NoFailover, Until: Order},
+	OtherLedger:        {Severity: NoFailover, Until: Order},
+	LedgerUnreadable:   {Severity: NoFailover, Until: Answer},
+	LedgerCopiesDiffer: {Severity: NoFailover, Until: Answer},
 	LedgerDiskFailed:   {Severity: NoFailover, Until: Reload},
 	LedgerDiskNew:      {Severity: Warning, Until: Answer},
-	LedgerDiskPutBack:  {Severity: Warning, Until: Answer},
+	LedgerDiskPutBack:  {Severity: Warning, Until: Quiet}, // an hour, as the disk may lose writes again
 	LedgerDiskStalled:  {Severity: Warning, Until: Retry},
 	LedgerSpareRefuses: {Severity: BarsTakeover, Until: Answer},
 	NodeNotAdded:       {Severity: Warning, Until: Order},

@@ -2,7 +2,7 @@ package problem
 
 // nodeRows are about a node's daemon, files, devices and network.
 var nodeRows = map[Code]Row{
-	FileRefused:      {Severity: Warning, Until: Reload},
+	FileRefused:      {Severity: Warning, Until: Reload}, // or once the refused edit is undone
 	FileMistake:      {Severity: Warning, Until: Reload},
 	FileDoubtful:     {Severity: Advice, Until: Reload},
 	FileCannotReload: {Severity: Warning, Until: Reload},
@@ -13,9 +13,9 @@ var nodeRows = map[Code]Row{
 	UserMissing:      {Severity: Warning, Until: HostCheck},
 	InterfaceMissing: {Severity: Warning, Until: HostCheck},
 
-	WatchdogBroken:        {Severity: Warning, Until: DeviceCheck},
-	WatchdogStarved:       {Severity: Outage, Until: DeviceCheck},
-	ReasonWatchdogStarved: {Severity: Outage, Until: DeviceCheck},
+	WatchdogBroken:        {Severity: Warning, Until: Start}, // the device is retried while a group needs it
+	WatchdogStarved:       {Severity: Outage, Until: Renewal},
+	ReasonWatchdogStarved: {Severity: Outage, Until: Renewal},
 	WatchdogSoft:          {Severity: Warning, Until: Reload},
 	WatchdogUnstoppable:   {Severity: Warning, Until: Reload},
 
@@ -31,18 +31,18 @@ var nodeRows = map[Code]Row{
 	RouteWaiting:             {Severity: Warning, Until: Retry},
 	AdvertsUnheard:           {Severity: Warning, Until: Packets},
 	AdvertsUnsent:            {Severity: Warning, Until: Retry},
-	AdvertSocket:             {Severity: Warning, Until: Reload},
+	AdvertSocket:             {Severity: Warning, Until: Quiet},
 	AdvertMisrouted:          {Severity: Warning, Until: Quiet},
 	TwoActive:                {Severity: Warning, Until: Quiet},
 	RouterMismatch:           {Severity: Warning, Until: Packets},
 	RivalRouter:              {Severity: BarsTakeover, Until: Packets},
-	ForeignRouter:            {Severity: Warning, Until: Quiet},
-	TwinRouter:               {Severity: Warning, Until: Quiet},
+	ForeignRouter:            {Severity: Warning, Until: Packets},
+	TwinRouter:               {Severity: Warning, Until: Packets},
 
 	CertificateEnding:     {Severity: Warning, Until: HostCheck},
 	CertificateInvalid:    {Severity: Warning, Until: HostCheck},
 	CertificateUnusable:   {Severity: Warning, Until: HostCheck},
-	NotificationFailed:    {Severity: Warning, Until: Retry},
+	NotificationFailed:    {Severity: Warning, Until: Retry}, // after a refusal, only the next event is one
 	LogNotWritten:         {Severity: Warning, Until: Retry},
 	CheckStale:            {Severity: Warning, Until: HealthCheck},
 	FailsafeNotServed:     {Severity: Warning, Until: Retry},

@@ -3,13 +3,14 @@ package problem
 // commandRows are the codes that only a command such as doctor finds. It gives each finding a level
 // of its own.
 var commandRows = sameRow(Row{Severity: Warning, Until: Rerun},
-	NotChecked, NoDaemon, DaemonStopped, DaemonHangs, UpgradeWaits, OtherLedger, FileChanged, PeerUnreachable,
+	NotChecked, NoDaemon, DaemonStopped, DaemonHangs, UpgradeWaits, FileChanged, PeerUnreachable,
 	PeerRejects, PortBlocked, AdvertsUnanswered, FenceDeviceFails, FirewallRule, GuardSaved, AddressUnanswered,
 	AddressUnmanaged, OwnAddressMissing, InterfaceDown, OtherManager, KernelSetting, Unsupported, ClockSlewed,
 	StateDiskSlow, StateInMemory, NewBootUndecided, LoneBMC, TTLShortForVM, PowerButton, UnitSetting, LoginsDiffer,
 )
 
-// fenceRows are the causes of a failed fence, or of a failed check of a device.
+// fenceRows are the causes of a failed fence, or of a failed check of a device. Only a test that
+// passes ends a [FenceFalseOff] that a test has found.
 var fenceRows = sameRow(Row{Severity: NoFailover, Until: DeviceCheck},
 	FenceCalledOff, FenceLoginRefused, FenceUntrusted, FenceNoCipher, FenceNoSession, FenceOtherMachine,
 	FenceFalseOff, FenceMayGuess, FenceStarting, FenceUnusable, FenceProgramFailed, FenceRequestRefused,

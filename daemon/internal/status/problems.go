@@ -282,6 +282,10 @@ func watchdogProblems(w *claim.WatchdogView, node string, groups []*snapshot.Gro
 	}
 	if w.Trouble != "" {
 		add(problem.WatchdogBroken, "does not work: "+w.Trouble, "check the device, and that no other program has it open")
+		if p := &out[0]; !w.Open && w.ReasonCode == problem.ReasonWatchdogIdle { // opening it would arm it
+			p.Remedy += "; solevip tries the device again when it needs it; to clear this warning"
+			p.Command, p.RunOn = problem.Solevip("reload"), node
+		}
 	}
 	if w.Starved {
 		add(problem.WatchdogStarved, "is "+w.Reason, "the watchdog will reset "+node+" unless this is resolved before its timeout")
