@@ -132,7 +132,7 @@ func (c *loginCheck) record(err error) error {
 	defer c.mu.Unlock()
 	c.ended = time.Now()
 	if err == nil && c.tested.Result == dbstate.LoginFails {
-		c.tested = dbstate.Logins{}
+		c.tested, c.testedAt = dbstate.Logins{}, time.Time{}
 	}
 	if e, is := errors.AsType[*mysql.MySQLError](err); is && slices.Contains(accountErrors, e.Number) {
 		c.rejected = &database.LoginError{Message: e.Message, Err: err}
@@ -154,10 +154,11 @@ func (c *loginCheck) rejection() (*database.LoginError, time.Duration) {
 // checkLogin starts a test login when one is due. The kept connections outlive a changed password,
 // and could not be replaced then, so the test uses a connection of its own.
 func (h *Host) checkLogin() {
-	c := &h.login
+	c, process := &h.login, h.lastMet()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.running || c.ended.IsZero() || time.Since(c.testedAt) < loginCheckEvery || c.rejected != nil && time.Since(c.ended) < rejectedPause {
+	recent := c.testedOf == process && time.Since(c.testedAt) < loginCheckEvery
+	if c.running || c.ended.IsZero() || recent || c.rejected != nil && time.Since(c.ended) < rejectedPause {
 		return
 	}
 	c.running = true

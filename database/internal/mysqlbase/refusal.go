@@ -63,11 +63,12 @@ func (h *Host) testLogin(ctx context.Context) dbstate.Logins {
 }
 
 // LastLogin returns the result of the last test login, if that is recent and was made to this process.
-func (h *Host) LastLogin() dbstate.Logins {
+func (h *Host) LastLogin() dbstate.Logins { return h.login.result(h.lastMet()) }
+
+func (h *Host) lastMet() local.Process {
 	h.mu.Lock()
-	process := h.process
-	h.mu.Unlock()
-	return h.login.result(process)
+	defer h.mu.Unlock()
+	return h.process
 }
 
 // Shutdown stops the server in order. It signals the process, because the unit's stop needs a login,
