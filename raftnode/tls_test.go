@@ -83,6 +83,30 @@ func TestAClusterOverMutualTLS(t *testing.T) {
 	}
 }
 
+func TestAVoterThatRefusesIsNoSpareVote(t *testing.T) {
+	virtual(t, func(t *testing.T, c *cluster) {
+		c.tls = issue(t, nodeNames(c.peers)...)
+		c.startSettled()
+		own := c.tls["c"]
+		says := func(words string) bool {
+			return strings.Contains(strings.Join(c.nodes["a"].Status().Strangers, " "), words)
+		}
+		spare := func() bool { return arbiter.QuorumWithout(c.nodes["a"].Status().Seats, "b") }
+		c.stop("c")
+		c.tls["c"] = issue(t, "c")["c"]
+		c.start("c")
+		c.until("the refusal with its remedy", time.Minute, func() bool { return says("different certificate authorities") && !spare() })
+		if says("firewall") {
+			t.Errorf("%q", c.nodes["a"].Status().Strangers)
+		}
+		c.stop("c")
+		c.until("no refusal by a stopped node", time.Minute, func() bool { return !says("can't") })
+		c.tls["c"] = own
+		c.start("c")
+		c.until("the spare vote", time.Minute, spare)
+	})
+}
+
 // greet opens a connection to a node the way a peer does, but with any certificate and greeting.
 func greet(t *testing.T, address string, conf *tls.Config, kind byte, g wire.Greeting) error {
 	t.Helper()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/internal/cluster/rejection"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -86,16 +87,9 @@ func (p *post) view() view {
 	return v
 }
 
-// refusedError is a greeting or a certificate that one side doesn't accept.
-type refusedError struct{ error }
-
-func (e refusedError) Unwrap() error { return e.error }
-
 // isRefusal reports whether an arbiter has answered, and no retry will make it serve this node.
 func isRefusal(err error) bool {
-	_, refused := errors.AsType[refusedError](err)
-	alert, _ := errors.AsType[*net.OpError](err) // crypto/tls has no other type for the peer's refusal
-	return refused || alert != nil && alert.Op == "remote error" || errors.Is(err, ErrOtherLedger) || wire.Refused(err)
+	return rejection.Is(err) || errors.Is(err, ErrOtherLedger) || wire.Refused(err)
 }
 
 // An arbiter that is silent for a heartbeat is asked nothing, but the connection is kept a good while
@@ -213,12 +207,7 @@ func (l *Ledger) dial(ctx context.Context, p *post) (_ net.Conn, err error) {
 		}
 	}()
 	conf := l.o.TLS.Client.Clone()
-	conf.VerifyConnection = func(s tls.ConnectionState) error {
-		if err := l.o.TLS.Client.VerifyConnection(s); err != nil {
-			return refusedError{err}
-		}
-		return nil
-	}
+	conf.VerifyConnection = func(s tls.ConnectionState) error { return rejection.Of(l.o.TLS.Client.VerifyConnection(s)) }
 	tc := tls.Client(raw, conf)
 	if err := tc.HandshakeContext(ctx); err != nil {
 		return nil, err
@@ -251,7 +240,7 @@ func (l *Ledger) greet(c net.Conn) (wire.Welcome, error) {
 		return w, err
 	}
 	if w.Error != "" {
-		return w, refusedError{fmt.Errorf("refused: %s", w.Error)}
+		return w, rejection.Of(fmt.Errorf("refused: %s", w.Error))
 	}
 	return w, nil
 }

@@ -7,7 +7,7 @@ var arbiterArea = area{
 		"arbiter/arbitertest": {may: []string{"arbiter", "internal/host/sleep"}, why: "one suite for every backend knows none of them"},
 		"arbiter/etcd":        {may: []string{"arbiter", "arbiter/feed", "durable", "internal/cluster/batch", "internal/host/input", "internal/host/sleep"}, why: adapter},
 		"arbiter/feed":        {may: []string{"arbiter"}, why: "every backend shows its newest record by it"},
-		"arbiter/remote":      {may: []string{"arbiter", "arbiter/feed", "cert", "durable", "arbiter/wire"}, why: adapter + "; Raft runs elsewhere"},
+		"arbiter/remote":      {may: []string{"arbiter", "arbiter/feed", "cert", "durable", "arbiter/wire", "internal/cluster/rejection"}, why: adapter + "; Raft runs elsewhere"},
 		"arbiter/wire":        {may: []string{"arbiter"}, why: "it carries the ledger's words between nodes, and knows neither Raft nor who may say what"},
 	},
 	modules: []foreign{

@@ -56,10 +56,11 @@ var generalArea = area{
 		"internal/db/proof":         {may: []string{"arbiter", "internal/db/dbstate", "internal/db/lag"}, why: "it is pure: the verdict on a partner, from what the nodes report"},
 		"internal/db/drift":         {may: []string{"database", "internal/text/printable"}, why: "it compares settings, and knows no kind of server and no transport"},
 
-		"internal/host/room":     {why: leaf},
-		"internal/host/sleep":    {why: leaf},
-		"internal/host/sockdiag": {why: leaf},
-		"internal/host/thread":   {why: leaf},
+		"internal/cluster/rejection": {why: leaf},
+		"internal/host/room":         {why: leaf},
+		"internal/host/sleep":        {why: leaf},
+		"internal/host/sockdiag":     {why: leaf},
+		"internal/host/thread":       {why: leaf},
 
 		"balance":             {may: []string{"api"}, why: "it is pure: what the kernel's load balancer should contain"},
 		"balance/director":    {may: []string{"api", "balance", "health", "proc"}, why: "it stands beside the daemon, and is handed the kernel"},

@@ -19,7 +19,7 @@ var raftnodeArea = area{
 		"raftnode/internal/lifecycle":     {why: "every part may read it, so it knows none of them"},
 		"raftnode/internal/logging":       {why: "it knows nothing of the ledger"},
 		"raftnode/internal/membership":    {may: append(raftParts("disk", "engine", "hello", "lifecycle", "logging", "mesh", "nodeconf", "raftconf", "reply", "routing"), "arbiter/wire"), why: "it changes votes, and never a record"},
-		"raftnode/internal/mesh":          {may: append(raftParts("hello", "lifecycle", "logging", "nodeconf", "paths", "raftconf", "reply", "routing"), "arbiter", "arbiter/wire"), why: "it carries requests, and decides no vote"},
+		"raftnode/internal/mesh":          {may: append(raftParts("hello", "lifecycle", "logging", "nodeconf", "paths", "raftconf", "reply", "routing"), "arbiter", "arbiter/wire", "internal/cluster/rejection"), why: "it carries requests, and decides no vote"},
 		"raftnode/internal/mesh/meshtest": {may: append(raftParts("lifecycle", "mesh", "nodeconf", "paths", "reply", "routing"), "arbiter", "arbiter/wire"), why: "it needs no Raft, disk or socket"},
 		"raftnode/internal/nodeconf":      {why: "it holds only values"},
 		"raftnode/internal/raftconf":      {why: "it has no state"},
@@ -27,7 +27,7 @@ var raftnodeArea = area{
 		"raftnode/internal/replica":       {may: append(raftParts("disk", "hello", "lifecycle", "logging", "nodeconf", "raftconf", "reply"), "arbiter"), why: "it compares copies, and repairs none"},
 		"raftnode/internal/routing":       {why: "it sends nothing"},
 		"raftnode/internal/steering":      {may: append(raftParts("disk", "engine", "hello", "lifecycle", "logging", "mesh", "nodeconf", "raftconf", "routing"), "arbiter", "arbiter/wire"), why: "it chooses a leader, and leaves the hand-over to engine"},
-		"raftnode/internal/transport":     {may: append(raftParts("logging", "nodeconf", "paths", "proposal", "raftconf", "tenant"), "internal/network/rawio", "arbiter", "arbiter/wire", "cert", "internal/network/limit", "internal/text/printable"), why: "it doesn't read what follows a greeting"},
+		"raftnode/internal/transport":     {may: append(raftParts("logging", "nodeconf", "paths", "proposal", "raftconf", "tenant"), "internal/cluster/rejection", "internal/network/rawio", "arbiter", "arbiter/wire", "cert", "internal/network/limit", "internal/text/printable"), why: "it doesn't read what follows a greeting"},
 	},
 	modules: []foreign{
 		{"github.com/hashicorp/raft", append(raftParts("commit", "disk", "election", "engine", "fsm", "hello", "lifecycle", "logging", "membership", "mesh", "raftconf", "raftrpc", "replica", "steering", "transport"), "raftnode"), "Raft's types stop at raftnode"},

@@ -171,8 +171,9 @@ func (m *StallMonitor) untilRoom(do func() error) error {
 	m.full.Add(1)
 	defer m.full.Add(-1)
 	for ; err != nil && lacksRoom(err); err = do() {
+		again := time.After(m.opt.Limit) // each failure makes bbolt read its whole file
 		select {
-		case <-time.After(m.opt.Limit):
+		case <-again:
 		case <-m.opt.Closed:
 			return ErrAbandoned
 		}

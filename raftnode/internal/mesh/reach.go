@@ -14,6 +14,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/internal/cluster/rejection"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/raftnode/internal/hello"
 	"github.com/solevip/solevip/raftnode/internal/paths"
@@ -77,6 +78,13 @@ func (m *Mesh) Poll(ctx context.Context) (map[string]hello.Answer, map[string]er
 	defer cancel()
 	peers, errs := m.HelloAll(ctx)
 	m.reach.note(peers)
+	for _, name := range m.cfg.Others() {
+		why := ""
+		if rejection.Is(errs[name]) {
+			why = wire.Explain(errs[name]).String()
+		}
+		m.book.Refused(name, why)
+	}
 	return peers, errs
 }
 

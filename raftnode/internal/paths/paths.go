@@ -22,6 +22,8 @@ type Path struct {
 	Former  string `json:"former,omitempty"` // where the node answers instead
 	Fails   bool   `json:"fails,omitempty"`  // the node didn't answer last time
 	Calls   bool   `json:"calls,omitempty"`  // it fails, but the node has called the reporter since
+	// Refusal says why it fails, if a certificate or a greeting was refused.
+	Refusal string `json:"refusal,omitempty"`
 }
 
 // Report is one node's paths, by the node that they lead to.
@@ -44,6 +46,7 @@ type node struct {
 	known   string    // at which it answered last
 	failing time.Time // since when it doesn't answer
 	called  time.Time
+	refusal string // see [Path]
 }
 
 func (n *node) former() string {
@@ -104,6 +107,15 @@ func (b *Book) Called(now time.Time, name string) {
 	}
 }
 
+// Refused records why a node that answered has refused this one, or was refused. "" ends that.
+func (b *Book) Refused(name, why string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if n := b.nodes[name]; n != nil {
+		n.refusal = why
+	}
+}
+
 // Report returns this node's paths.
 func (b *Book) Report(now time.Time) Report {
 	b.mu.Lock()
@@ -116,7 +128,7 @@ func (b *Book) report(now time.Time) Report {
 	for name, n := range b.nodes {
 		if name != b.self {
 			fails := !n.failing.IsZero()
-			out[name] = Path{n.address, n.former(), fails, fails && n.called.After(n.failing) && now.Sub(n.called) < b.lasting}
+			out[name] = Path{n.address, n.former(), fails, fails && n.called.After(n.failing) && now.Sub(n.called) < b.lasting, n.refusal}
 		}
 	}
 	return out
@@ -154,7 +166,7 @@ func (b *Book) Round(now time.Time, answers map[string]Report, leader string, re
 	for f, from := range faults(all) {
 		since[f] = cmp.Or(b.since[f], now)
 		if now.Sub(since[f]) >= b.lasting {
-			b.problems = append(b.problems, f.explain(from, leader))
+			b.problems = append(b.problems, f.explain(from, leader, all[from[0]][f.node].Refusal))
 		}
 	}
 	b.since = since
@@ -178,7 +190,7 @@ func faults(reports map[string]Report) map[fault][]string {
 	for from, report := range reports {
 		runs[from] = true
 		for to, p := range report {
-			runs[to] = runs[to] || !p.Fails || p.Calls
+			runs[to] = runs[to] || !p.Fails || p.Calls || p.Refusal != ""
 		}
 	}
 	out := map[fault][]string{}
@@ -196,7 +208,7 @@ func faults(reports map[string]Report) map[fault][]string {
 	return out
 }
 
-func (f fault) explain(from []string, leader string) problem.Problem {
+func (f fault) explain(from []string, leader, refusal string) problem.Problem {
 	p := problem.Problem{
 		Code: problem.VoterUnreachable, Node: f.node, Device: f.address,
 		What:   fmt.Sprintf("%s is running, but can't be reached at %s from %s", f.node, f.address, strings.Join(from, " and ")),
@@ -207,6 +219,9 @@ func (f fault) explain(from []string, leader string) problem.Problem {
 		p.What += fmt.Sprintf("; its previous address %s is used instead", f.former)
 		p.Remedy = fmt.Sprintf("correct the new address or, if it is right, copy the configuration to %s and run there", f.node)
 		p.Command, p.RunOn = problem.Solevip("reload"), f.node
+	case refusal != "":
+		p.What = fmt.Sprintf("%s can't use its connection to %s at %s: %s", from[0], f.node, f.address, refusal)
+		p.Remedy = "check the certificates and the configuration of both nodes; for details"
 	case slices.Contains(from, leader):
 		p.What += ", so it doesn't count for the quorum"
 	}

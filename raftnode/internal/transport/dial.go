@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/internal/cluster/rejection"
 	"github.com/solevip/solevip/internal/network/rawio"
 	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/proposal"
@@ -150,7 +151,7 @@ func (p *Port) open(ctx context.Context, kind byte, to, name string, connect con
 			return nil, err
 		}
 		if proved, err := cert.PeerName(tc.ConnectionState()); err != nil || proved != name {
-			return nil, errors.Join(fmt.Errorf("the peer's certificate is for node %q", proved), err)
+			return nil, rejection.Of(errors.Join(fmt.Errorf("the peer's certificate is for node %q", proved), err))
 		}
 		t.Conn = tc
 	}
@@ -167,7 +168,7 @@ func (p *Port) open(ctx context.Context, kind byte, to, name string, connect con
 		return nil, err
 	}
 	if w.Error != "" {
-		return nil, fmt.Errorf("refused: %s", w.Error)
+		return nil, rejection.Of(fmt.Errorf("refused: %s", w.Error))
 	}
 	if err := p.opt.Record(proposal.Own).KnownTo(name, w.Version); err != nil {
 		return nil, err
