@@ -40,7 +40,7 @@ func refusalIn(cluster, own uint64, err error) *refusal {
 	const elsewhere = "check that the endpoint is a member of the same etcd as the others, or correct ledger.etcd.endpoints"
 	switch code := codeOf(err); {
 	case err == nil && own != 0 && cluster != own:
-		return &refusal{why: fmt.Sprintf("it belongs to etcd cluster %x, not %x", cluster, own), remedy: elsewhere}
+		return &refusal{why: fmt.Sprintf("the endpoint belongs to etcd cluster %x, not %x", cluster, own), remedy: elsewhere}
 	case permanent(err), code == codes.Unauthenticated:
 		return &refusal{why: err.Error(), remedy: elsewhere + "; check its --auth-token option, and the user's password and role"}
 	case code == codes.Unavailable: // gRPC keeps only the text of a failed handshake
