@@ -17,10 +17,10 @@ type lastErrors struct {
 	forgotten             problem.Failure // the last one of [lastErrors.forgetPromotion]
 }
 
-// unbound notes that the VIPs were taken down. An error that had prevented that is gone, so it no longer
-// prevents bringing them up either.
+// unbound notes that the VIPs were taken down. If the kernel had refused both that and the start before
+// it, then it works again.
 func (l *lastErrors) unbound() {
-	if l.start.shown.Step == problem.StepBind && alike(l.start.shown, l.unbind.newest) {
+	if l.start.shown.Step == problem.StepBind && !l.unbind.shown.IsZero() && l.unbind.epoch == l.start.epoch {
 		l.start.shown = problem.Failure{}
 	}
 	l.unbind = lastError{}

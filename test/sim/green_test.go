@@ -112,6 +112,8 @@ func (w *World) mayLast(p api.Problem) bool {
 		return true
 	case !p.Code.Row().Until.NeedsPerson() || p.Advice() == "":
 		return false
+	case p.Code == problem.FenceUnverified:
+		return len(w.ledger.reads().Devices[n.name]) == 0
 	case p.Code == problem.WatchdogSoft:
 		return !n.dog.hard
 	case p.Code == problem.PromoteFailed:
