@@ -22,8 +22,12 @@ const headLength = 256
 // kernel's own errors mislead: it says "no such file" of a script with Windows line endings. A file
 // that can't be read is not judged. The error wraps ENOEXEC if [RunText] runs the script all the same.
 func CheckStart(path string) error {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() {
 		return nil
+	}
+	if _, err := exec.LookPath(path); os.Geteuid() == 0 && info.Mode()&0o111 != 0 && errors.Is(err, fs.ErrPermission) {
+		return cannotStart(path+" is on a file system that allows no programs (noexec)", "move it, or mount that file system without noexec")
 	}
 	f, err := os.Open(path)
 	if err != nil {

@@ -60,7 +60,7 @@ func tasksOf(s api.Status) []Task {
 // namesNode reports whether the words of such a problem say which node has it.
 func namesNode(c api.Code) bool {
 	return c.OfDatabase() || c.OfServices() || c == problem.PromoteFailed || c == problem.DemoteFailed || c == problem.FileRefused ||
-		c == problem.AdvertsUnheard
+		c == problem.AdvertsUnheard || c == problem.StartWouldFail
 }
 
 func without(names []string, name string) []string {

@@ -10,4 +10,6 @@ const (
 	ProgramCannotRun Code = "program-cannot-run"
 	UserMissing      Code = "user-missing"
 	InterfaceMissing Code = "interface-missing"
+	RunDirUnwritable Code = "run-directory-unwritable"
+	StartWouldFail   Code = "start-would-fail"
 )

@@ -206,7 +206,7 @@ func (e *clusterExam) checkNeighbours(ctx context.Context, paths []*advertPath) 
 	var free []vip.Address
 	for _, g := range ownGroups(e.conf, e.node) {
 		if !slices.Contains(active, g.Name) {
-			free = append(free, boundAddresses(g, e.node)...)
+			free = append(free, network.BoundAddresses(g, e.node)...)
 		}
 	}
 	if len(free) == 0 {
@@ -277,7 +277,7 @@ func (e *clusterExam) heldNearby() (held []vip.Address, holders map[string]strin
 		if !s.Held || s.Up || len(s.Rivals) > 0 || !multicast || !sameAddresses(s, g) {
 			continue
 		}
-		for _, a := range boundAddresses(g, e.node) {
+		for _, a := range network.BoundAddresses(g, e.node) {
 			if slices.ContainsFunc(links, func(l net.Interface) bool { return l.Name == a.Interface }) {
 				held, holders[a.Key] = append(held, a), s.Holder
 			}

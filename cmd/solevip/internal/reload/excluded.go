@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/perm"
@@ -71,6 +72,16 @@ func (a Excluded) problems(runDir string, blocking bool) (all config.Errors) {
 // is no fault: it may appear later, and the group's virtual routers wait for it.
 func (a Excluded) Fault(group string) string {
 	return a.firstProblem(group, func(p config.Problem) bool { return p.Code != problem.InterfaceMissing })
+}
+
+// Repaired reports whether a reload would give this node a group back, by the problems that
+// [Source.Recheck] has found.
+func (a Excluded) Repaired(found []config.Problem) bool {
+	remains := func(p config.Problem) bool {
+		return p.Code != problem.FileDoubtful || slices.ContainsFunc(a[p.Group], func(was config.Problem) bool { return was.Key == p.Key })
+	}
+	faulty := func(group string) bool { return a.Fault(group) != "" }
+	return slices.ContainsFunc(slices.Collect(maps.Keys(a)), faulty) && !slices.ContainsFunc(found, remains)
 }
 
 // OfDatabase returns why a group's database can't be used, such as an unreadable password, or nil.

@@ -31,7 +31,8 @@ import (
 // Each daemon saves its text in the run directory, with the contents of the files and variables
 // that the text refers to, because those may change or vanish before a rollback.
 type Source struct {
-	received      execMessage  // from the previous process
+	received      execMessage // from the previous process
+	paths         app.Paths
 	file          string       // the operator's file
 	copy          string       // the path of the saved copy
 	text          []byte       // the configuration that this process uses
@@ -77,7 +78,7 @@ func readTexts(copy string, text []byte) *config.Texts {
 
 // OpenSource reads the operator's file, or the saved copy if this process is a rollback.
 func OpenSource(f app.Paths) (s *Source, err error) {
-	s = &Source{file: f.Config, copy: copyIn(f.RunDir), began: time.Now()}
+	s = &Source{paths: f, file: f.Config, copy: copyIn(f.RunDir), began: time.Now()}
 	text, replaces := os.LookupEnv(messageEnv)
 	if replaces {
 		err = errors.Join(json.Unmarshal([]byte(text), &s.received), os.Unsetenv(messageEnv))
@@ -201,6 +202,23 @@ func (s *Source) Configure(o config.Options, f app.Paths) (config.Config, error)
 		return conf, bad
 	}
 	return conf, nil
+}
+
+// Recheck compares the text with the machine again, and returns the errors and warnings. edited says
+// that the operator's file, or a file that it names, no longer has the contents that are in force.
+func (s *Source) Recheck(o config.Options) (found []config.Problem, edited bool) {
+	o.Kept, o.Read = &config.Texts{Variables: s.texts.Variables}, &config.Texts{}
+	conf, err := config.Parse(s.file, s.text, o)
+	mistakes, _ := errors.AsType[config.Errors](err)
+	if info, err := os.Stat(s.file); err == nil && info.Mode().IsRegular() { // a pipe would block
+		text, _ := config.Read(s.file)
+		edited = !bytes.Equal(text, s.text)
+	}
+	for path, is := range o.Read.Files {
+		was, read := s.texts.Files[path]
+		edited = edited || read && !bytes.Equal(was, is)
+	}
+	return slices.Concat(mistakes, conf.Warnings, perm.ExposedPaths(s.paths, proc.Me())), edited
 }
 
 // Attach sets the daemon's options that concern reloads: which file it uses, and what happens when

@@ -12,36 +12,32 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api/page"
-	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
+	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/internal/network/limit"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/metrics"
 )
 
-// listenForMetrics opens the metrics port. It returns nil if none is configured.
-func (w *Wiring) listenForMetrics() (net.Listener, error) {
+// listenForMetrics opens the metrics port, if one is configured.
+func (w *Wiring) listenForMetrics(o *daemon.Options) (err error) {
 	m := w.env.Conf.Metrics
 	if m.Listen == "" {
-		return nil, nil
+		return nil
 	}
-	var t *cert.TLS
 	if m.TLS.CA != "" {
-		var err error
-		if t, err = w.certs.Load(certs.Metrics, m.TLS); err != nil {
-			return nil, err
+		if w.metricsTLS, err = w.certs.Load(certs.Metrics, m.TLS); err != nil {
+			return err
 		}
 	}
-	l, err := net.Listen("tcp", m.Listen)
-	if err == nil && t != nil {
-		l = tls.NewListener(l, t.Server)
-	}
-	return l, err
+	w.metricsPort = w.env.Listen(o, problem.MetricsNotServed, "no metrics are served", m.Listen)
+	return nil
 }
 
 // ServeMetrics serves the metrics and the status page until the cleanup.
 func (w *Wiring) ServeMetrics(n metrics.Node) {
-	if w.listener == nil {
+	if w.metricsPort == nil {
 		return
 	}
 	log := w.env.Log.With("component", "metrics")
@@ -54,20 +50,21 @@ func (w *Wiring) ServeMetrics(n metrics.Node) {
 		MaxHeaderBytes: 16 << 10,
 		ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
-	if a, ok := w.listener.Addr().(*net.TCPAddr); ok && a.IP.IsLoopback() {
-		s.Handler = localHostsOnly(mux)
-	}
-	limit.Server(s, limit.Clients(), log)
-	done := make(chan error, 1)
-	go func() { done <- s.Serve(w.listener) }()
-	w.env.OnStop("metrics", func() error {
-		err := s.Close()
-		if served := <-done; !errors.Is(served, http.ErrServerClosed) {
-			err = errors.Join(err, served)
+	w.metricsPort(func(l net.Listener) error {
+		if a, ok := l.Addr().(*net.TCPAddr); ok && a.IP.IsLoopback() {
+			s.Handler = localHostsOnly(mux)
 		}
-		return err
+		if w.metricsTLS != nil {
+			l = tls.NewListener(l, w.metricsTLS.Server)
+		}
+		limit.Server(s, limit.Clients(), log)
+		log.Info("serving metrics and the status page", "listen", l.Addr().String())
+		if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+			return err
+		}
+		return nil
 	})
-	log.Info("serving metrics and the status page", "listen", w.listener.Addr().String())
+	w.env.OnStop("metrics", s.Close)
 }
 
 // localHostsOnly protects a port on the loopback interface from DNS rebinding, by which a web site

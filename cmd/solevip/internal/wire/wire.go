@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/keyrules"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/balancing"
@@ -25,6 +26,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/ledgers"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/network"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/notifiers"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/recheck"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/services"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
@@ -33,8 +35,8 @@ import (
 	"github.com/solevip/solevip/metrics"
 )
 
-// Wiring builds one daemon. Call Options, create the daemon, then call ServePromises, FollowLedger
-// and ServeMetrics.
+// Wiring builds one daemon. Call Options, create the daemon, then call ServePromises, FollowLedger,
+// Recheck and ServeMetrics.
 type Wiring struct {
 	Databases *databases.Builder // set by Options
 	env       *startup.Env
@@ -42,10 +44,13 @@ type Wiring struct {
 	certs     *certs.Store
 	sockets   *network.Sockets
 	counters  *metrics.Counters
-	listener  net.Listener     // nil if no metrics are served
+	checker   *recheck.Checker
 	binding   *ledgers.Binding // nil without a ledger
 	failsafe  *failsafe.Port   // nil if failsafe is off
 	clients   clients.Ports
+
+	metricsPort func(serve func(net.Listener) error) // nil if no metrics are served
+	metricsTLS  *cert.TLS
 }
 
 // New returns a wiring that has started nothing.
@@ -58,7 +63,9 @@ func New(env *startup.Env, agents *fencing.Agents) *Wiring {
 // good calls fail.
 func (w *Wiring) Options(ctx context.Context, boot arbiter.Boot, fail context.CancelCauseFunc) (o daemon.Options, err error) {
 	o = w.nodeOptions(boot)
-	if w.listener, err = w.listenForMetrics(); err != nil { // a node without metrics is better than none
+	w.checker = recheck.New(w.env, ConfigOptions(ctx, w.env.Node, w.agents))
+	startup.AddProblems(&o, w.checker.Problems)
+	if err := w.listenForMetrics(&o); err != nil { // a node without metrics is better than none
 		w.env.Degrade(problem.MetricsNotServed, "no metrics are served", err)
 	}
 	scriptsBuilt := w.env.PrepareScripts()
@@ -69,7 +76,7 @@ func (w *Wiring) Options(ctx context.Context, boot arbiter.Boot, fail context.Ca
 	if o.Fencing, err = fencing.Plans(ctx, w.env, w.agents); err != nil {
 		return o, err
 	}
-	if err := w.addGroups(ctx, &o); err != nil {
+	if err := w.addGroups(&o); err != nil {
 		return o, err
 	}
 	o.Item = services.Start(w.env)
@@ -114,9 +121,6 @@ func (w *Wiring) nodeOptions(boot arbiter.Boot) daemon.Options {
 	if self.Watchdog != nil {
 		o.Watchdog, o.WatchdogTimeout = newWatchdog(*self.Watchdog, env.Log), self.Watchdog.Timeout
 	}
-	for _, p := range conf.Warnings {
-		o.Problems = append(o.Problems, p.Problem())
-	}
 	for _, n := range conf.Cluster.Nodes {
 		o.Nodes = append(o.Nodes, daemon.Node{
 			Name: n.Name, Arbiter: n.Role == config.Arbiter, Address: n.Address,
@@ -132,7 +136,7 @@ func (w *Wiring) nodeOptions(boot arbiter.Boot) daemon.Options {
 }
 
 // addGroups opens the kernel on a member, and builds each group's sockets, checks and database.
-func (w *Wiring) addGroups(ctx context.Context, o *daemon.Options) (err error) {
+func (w *Wiring) addGroups(o *daemon.Options) (err error) {
 	w.Databases = databases.NewBuilder(w.env, w.certs) // first, because the guard needs the ports
 	var kernel network.Kernel
 	switch {
@@ -164,7 +168,7 @@ func (w *Wiring) addGroups(ctx context.Context, o *daemon.Options) (err error) {
 	}
 	w.sockets.WatchInterfaces()
 	startup.AddProblems(o, b.checks.Problems)
-	o.Copies, err = b.databases.Serve(ctx, w.clients.Copies)
+	o.Copies, err = b.databases.Serve(o, w.clients.Copies)
 	return err
 }
 
@@ -173,6 +177,14 @@ func (w *Wiring) FollowLedger(reload func(context.Context)) {
 	if w.binding != nil {
 		w.env.Go("note of the ledger", func(ctx context.Context) { w.binding.Follow(ctx, reload) })
 	}
+}
+
+// Recheck runs [recheck.Checker.Run] until the cleanup. The cleanup doesn't wait for it, because a
+// file system may hang.
+func (w *Wiring) Recheck(reload func(context.Context)) {
+	ctx, cancel := context.WithCancel(context.Background())
+	go w.checker.Run(ctx, reload)
+	w.env.OnStop("checks of the machine", func() error { cancel(); return nil })
 }
 
 // reachable reports whether a node's host answers at the cluster port. A refused connection counts

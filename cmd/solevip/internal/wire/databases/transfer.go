@@ -1,12 +1,10 @@
 package databases
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
-	"net"
 	"net/netip"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
@@ -21,8 +19,8 @@ import (
 )
 
 // Serve answers the other members at the copy port, also in other protocols. If the port is taken,
-// the daemon runs on without serving copies.
-func (b *Builder) Serve(ctx context.Context, others map[string]func(context.Context, *tls.Conn)) (_ daemon.Copies, err error) {
+// the daemon runs on, and serves copies once the port is free.
+func (b *Builder) Serve(to *daemon.Options, others map[string]func(context.Context, *tls.Conn)) (_ daemon.Copies, err error) {
 	if len(b.servers) == 0 {
 		return nil, nil
 	}
@@ -40,14 +38,8 @@ func (b *Builder) Serve(ctx context.Context, others map[string]func(context.Cont
 		return b.peers, nil // each request for a copy then fails, and names the missing keys
 	}
 	at := netip.AddrPortFrom(self.Address, b.env.Conf.Cluster.CopyPort)
-	ln, err := (&net.ListenConfig{}).Listen(ctx, "tcp", at.String())
-	if err != nil {
-		b.env.Degrade(problem.CopiesNotServed, "other nodes can't take a base backup from "+b.env.Node, err)
-		return b.peers, nil
-	}
-	done := make(chan error, 1)
-	go func() { done <- b.peers.Serve(ln) }()
-	b.env.OnStop("base backup server", func() error { err := b.peers.Close(); return cmp.Or(err, <-done) })
+	b.env.Listen(to, problem.CopiesNotServed, "other nodes can't take a base backup from "+b.env.Node, at.String())(b.peers.Serve)
+	b.env.OnStop("base backup server", b.peers.Close)
 	return b.peers, nil
 }
 

@@ -81,6 +81,9 @@ func (e *Env) Stopped() bool { return e.stopped }
 // HasPredecessor reports whether an earlier process may have left groups up for this one.
 func (e *Env) HasPredecessor() bool { return e.source != nil && e.source.HasPredecessor() }
 
+// Source returns the configuration text in force. It is nil outside the daemon.
+func (e *Env) Source() *reload.Source { return e.source }
+
 // Excluded lists the groups that this node can't hold.
 func (e *Env) Excluded() reload.Excluded {
 	if e.source == nil {

@@ -1,0 +1,99 @@
+// Package recheck keeps the problems of the configuration and of the machine current while the
+// daemon runs. It also rehearses what the start of a group needs of the machine. It runs no program,
+// and changes no address. The database, the ledger, the services and the fence devices have checks
+// of their own.
+package recheck
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
+	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/internal/host/sleep"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// A check's cost grows with the configuration, and so does the pause between two checks.
+const pause, pausePerItem = 10 * time.Second, 200 * time.Millisecond
+
+// Checker checks one node.
+type Checker struct {
+	env      *startup.Env
+	options  config.Options
+	problems atomic.Pointer[[]api.Problem]
+}
+
+// New returns a checker that has the problems of the start. o are the options of that start.
+func New(env *startup.Env, o config.Options) *Checker {
+	c := &Checker{env: env, options: config.Options{Node: o.Node, Files: config.NeedFiles, CheckStart: o.CheckStart, Machine: o.Machine}}
+	c.options.Machine.Interface, c.options.Machine.Certificate = nil, nil // the daemon watches both
+	if len(env.Excluded()) > 0 {
+		c.options.CheckProbe = o.CheckProbe
+	}
+	c.problems.Store(new(c.fileProblems(env.Conf.Warnings, false)))
+	return c
+}
+
+// Problems returns the result of the last check. It never blocks.
+func (c *Checker) Problems() []api.Problem { return *c.problems.Load() }
+
+// Run checks until ctx ends. If the daemon has started without a group, Run calls reload once, when
+// every cause is gone.
+func (c *Checker) Run(ctx context.Context, reload func(context.Context)) {
+	starts := startsOf(c.env)
+	every := pause + pausePerItem*time.Duration(len(c.env.Conf.Groups)+len(c.env.Conf.VirtualServers)+len(starts.addresses))
+	c.problems.Store(new(slices.Concat(c.Problems(), starts.rehearse())))
+	for reloaded := false; sleep.For(ctx, every); {
+		found, edited := c.env.Source().Recheck(c.options)
+		is := slices.Concat(c.fileProblems(found, edited), starts.rehearse())
+		was := *c.problems.Swap(&is)
+		for _, p := range is {
+			if !slices.Contains(was, p) {
+				c.env.Log.Warn(p.String())
+			}
+		}
+		if !reloaded && c.env.Excluded().Repaired(found) {
+			c.env.Log.Info("the problems that kept this node from a group are gone; reloading")
+			reload(ctx)
+			reloaded = true
+		}
+	}
+}
+
+// fileProblems joins the fresh problems of the machine with those that last until a reload.
+func (c *Checker) fileProblems(found []config.Problem, edited bool) (all []api.Problem) {
+	for _, w := range c.env.Conf.Warnings {
+		if p := w.Problem(); !ofMachine(w) {
+			if edited && p.Command == "" {
+				p.Remedy, p.Command = p.Remedy+"; if you have done that", problem.Solevip("reload")
+			}
+			all = append(all, p)
+		}
+	}
+	for _, w := range found {
+		sameKey := func(p config.Problem) bool { return p.Key == w.Key }
+		switch p := w.Problem(); {
+		case !ofMachine(w), slices.ContainsFunc(c.env.Excluded()[w.Group], sameKey): // the node is unfit for that
+		case failsStart(c.env.Conf, w):
+			all = append(all, wouldFail(c.env.Node, w.Group, p))
+		default:
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+// ofMachine reports whether a problem can begin and end without a reload. Programs are started anew
+// each time, so that holds for every problem of a program.
+func ofMachine(p config.Problem) bool {
+	switch p.Code {
+	case problem.PathUnusable, problem.PathExposed, problem.ProgramCannotRun, problem.UserMissing:
+		return true
+	}
+	return p.Code == problem.FileDoubtful && (strings.HasSuffix(p.Key, ".path") || strings.HasSuffix(p.Key, ".control"))
+}
