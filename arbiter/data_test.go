@@ -168,3 +168,16 @@ func TestDBInitIsNoCommandForAnyNode(t *testing.T) {
 		t.Errorf("the refusal is %#v", p)
 	}
 }
+
+// The status names the operator's decision beside the primary, which may have changed since an earlier one.
+func TestAttachingADatabaseIsTheLatestDecision(t *testing.T) {
+	b := Boot{Node: "b", Kernel: "k1", Incarnation: "i"}
+	data := Data{Writer: "b", Epoch: 9, DetachedBy: "bob", Entrusted: "ann: a has the newest data"}
+	for version, want := range map[int]string{5: data.Entrusted, 6: "bob: db init after db detach"} {
+		r := Record{Version: version, Nodes: map[string]Node{"b": {Boot: b}}, Groups: map[string]Group{"db": {Epoch: 9, Holder: b, Data: data}}}
+		r, err := Apply(r, Detach{Node: "b", Group: "db", Epoch: 9, Operator: "bob", Undo: true})
+		if got := r.Groups["db"].Data.Entrusted; err != nil || got != want {
+			t.Errorf("version %d: %q, %v", version, got, err)
+		}
+	}
+}

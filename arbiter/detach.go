@@ -95,6 +95,9 @@ func (c Detach) apply(r Record) (Record, error) {
 	if g.Data.IsDetached() && !data.IsDetached() {
 		told, _ := r.Nodes[c.Node].Server(c.Group)
 		data = data.asAttached(g, told.Copy)
+		if r.AtLeast(withPromotions) { // an earlier decision may have been for another node
+			data.Entrusted = Brief(c.Operator + ": db init after db detach")
+		}
 	}
 	g.Data = data
 	return r.withGroup(c.Group, g), nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // A backup of a paired writer has the wait among its settings. A snapshot has its life and copy, too.
@@ -118,6 +119,17 @@ func TestAWriterWhoseDataWerePutBackMayClaimAgain(t *testing.T) {
 		b.prover.set(func() { b.prover.state = State{} })
 		if b.after(time.Minute); b.Fault() != "" {
 			t.Errorf("its server was stopped to put other data back, and it stays at fault: %s", b.Fault())
+		}
+	})
+}
+
+func TestAPrimaryReportsTheSlotsThatAMoveLoses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, time.Minute, open, serving)
+		b.problem(Problem{Code: problem.SlotNotCopied, Text: "lost"})
+		b.after(2 * time.Second)
+		if got := b.told().LeavesBehind; got != "lost" {
+			t.Errorf("the report has %q", got)
 		}
 	})
 }

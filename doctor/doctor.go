@@ -18,7 +18,7 @@ type Node struct {
 	Port    uint16     // at which they do; 0: none
 	Virtual []Virtual  // that it may hold
 	Rules   bool       // rules move with them
-	Fenced  bool       // others may cut its power
+	Fenced  bool       // others may cut its power by a device that may be a BMC
 	Member  bool       // it is known to be no arbiter
 
 	Tracked   []string // links whose loss is a fault, also those that carry no address

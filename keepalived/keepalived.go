@@ -135,8 +135,11 @@ func readFile(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if info.IsDir() {
+		return nil, fmt.Errorf("%s: is a directory; name a file, such as %s", path, filepath.Join(path, "keepalived.conf"))
+	}
 	if !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("%s: is not a regular file but %v", path, info.Mode().Type())
+		return nil, fmt.Errorf("%s: is not a regular file", path)
 	}
 	if info.Size() > maxFile {
 		return nil, fmt.Errorf("%s: is larger than %d bytes", path, maxFile)

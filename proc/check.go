@@ -31,7 +31,7 @@ func CheckAs(path string, as User) error {
 	}
 	switch mode := info.Mode(); {
 	case !mode.IsRegular():
-		return fmt.Errorf("program %s: not a regular file but %s", path, mode)
+		return fmt.Errorf("program %s: not a regular file", path)
 	case mode.Perm()&0o111 == 0:
 		return problem.OfPath(problem.ProgramCannotRun, "program "+path+": not executable", real, "chmod", "+x")
 	case mode.Perm()&0o002 != 0:

@@ -23,6 +23,12 @@ func TestCommandInTheLab(t *testing.T) {
 	runScripts(t, "testdata/lab")
 }
 
+// TestCommandOverTime runs the scripts that wait for several of the daemon's periodic checks.
+func TestCommandOverTime(t *testing.T) {
+	tier.Long(t)
+	runScripts(t, "testdata/long")
+}
+
 // TestCommandAcrossReleases runs the scripts that compile a second release.
 func TestCommandAcrossReleases(t *testing.T) {
 	tier.Long(t)

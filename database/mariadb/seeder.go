@@ -125,9 +125,9 @@ func optionValue(text string) string {
 
 func (se *seeder) replace(ctx context.Context, server database.Server, from io.Reader) error {
 	swap := se.beginExchange(ctx)
-	return se.host.Rebuilder.Replace(ctx, server, swap, func() error {
-		h, err := receive(ctx, swap, from)
-		if err != nil {
+	var h header
+	fill := func() (err error) {
+		if h, err = receive(ctx, swap, from); err != nil {
 			return err
 		}
 		failpoint.Reach("mariadb.rebuild.unpacked")
@@ -137,7 +137,8 @@ func (se *seeder) replace(ctx context.Context, server database.Server, from io.R
 		return swap.InFresh(func(dir *os.Root) error {
 			return cmp.Or(dropLinks(dir), noteOrigin(dir, h.State, h.Before), writeUpgradeNotes(dir, h.Upgraded))
 		})
-	})
+	}
+	return mysqlbase.NameVersions(ctx, se.host, &h.Version, func() error { return se.host.Rebuilder.Replace(ctx, server, swap, fill) })
 }
 
 // beginExchange first records the binary log's location: the current one if the server responds, or

@@ -5,8 +5,12 @@ package mysql
 import (
 	"bytes"
 	"os"
+	"strings"
 	"testing"
+	"testing/fstest"
 
+	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/test/tier"
 )
 
@@ -33,4 +37,25 @@ func TestACopyOnANewDiskStartsReadOnlyAndReplicates(t *testing.T) {
 	standby.start()
 	check("after a restart")
 	primary.pairWith(standby)
+}
+
+func TestACopyThatDoesNotStartIsExplained(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	primary, standby := newServer(t, ""), newServer(t, "log_error = DIR/errors.log")
+	must(t, primary.Open(primary.ctx, false))
+	var stream, damaged bytes.Buffer
+	must(t, primary.Send(primary.ctx, &stream))
+	var h header
+	must(t, local.ReadHeader(&stream, &h))
+	if h.Version != primary.get("SELECT @@version") {
+		t.Errorf("the header is %+v", h)
+	}
+	must(t, pack(fstest.MapFS{"ibdata1": {Data: []byte("of another format")}}, header{Version: "99.1.0"}, &damaged))
+	err := standby.Replace(standby.ctx, &damaged)
+	for _, want := range []string{"; see " + standby.dir + "/errors.log", "version 99.1.0 and this server " + h.Version} {
+		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(private.Of(err).Reveal(), "[ERROR]") {
+			t.Errorf("the error is %v (%s), want %q", err, private.Of(err).Reveal(), want)
+		}
+	}
 }

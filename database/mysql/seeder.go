@@ -51,7 +51,7 @@ func (s *seeder) send(ctx context.Context, to io.Writer) error {
 		return errors.New("another base backup is being sent; try again when it is done")
 	}
 	defer s.sending.Unlock()
-	return s.db.with(ctx, func(c session, _ facts) error {
+	return s.db.with(ctx, func(c session, f facts) error {
 		var dir string
 		err := s.db.withoutHeartbeats(ctx, func() (err error) {
 			if err = cmp.Or(c.clonable(ctx), s.awaitCommits(ctx, c), s.refuseLoad(ctx, c)); err == nil {
@@ -67,7 +67,7 @@ func (s *seeder) send(ctx context.Context, to io.Writer) error {
 		if err := s.refuseLoad(ctx, c); err != nil { // one may have begun during the clone
 			return err
 		}
-		err = confine.To(s.o.Data).Do(func() error { return pack(os.DirFS(dir), mysqlbase.SizeOf(dir), to) })
+		err = confine.To(s.o.Data).Do(func() error { return pack(os.DirFS(dir), header{mysqlbase.SizeOf(dir), f.set["version"]}, to) })
 		if err != nil {
 			return fmt.Errorf("send the base backup: %w", err)
 		}
@@ -153,8 +153,8 @@ func (s *seeder) cloneTo(ctx context.Context, c session, dir string) error {
 func (s *seeder) replace(ctx context.Context, server database.Server, from io.Reader) error {
 	swap := s.beginExchange(ctx)
 	defer s.probe.tables.Expire()
-	return s.host.Rebuilder.Replace(ctx, server, swap, func() error {
-		var h header
+	var h header
+	fill := func() error {
 		if err := local.ReadHeader(from, &h); err != nil {
 			return err
 		}
@@ -167,7 +167,8 @@ func (s *seeder) replace(ctx context.Context, server database.Server, from io.Re
 			}
 			return s.files.prepareFirstStart(dir)
 		})
-	})
+	}
+	return mysqlbase.NameVersions(ctx, s.host, &h.Version, func() error { return s.host.Rebuilder.Replace(ctx, server, swap, fill) })
 }
 
 // beginExchange first records the binary log's current location, if the server answers.
@@ -215,13 +216,14 @@ func (s *seeder) renew(ctx context.Context, server database.Server, from io.Read
 
 // header comes before the copy, which is a tar archive.
 type header struct {
-	Bytes uint64 // about how large the data are
+	Bytes   uint64 // about how large the data are
+	Version string // of the server that sends; older releases send none
 }
 
 // pack writes a directory as a stream.
-func pack(dir fs.FS, bytes uint64, to io.Writer) error {
+func pack(dir fs.FS, h header, to io.Writer) error {
 	out := &local.Framed{To: to}
-	if err := json.NewEncoder(out).Encode(header{bytes}); err != nil {
+	if err := json.NewEncoder(out).Encode(h); err != nil {
 		return err
 	}
 	archive := tar.NewWriter(out)

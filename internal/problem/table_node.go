@@ -10,6 +10,8 @@ var nodeRows = map[Code]Row{
 	PathUnusable:     {Severity: Warning, Until: HostCheck},
 	PathExposed:      {Severity: Warning, Until: HostCheck},
 	ProgramCannotRun: {Severity: Warning, Until: HostCheck},
+	RunDirUnwritable: {Severity: Warning, Until: HostCheck},
+	StartWouldFail:   {Severity: BarsTakeover, Until: HostCheck, RefusesSwitchover: true},
 	UserMissing:      {Severity: Warning, Until: HostCheck},
 	InterfaceMissing: {Severity: Warning, Until: HostCheck},
 

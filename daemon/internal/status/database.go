@@ -75,6 +75,7 @@ func databaseStatus(cl *snapshot.Cluster, g *snapshot.Group, drift []database.Pr
 	known := DatabaseCase(cl, g)
 	primary := known.Side(in.Data.Writer)
 	s.NoWrites, s.Synchronous = dataDown(cl, g), primary.Open && primary.Waits
+	s.LostByMove = primary.LeavesBehind
 	s.Spare = spare(primary, known.Side(primary.Spare))
 	s.Named = s.Unopened || s.Partner == "" && in.Data.GivenUp > 0 && in.Data.Epoch == in.Data.GivenUp+1
 	for _, name := range slices.Sorted(maps.Keys(g.Config.Priority)) {
@@ -171,6 +172,9 @@ func serverHasRecovered(snap *snapshot.Snapshot, node string, p api.Problem) boo
 		return false
 	}
 	s := fitness.Proof(snap.Cluster, g).Side(node)
+	if p.Code == problem.NeedsCopy {
+		return s.Receiving && s.Trusted && !s.NotSetUp
+	}
 	answers := p.Code == problem.ServerDown || p.Code == problem.ServerSilent
 	return s.Up && (answers || p.Code == problem.RefusesEverybody && !s.RefusesEverybody())
 }

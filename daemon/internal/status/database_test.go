@@ -186,3 +186,38 @@ func TestADatabaseThatIsDownBehindItsAddressIsAnOutage(t *testing.T) {
 		t.Errorf("the outages are %+v", all)
 	}
 }
+
+// A node publishes its findings up to a ttl after its server's report.
+func TestAReplicaThatStreamsIsNotToldToRunDBInit(t *testing.T) {
+	for facts, want := range map[proof.Facts]int{{Up: true, NotSetUp: true}: 1, following: 0} {
+		snap, g := paired(facts)
+		cl := snap.Cluster
+		snapshottest.Beat(cl, time.Second, "db1", "db2")
+		old := OfGroup("db", "db", DatabaseCase(cl, g).NeedsCopy("db2", "db2 is not set up as a replica yet"))
+		cl.Record.Findings = map[string]string{"db2": findings.Encode(api.Findings{Problems: []api.Problem{old}}, nil, nil, snapshottest.Boot("db2"))}
+		if f := findingsOf(snap, "db2"); len(f.Problems) != want || len(f.Warnings) != want {
+			t.Errorf("with %v the findings are %+v", facts, f)
+		}
+	}
+}
+
+func TestAReplicaThatNeedsPurgedLogsIsNoMatterOfWaiting(t *testing.T) {
+	snap, g := paired(proof.Facts{Up: true, Data: "D", Applied: 60, Breaks: "replication has stopped", DeadEnd: "the primary has purged its logs"})
+	cl := snap.Cluster
+	snapshottest.Beat(cl, time.Second, "db1", "db2")
+	g.Proof.Note(cl.Now, DatabaseCase(cl, g))
+	if _, why := dataSuccessor(cl, g); why.Code != problem.NeedsRebuild || why.Command == "" {
+		t.Errorf("the cause is %#v", why)
+	}
+}
+
+func TestEveryNodeKnowsWhatAMoveLoses(t *testing.T) {
+	snap, g := paired(following)
+	cl := snap.Cluster
+	primary := cl.Record.Nodes["db1"]
+	primary.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {Life: "life", Facts: proof.Facts{Up: true, LeavesBehind: "a slot"}.String()}})
+	cl.Record.Nodes["db1"] = primary
+	if d := databaseStatus(cl, g, nil); d.LostByMove != "a slot" {
+		t.Errorf("%+v", d)
+	}
+}

@@ -80,6 +80,8 @@ func (m *Machine) primaryFacts(now time.Duration, f proof.Facts) proof.Facts {
 	}
 	f.Tables, f.Spare, f.Nominee = m.server.Tables, m.replacement.spare, m.Nominee()
 	f.NoRoomToSend = slices.ContainsFunc(m.server.Problems, func(p dbstate.Problem) bool { return p.Code == problem.CannotCopy })
+	lost := func(p dbstate.Problem) bool { return p.Code == problem.SlotNotCopied && !p.Mendable }
+	f.LeavesBehind = arbiter.Brief(dbstate.FirstProblem(m.server.State, lost))
 	code, text := m.describeStall(now)
 	f.HindranceCode, f.Hindrance = code, arbiter.Brief(text)
 	// In failsafe mode replies can stay held for long. Commits then end only as clients give up.

@@ -46,7 +46,8 @@ func (rb *Rebuilder) replace(ctx context.Context, server database.Server, swap l
 	if err := swap.Begin(); err != nil {
 		return err
 	}
-	if set, _ := rb.places(ctx); set["log_error"] != "" {
+	set, _ := rb.places(ctx)
+	if set["log_error"] != "" {
 		swap.Logs = append(swap.Logs, swap.Relative(set["log_error"]))
 	}
 	if err := receive(); err != nil {
@@ -93,7 +94,7 @@ func (rb *Rebuilder) replace(ctx context.Context, server database.Server, swap l
 	gauge.Work(ctx, "starting the server from the base backup")
 	defer gauge.Watch(ctx, func() uint64 { return gauge.DiskWork(rb.host.Find().ID) })()
 	if trial == nil {
-		if err := server.Start(ctx, database.Replica); err != nil {
+		if err := explainStart(rb.host.o, set["log_error"], func() error { return server.Start(ctx, database.Replica) }); err != nil {
 			return errors.Join(fmt.Errorf("the server failed to start from the base backup, so its old data were restored: %w", err), rb.takeBack(ctx, server, swap, logs))
 		}
 		return nil

@@ -109,6 +109,8 @@ type Facts struct {
 
 	// Loses is what a move here would lose beside writes. It only keeps a switchover away.
 	Loses string `json:"loses,omitempty"`
+	// LeavesBehind is what any move away from this primary loses. It is only shown.
+	LeavesBehind string `json:"leaves_behind,omitempty"`
 	// For planned moves. Refusals counts those that this daemon has called off, and Refused is why it
 	// did so last. Backup names a session on a replica that a move to it would end.
 	Refusals uint64 `json:"refusals,omitempty"`

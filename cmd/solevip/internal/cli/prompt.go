@@ -13,7 +13,7 @@ import (
 
 // Ask prints a question and returns the operator's answer. It fails at the end of the input.
 func Ask(c *cobra.Command, question string) (string, error) {
-	fmt.Fprint(c.ErrOrStderr(), question, " ")
+	fmt.Fprint(c.ErrOrStderr(), Fit(c.ErrOrStderr(), question), " ")
 	in := bufio.NewReader(c.InOrStdin())
 	c.SetIn(in) // it may have read the next answer, too
 	line, err := Interruptible(c.Context(), func() (string, error) { return in.ReadString('\n') })

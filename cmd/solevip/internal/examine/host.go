@@ -45,8 +45,8 @@ func (e *hostExam) requirements() doctor.Node {
 	if usesRaft(e.conf) {
 		n.Address, n.Port = e.self.Address, e.conf.Cluster.Port
 	}
-	f, fenced := e.conf.FencingOf(e.node)
-	n.Fenced = fenced && len(f.Levels) > 0
+	f, _ := e.conf.FencingOf(e.node)
+	n.Fenced = slices.ContainsFunc(slices.Concat(f.Levels...), func(d config.Device) bool { return d.Webhook == nil })
 	for _, g := range e.conf.Groups {
 		if !g.MayHold(e.node) {
 			continue

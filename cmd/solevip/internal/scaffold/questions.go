@@ -135,7 +135,7 @@ func (s *setup) complete(c *cobra.Command) error {
 			}
 		} else if q.needed == nil || q.needed() {
 			if s.terminal {
-				fmt.Fprint(c.ErrOrStderr(), q.intro)
+				fmt.Fprint(c.ErrOrStderr(), cli.Fit(c.ErrOrStderr(), q.intro))
 			}
 			if err := q.ask(c); err != nil {
 				return err

@@ -1,0 +1,62 @@
+package mysqlbase
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"path/filepath"
+	"regexp"
+	"time"
+
+	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/internal/private"
+)
+
+var (
+	errorLine = regexp.MustCompile(`\[ERROR\].*`)
+	series    = regexp.MustCompile(`^\d+\.\d+`)
+)
+
+// explainStart calls start. To an error it adds where the server's log is, and the first error that
+// the server logged meanwhile. log is the setting log_error, or "" if that is unknown.
+func explainStart(o *Options, log string, start func() error) error {
+	where := "the server's error log"
+	if log == "stderr" {
+		log = ""
+	}
+	if log != "" && !filepath.IsAbs(log) {
+		log = filepath.Join(o.Data, log)
+	}
+	if log != "" {
+		where = log
+	} else if o.Control == "" {
+		where += ", or journalctl -u " + o.Unit
+	}
+	file, errOpen := confine.To(o.Data).Open(log)
+	if errOpen == nil {
+		defer file.Close()
+		_, errOpen = file.Seek(0, io.SeekEnd)
+	}
+	err := start()
+	if err == nil {
+		return nil
+	}
+	if errOpen == nil {
+		text, _ := io.ReadAll(io.LimitReader(file, 1<<20))
+		err = private.Attach(err, private.New(string(errorLine.Find(text))))
+	}
+	return fmt.Errorf("%w; see %s", err, where)
+}
+
+// NameVersions calls rebuild, which sets sender to the version of the server that made the copy. An
+// error names both versions if they are of different release series.
+func NameVersions(ctx context.Context, h *Host, sender *string, rebuild func() error) error {
+	brief, cancel := Soon(ctx, 10*time.Second)
+	own, _ := Once(brief, h.Session, "SELECT @@version AS version") // the server may be down
+	cancel()
+	err := rebuild()
+	if from, to := series.FindString(*sender), series.FindString(own["version"]); err != nil && from != "" && to != "" && from != to {
+		return fmt.Errorf("%w; the primary runs version %s and this server %s, which may be the cause", err, *sender, own["version"])
+	}
+	return err
+}
