@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/api/page"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/internal/network/limit"
 	"github.com/solevip/solevip/internal/problem"
@@ -31,7 +32,7 @@ func (w *Wiring) listenForMetrics(o *daemon.Options) (err error) {
 			return err
 		}
 	}
-	w.metricsPort = w.env.Listen(o, problem.MetricsNotServed, "no metrics are served", m.Listen)
+	w.metricsPort = startup.Listen(w.env, o, problem.MetricsNotServed, "no metrics are served", m.Listen)
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/database"
@@ -38,7 +39,8 @@ func (b *Builder) Serve(to *daemon.Options, others map[string]func(context.Conte
 		return b.peers, nil // each request for a copy then fails, and names the missing keys
 	}
 	at := netip.AddrPortFrom(self.Address, b.env.Conf.Cluster.CopyPort)
-	b.env.Listen(to, problem.CopiesNotServed, "other nodes can't take a base backup from "+b.env.Node, at.String())(b.peers.Serve)
+	start := startup.Listen(b.env, to, problem.CopiesNotServed, "other nodes can't take a base backup from "+b.env.Node, at.String())
+	start(b.peers.Serve)
 	b.env.OnStop("base backup server", b.peers.Close)
 	return b.peers, nil
 }

@@ -131,7 +131,10 @@ func (s starts) network() (all []api.Problem) {
 				links, _ = net.Interfaces()
 			}
 			if links != nil && !slices.ContainsFunc(links, func(l net.Interface) bool { return l.Name == name }) {
-				missing := api.Problem{What: "there is no interface " + name, Remedy: "create the interface, or correct the configuration and reload"}
+				missing := api.Problem{
+					Code: problem.InterfaceMissing, What: "there is no interface " + name,
+					Remedy: "create the interface, or correct the configuration and reload",
+				}
 				all = append(all, wouldFail(s.env.Node, g.Name, missing))
 			}
 		}

@@ -17,7 +17,7 @@ const listenAgain = 2 * time.Second
 // Listen opens a TCP port that the daemon can run without, and tries again until that works.
 // Meanwhile the status shows a problem that begins with effect. The result serves the port in the
 // background. The caller registers a stop that ends serve afterwards.
-func (e *Env) Listen(o *daemon.Options, code api.Code, effect, address string) (start func(serve func(net.Listener) error)) {
+func Listen(e *Env, o *daemon.Options, code api.Code, effect, address string) (start func(serve func(net.Listener) error)) {
 	var closed atomic.Pointer[[]api.Problem]
 	closed.Store(new([]api.Problem))
 	AddProblems(o, func() []api.Problem { return *closed.Load() })
