@@ -176,12 +176,14 @@ func (c Case) stall(last, s Side) cause {
 	return routine(c.ofGroup(p))
 }
 
-// Replicates reports whether current reports prove that a member keeps up with a primary that commits.
+// Replicates reports whether current reports prove that a member keeps up with a primary that commits,
+// and has passed its rehearsals.
 func (c Case) Replicates(node string) bool {
 	primary, s := c.Side(c.group().Data.Writer), c.Side(node)
 	healthy := s.seen() && s.Trusted && s.Breaks == "" && s.Unsure == "" && s.FullDisk == ""
+	rehearsed := s.Rehearsal.Failed == "" && s.Rehearsal.Pending == "" && s.Logins.Code == ""
 	follows := s.Source == primary.Node && s.Receiving && s.Applying && s.Advancing && primary.Applied <= s.Applied+MaxLag
-	return c.held() && c.group().Writes() && primary.seen() && primary.Beating && healthy && follows
+	return c.held() && c.group().Writes() && primary.seen() && primary.Beating && healthy && rehearsed && follows
 }
 
 // Replica says why a running member, other than the synchronous standby, doesn't replicate, or is zero.
