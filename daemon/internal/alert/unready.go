@@ -8,16 +8,20 @@ import (
 
 // UnreadyLog logs when a problem that keeps this node from taking over begins and ends. The zero
 // value is ready.
-type UnreadyLog struct{ open map[problem.Problem]string }
+type UnreadyLog struct {
+	open  map[problem.Problem]string // the words of each cause
+	count int                        // of the problems, which may be one for each group
+}
 
 // Update takes the node's reported problems, and reports whether those that bar a takeover have changed.
 func (l *UnreadyLog) Update(self string, reported []problem.Problem, log *slog.Logger) (changed bool) {
-	open := map[problem.Problem]string{}
+	open, count := map[problem.Problem]string{}, 0
 	for _, p := range reported {
 		if !p.BarsTakeoverBy(self) {
 			continue
 		}
-		key := problem.Problem{Code: p.Code, Device: p.Device} // many groups may have one cause
+		count++
+		key := problem.Problem{Code: p.Code, Device: p.Device, Remedy: p.Remedy, Command: p.Command}
 		if l.open[key] == "" && open[key] == "" {
 			log.Warn("a takeover by this node would fail", "code", p.Code, "reason", p.String())
 			changed = true
@@ -30,6 +34,7 @@ func (l *UnreadyLog) Update(self string, reported []problem.Problem, log *slog.L
 			changed = true
 		}
 	}
-	l.open = open
+	changed = changed || count != l.count
+	l.open, l.count = open, count
 	return changed
 }
