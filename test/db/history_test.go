@@ -15,24 +15,28 @@ import (
 func TestTheHistoryTimesWhatClientsSaw(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	newBed(t, builtIn{}, options{}).mustKeep(scenario{befall: func(b *bed, primary, standby string) {
-		b.reportsOutage(api.ChangeFailover, func() { b.signalServer(primary, syscall.SIGKILL) })
-		b.whole()
-		b.reportsOutage(api.ChangeFailover, func() { b.signalServer(standby, syscall.SIGSTOP) })
-		b.whole()
-		b.reportsOutage("", func() {
-			b.signalServer(standby, syscall.SIGKILL)
-			b.signalServer(primary, syscall.SIGKILL)
+	for _, o := range []options{{}, {postgresql: true}} {
+		t.Run(o.kind(), func(t *testing.T) {
+			t.Parallel()
+			newBed(t, builtIn{}, o).mustKeep(scenario{name: "history (" + o.kind() + ")", befall: breakServersInTurn})
 		})
-		b.whole()
-		b.reportsOutage(api.ChangePlanned, func() { b.stopServer(b.writer()) })
-	}})
-	newBed(t, builtIn{}, options{}).mustKeep(scenario{befall: func(b *bed, primary, standby string) {
-		b.must(b.PowerOff(standby))
-		b.tells(primary, "alone")
-		b.more(300)
-		b.reportsOutage(api.ChangeRestart, func() { b.signalServer(primary, syscall.SIGKILL) })
-	}})
+	}
+}
+
+func breakServersInTurn(b *bed, first, second string) {
+	b.reportsOutage(api.ChangeFailover, func() { b.signalServer(first, syscall.SIGKILL) })
+	b.whole()
+	b.reportsOutage(api.ChangePlanned, func() { b.switchover(first) })
+	b.must(b.PowerOff(second))
+	b.tells(first, "alone")
+	b.reportsOutage(api.ChangeRestart, func() { b.signalServer(first, syscall.SIGKILL) })
+	b.whole()
+	b.reportsOutage(api.ChangeFailover, func() { b.signalServer(first, syscall.SIGSTOP) })
+	b.whole()
+	b.reportsOutage("", func() {
+		b.signalServer(first, syscall.SIGKILL)
+		b.signalServer(second, syscall.SIGKILL)
+	})
 }
 
 // reportsOutage requires one new entry in the history. The kind "" stands for any fault.
