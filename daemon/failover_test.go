@@ -1,7 +1,9 @@
 package daemon_test
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +12,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/health"
+	"github.com/solevip/solevip/hook"
 )
 
 // events counts the notifications of a kind, from both nodes.
@@ -136,5 +139,23 @@ func TestTheHistoryNamesARestoreOfTheLedger(t *testing.T) {
 		got := c.lastChange("db2", 3)
 		c.want("cause", got.Cause(), "the ledger was restored from a backup")
 		c.want("kind", got.Kind, api.ChangePlanned)
+	})
+}
+
+func TestTheDeathOfASwitchoversTargetIsAFailover(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		c.hook = func(_ context.Context, _, stage string, _ hook.Facts) error {
+			time.Sleep(map[string]time.Duration{"promote": time.Second}[stage])
+			return nil
+		}
+		c.publishing()
+		go func() { _, _ = c.switchover("db1", "db2") }()
+		c.await("db2 promote db epoch 2", ttl)
+		c.kill("db2")
+		c.await("db1 binds db epoch 3", 5*takeover)
+		got := c.lastChange("db1", 2)
+		c.want("change", fmt.Sprintln(got.Kind, got.From, got.Why), "failover db2 db2 stopped responding\n")
+		c.about("down", got.DownMS, c.lastGap(), commits)
+		c.want("events", c.events(api.ChangeFailover), 1)
 	})
 }

@@ -28,6 +28,7 @@ type servedBy struct {
 }
 
 type outageWas struct {
+	node            string
 	lasted          time.Duration
 	silent, ordered bool // the holder lost the group without a release; it released it for a switchover
 }
@@ -46,7 +47,7 @@ func (c *chronicle) look(w *World) {
 		switch was := c.last[g]; {
 		case up != nil && (was == nil || up.epoch > was.epoch):
 			if was != nil && was.downAt != 0 {
-				was.lasted = w.now - was.downAt
+				was.node, was.lasted = was.boot.Node, w.now-was.downAt
 				c.gaps[epochOf{g, up.epoch}] = &was.outageWas
 			}
 			c.last[g] = &servedBy{boot: up.boot, epoch: up.epoch}
@@ -101,7 +102,7 @@ func (c *chronicle) judge(w *World, change arbiter.Change) {
 	case was == nil || change.Partial:
 	case reported < was.lasted*98/100-2*w.plan.longest():
 		w.fail("history", "the group was down for %v, but the history has %+v", was.lasted, change)
-	case was.silent && kind != api.ChangeFailover && kind != api.ChangeRestart, was.ordered && kind != api.ChangePlanned:
+	case was.silent && kind != api.ChangeFailover && kind != api.ChangeRestart, was.ordered && change.From == was.node && kind != api.ChangePlanned:
 		w.fail("history", "the outage was %+v, but the history has %+v", *was, change)
 	}
 }

@@ -155,6 +155,13 @@ func (o *outage) advance(was, is sighting) {
 	case holder.IsZero() || holder == is.group.Holder && !taken:
 	case o.Why == "":
 		o.explain(holder.Node, is)
+	case o.Kind != string(api.ChangeFailover) && is.group.Reset == "" && (is.group.Fault || !is.released(holder.Node)):
+		// The new holder has failed, and may have had the group up without reporting it.
+		if o.From == "" {
+			o.Began, o.Since, o.Partial = was.pulse.At, 0, was.lateBeat
+		}
+		o.From, o.Evidence = holder.Node, ""
+		o.explain(holder.Node, is)
 	default:
 		o.fail(1, holder.Node, is.whyLeft(holder.Node))
 	}
