@@ -11,7 +11,7 @@ var databaseRows = map[Code]Row{
 	ServerStopped:      {Severity: NoFailover, Until: Order, Grace: restart},
 	ServerClosed:       {Severity: Outage, Until: ServerCheck, Grace: promotion},
 	WritesHang:         {Severity: Outage, Until: ServerCheck, Grace: restart},
-	RefusesEverybody:   {Severity: Outage, Until: ServerCheck, Supersedes: []Code{LoginsRefused}},
+	RefusesEverybody:   {Severity: Outage, Until: ServerCheck, Supersedes: []Code{LoginsRefused}, RefusesSwitchover: true},
 	CommitsWait:        {Severity: Outage, Until: ServerReports, Grace: restart},
 	WritesHeldUp:       {Severity: Degraded, Until: ServerCheck, Grace: rejoin},
 	NoPartner:          {Severity: NoFailover, Until: ServerReports, Grace: rejoin},

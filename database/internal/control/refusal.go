@@ -13,7 +13,8 @@ import (
 // Its old sessions may still commit, so it is never killed. Nothing happens for [RefusalLimit], and
 // only a fault that the driver knows to be permanent counts. Then:
 //
-//  1. A primary hands over in order, if its standby is ready and has just accepted a login.
+//  1. A primary hands over in order, if its standby is ready, has just accepted a login, and has
+//     failed no rehearsal.
 //  2. Any other server is restarted in order, if that removes the fault. A standby first has itself
 //     dropped, so that no commit waits for it.
 //  3. If both refuse, the primary goes first: the standby couldn't reconnect to it, and keeps a
@@ -64,7 +65,8 @@ func (m *Machine) hasRefusedFor(now, limit time.Duration) bool {
 func (m *Machine) mustHandOver(now time.Duration) bool {
 	g, standby := m.ledger, m.ledger.side(m.ledger.Data.Partner)
 	paused := m.refusal.offeredAt != 0 && now-m.refusal.offeredAt < RefusalLimit<<min(m.failover.unusedTurns, 10)
-	better := g.standbyIsReady() && standby.Fresh && standby.Logins.Work && !standby.Leaves() && !m.standbyMayLackWrites()
+	serves := standby.Fresh && standby.Logins.Work && standby.Rehearsal.Failed == ""
+	better := serves && g.standbyIsReady() && !standby.Leaves() && !m.standbyMayLackWrites()
 	return m.hasRefusedFor(now, RefusalLimit) && m.writes() && !m.In(Restarting) && better && !paused
 }
 
