@@ -9,15 +9,16 @@ func newRehearsal(host *mysqlbase.Host) *mysqlbase.Rehearsal {
 		Variables:  []string{"read_only", "rpl_semi_sync_master_enabled", "rpl_semi_sync_slave_enabled"},
 		Privileges: []string{"REPLICATION SLAVE ADMIN", "RELOAD", "PROCESS", "CONNECTION ADMIN"},
 		NoWait:     "SET STATEMENT lock_wait_timeout = 0 FOR SELECT ",
-		Accounts: `CONCAT_WS(' ', JSON_VALUE(priv, '$.plugin'), JSON_EXTRACT(priv, '$.auth_or[*].plugin')) AS plugins, MIN(user) AS account
+		Accounts: `SET STATEMENT lock_wait_timeout = 0 FOR
+			SELECT CONCAT_WS(' ', JSON_VALUE(priv, '$.plugin'), JSON_EXTRACT(priv, '$.auth_or[*].plugin')) AS plugins, MIN(user) AS account
 			FROM mysql.global_priv WHERE CONCAT_WS('', JSON_EXTRACT(priv, '$.account_locked'), JSON_EXTRACT(priv, '$.is_role')) NOT LIKE '%true%'
 			GROUP BY 1 ORDER BY 1`,
 		// The column create_options would open every table.
 		Kinds: `SELECT name, GROUP_CONCAT(kind ORDER BY kind) AS value FROM (SELECT name, CONCAT(flag) AS kind FROM information_schema.innodb_sys_tablespaces
 			UNION ALL SELECT name, CONCAT('key', current_key_id) FROM information_schema.innodb_tablespaces_encryption) AS kinds GROUP BY name`,
 		LoadPlugin: func(string) string {
-			return "install the plugin on this node, load it with plugin_load_add in the server's option file, and restart the server"
+			return "install the plugin on that node, load it with plugin_load_add in the server's option file, and restart the server"
 		},
-		Keys: "give this server the primary's key file and key management options, and restart it",
+		Keys: "give that server the primary's key file and key management options, and restart it",
 	}
 }

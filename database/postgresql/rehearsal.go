@@ -40,11 +40,8 @@ SELECT oid, spcname AS name FROM pg_tablespace WHERE oid >= 16384;
 SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY 1`
 
 func (r *rehearser) run(ctx context.Context) ([]dbstate.Finding, error) {
-	var all [][]pgsql.Row
-	if err := r.conns.using(ctx, r.conns.checks, func(c *session) (err error) {
-		all, err = c.All(ctx, overviewQuery)
-		return err
-	}); err != nil || len(all[0]) == 0 {
+	all, err := r.query(ctx, overviewQuery)
+	if err != nil || len(all[0]) == 0 {
 		return nil, cmp.Or(err, errors.New("solevip's role no longer exists"))
 	}
 	server, every := all[0][0], primaryLibrariesEvery
@@ -58,10 +55,13 @@ func (r *rehearser) run(ctx context.Context) ([]dbstate.Finding, error) {
 		dir, dropped := os.Readlink(link)
 		if files, err := r.pg.data().Owner().ReadDir(link); dropped == nil && (err != nil || !slices.ContainsFunc(files, isVersionDir)) {
 			found = append(found, rehearsal.Lacks(problem.DataUnreadable, "tablespace "+space["name"],
-				"the files of the tablespace "+space["name"]+" can't be read in "+dir, "mount its disk, and restart the server; or rebuild this replica"))
+				"the files of the tablespace "+space["name"]+" can't be read in "+dir, "mount its disk, and restart the server; or rebuild that replica"))
 		}
 	}
 	steps, err1 := r.configuration.Get(server["basis"], rehearsal.Rarely, func() ([]dbstate.Finding, error) { return r.configure(ctx) })
+	if err1 == nil && len(steps) == 0 { // a role that may not ALTER SYSTEM may not read the files either
+		steps, err1 = r.findObstacles(ctx)
+	}
 	missing, err2 := r.libraries.Get(fmt.Sprint(r.pg.postmaster()), every, func() ([]dbstate.Finding, error) { return r.findLibraries(ctx, all[2]), ctx.Err() })
 	return slices.Concat(steps, found, missing), cmp.Or(err1, err2)
 }
@@ -72,15 +72,8 @@ func isVersionDir(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), "PG_"
 // ALTER SYSTEM would rewrite the file, and could undo an edit that a step or an operator makes meanwhile.
 const invalidChange, errInvalidValue = "ALTER SYSTEM SET default_transaction_read_only = 'solevip rehearsal'", "22023"
 
-// obstaclesQuery finds what would refuse or override the other statements of a promotion. That resets
-// default_transaction_read_only only in postgresql.auto.conf.
-const obstaclesQuery = `SELECT f FROM unnest('{pg_promote, pg_reload_conf, pg_wal_replay_resume}'::regproc[]) AS f WHERE NOT has_function_privilege(f, 'EXECUTE');
-SELECT name FROM pg_settings WHERE source = 'command line' AND name IN ('primary_conninfo', 'synchronous_standby_names');
-SELECT sourcefile AS file FROM (SELECT * FROM pg_file_settings WHERE lower(name) = 'default_transaction_read_only'
-	AND sourcefile NOT LIKE '%/postgresql.auto.conf' ORDER BY seqno DESC LIMIT 1) AS last WHERE setting ~* '^(on|t|y|1)'`
-
 // configure uses the kept connection, as a promotion does: a full server may give no other.
-func (r *rehearser) configure(ctx context.Context) (found []dbstate.Finding, err error) {
+func (r *rehearser) configure(ctx context.Context) ([]dbstate.Finding, error) {
 	c, err := r.conns.take(ctx, r.conns.checks)
 	if err != nil {
 		return nil, err
@@ -93,15 +86,28 @@ func (r *rehearser) configure(ctx context.Context) (found []dbstate.Finding, err
 	_ = c.Do(last, "RESET log_min_messages")
 	switch refused, _ := errors.AsType[*pgconn.PgError](err); {
 	case pgsql.HasCode(err, errInvalidValue):
+		return nil, nil
 	case pgsql.HasCode(err, "0A000"): // feature_not_supported
-		found = append(found, rehearsal.Step("ALTER SYSTEM is refused, because allow_alter_system is off",
-			"set allow_alter_system = on in the server's configuration file, and reload the server"))
+		return []dbstate.Finding{rehearsal.Step("ALTER SYSTEM is refused, because allow_alter_system is off", allowChanges)}, nil
 	case pgsql.HasCode(err, "42501"): // insufficient_privilege
 		return []dbstate.Finding{rehearsal.Step("ALTER SYSTEM is refused: "+refused.Message, r.makeSuperuser())}, nil
-	default:
-		return nil, err
 	}
-	all, err := c.All(ctx, obstaclesQuery)
+	return nil, err
+}
+
+const allowChanges = "set allow_alter_system = on in the server's configuration file, and reload the server"
+
+// obstaclesQuery finds what would refuse or override the other statements of a promotion. That reloads
+// the files, so their values count. It resets default_transaction_read_only in postgresql.auto.conf.
+const obstaclesQuery = `SELECT f FROM unnest('{pg_promote, pg_reload_conf, pg_wal_replay_resume}'::regproc[]) AS f
+	WHERE NOT has_function_privilege(f, 'EXECUTE');
+SELECT name FROM pg_settings WHERE source = 'command line' AND name IN ('primary_conninfo', 'synchronous_standby_names');
+SELECT DISTINCT ON (1) lower(name) AS name, sourcefile AS file, setting ~* '^(on|t|y|1)' AS set FROM pg_file_settings
+	WHERE lower(name) = 'allow_alter_system' OR lower(name) = 'default_transaction_read_only' AND sourcefile NOT LIKE '%.auto.conf'
+	ORDER BY 1, seqno DESC`
+
+func (r *rehearser) findObstacles(ctx context.Context) (found []dbstate.Finding, _ error) {
+	all, err := r.query(ctx, obstaclesQuery)
 	if err != nil {
 		return nil, err
 	}
@@ -109,13 +115,27 @@ func (r *rehearser) configure(ctx context.Context) (found []dbstate.Finding, err
 		found = append(found, rehearsal.Step("solevip's role may not call "+row["f"], r.makeSuperuser()))
 	}
 	for _, row := range all[1] {
-		found = append(found, rehearsal.Step(row["name"]+" is set on the server's command line, so ALTER SYSTEM can't change it", "remove that option, and restart the server"))
+		found = append(found, rehearsal.Step(row["name"]+" is set on the server's command line, which overrides ALTER SYSTEM",
+			"remove that option, and restart the server"))
 	}
 	for _, row := range all[2] {
-		found = append(found, rehearsal.Lacks(problem.StaysReadOnly, "writes", "default_transaction_read_only is on in "+row["file"]+", so clients can't write after a promotion",
-			"remove that line, and reload the server"))
+		switch name, on := row["name"], row["set"] == "t"; {
+		case name == "allow_alter_system" && !on:
+			found = append(found, rehearsal.Step(name+" is off in "+row["file"]+", and the next reload applies that", allowChanges))
+		case name != "allow_alter_system" && on:
+			found = append(found, rehearsal.Lacks(problem.StaysReadOnly, "writes",
+				name+" is on in "+row["file"]+", so clients can't write after a promotion", "remove that line, and reload the server"))
+		}
 	}
 	return found, nil
+}
+
+func (r *rehearser) query(ctx context.Context, queries string) (all [][]pgsql.Row, err error) {
+	err = r.conns.using(ctx, r.conns.checks, func(c *session) error {
+		all, err = c.All(ctx, queries)
+		return err
+	})
+	return all, err
 }
 
 func (r *rehearser) makeSuperuser() string {
@@ -145,7 +165,7 @@ func (r *rehearser) findLibraries(ctx context.Context, databases []pgsql.Row) (f
 		}
 		for _, row := range all[len(all)-1] {
 			found = append(found, rehearsal.Lacks(problem.DataUnreadable, "library "+path.Base(row["path"]),
-				"functions in the database "+db["datname"]+" need the library "+row["path"]+", which is missing", "install the extension's package on this node"))
+				"functions in the database "+db["datname"]+" need the library "+row["path"]+", which is missing", "install the extension's package on that node"))
 		}
 	}
 	return found

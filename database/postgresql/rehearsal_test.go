@@ -48,8 +48,10 @@ func TestARehearsalFindsWhatAPromotionWouldMeet(t *testing.T) {
 	reload("default_transaction_read_only = on\n")
 	drivertest.Finds(t, b, problem.StaysReadOnly, "postgresql.conf")
 	if b.get("current_setting('server_version_num')::int >= 170000") == "true" {
-		reload("allow_alter_system = off\n")
-		drivertest.Finds(t, b, problem.CannotConfigure, "allow_alter_system")
+		must(t, os.WriteFile(b.dir+"/data/postgresql.conf", append(settings, "allow_alter_system = off\n"...), 0o600))
+		drivertest.Finds(t, b, problem.CannotConfigure, "the next reload")
+		b.do("SELECT pg_reload_conf()")
+		drivertest.Finds(t, b, problem.CannotConfigure, "ALTER SYSTEM is refused")
 	}
 	reload("")
 	drivertest.Passes(t, b)

@@ -56,8 +56,10 @@ func (j *judge) addHandoverData(m *verdict.Member, g *snapshot.Group) {
 			Code: v.Code, Group: g.Name, Node: cmp.Or(v.Node, m.Name), What: v.Why,
 			Remedy: "to see the state of each server", Command: problem.Solevip("db", "status", g.Name),
 		}}
-	} else if db == g {
-		m.HandoverData = Unrehearsed(j.cl, g, m.Name)
+	} else if why := Unrehearsed(j.cl, g, m.Name); why.Passing {
+		m.HandoverData, m.Synchronous = why, true
+	} else { // a primary that stops would still hand over
+		m.Unready = worse(m.Unready, why.Problem)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/solevip/solevip/database/internal/rehearsal"
 	"github.com/solevip/solevip/internal/db/dbstate"
@@ -31,7 +32,8 @@ type Rehearsal struct {
 	LoadPlugin func(name string) string
 	Keys       string
 
-	tables rehearsal.Survey
+	tables  rehearsal.Survey
+	skipped bool // the last survey has met a table that was locked
 }
 
 // Run does the work of [database.Rehearser].
@@ -50,26 +52,30 @@ func (r *Rehearsal) Run(ctx context.Context) ([]dbstate.Finding, error) {
 		return nil, err
 	}
 	clients, err1 := r.logIn(ctx, c, loaded)
+	every := rehearsal.Rarely
+	if r.skipped {
+		every = 30 * time.Second
+	}
 	// The applier stops at a table that it can't create. So only a start or a plugin changes the result.
-	tables, err2 := r.tables.Get(fmt.Sprint(r.Host.Find(), loaded), rehearsal.Rarely, func() ([]dbstate.Finding, error) { return r.openTables(ctx, c, loaded) })
+	tables, err2 := r.tables.Get(fmt.Sprint(r.Host.Find(), loaded), every, func() ([]dbstate.Finding, error) { return r.openTables(ctx, c, loaded) })
 	return slices.Concat(clients, tables), cmp.Or(err1, err2)
 }
 
-const errNotAllowed, errUnknownVariable, errWrongValue = 1227, 1193, 1231
+const errNotAllowed, errUnknownVariable, errWrongValue, errTimeLimit = 1227, 1193, 1231, 3024
 
 var globalGrant = regexp.MustCompile(`^GRANT (.+?) ON \*\.\* TO `)
 
 // promote assigns an invalid value to each variable, which the server rejects after it has checked the
 // privilege. The replication statements have no harmless form, so their privileges are looked up.
 func (r *Rehearsal) promote(ctx context.Context, c *Session) (found []dbstate.Finding, err error) {
-	const grant = "on the primary, grant ALL ON *.* to solevip's account, then run solevip reload on this node"
+	const grant = "on the primary, grant ALL ON *.* to solevip's account, then run solevip reload on that node"
 	for _, variable := range r.Variables {
 		switch err := c.Exec(ctx, "SET GLOBAL "+variable+" = 'solevip rehearsal'"); number(err) {
 		case errWrongValue:
 		case errNotAllowed:
 			found = append(found, rehearsal.Step("solevip's account may not set "+variable, grant))
 		case errUnknownVariable:
-			found = append(found, rehearsal.Step("the plugin that has "+variable+" is not loaded", "run solevip db init on this node"))
+			found = append(found, rehearsal.Step("the plugin that has "+variable+" is not loaded", "run solevip db init on that node"))
 		default:
 			return nil, err
 		}
@@ -97,7 +103,7 @@ var pluginName = regexp.MustCompile(`\w+`)
 // logIn finds what a client would meet first. A copy brings the accounts, but not the options that
 // load their plugins.
 func (r *Rehearsal) logIn(ctx context.Context, c *Session, loaded map[string]string) (found []dbstate.Finding, err error) {
-	accounts, err1 := c.Rows(ctx, r.NoWait+r.Accounts)
+	accounts, err1 := c.Rows(ctx, r.Accounts)
 	for _, a := range accounts {
 		for _, plugin := range pluginName.FindAllString(strings.ToLower(a["plugins"]), -1) {
 			if loaded[plugin] != "ACTIVE" && plugin != "mysql_no_login" {
@@ -133,6 +139,7 @@ func (r *Rehearsal) openTables(ctx context.Context, c *Session, loaded map[strin
 	tables, failed := c.Rows(brief, `/*M! SET STATEMENT lock_wait_timeout = 0 FOR */ SELECT table_schema AS place, table_name AS name, engine
 		FROM information_schema.tables WHERE table_type <> 'VIEW' AND table_schema NOT IN `+ownSchemas+" ORDER BY 1, 2")
 	opened := map[string]int{}
+	r.skipped = false
 	for _, t := range tables {
 		engine := strings.ToLower(t["engine"])
 		kind := engine + kinds[strings.ToLower(t["place"]+"/"+t["name"])]
@@ -140,10 +147,11 @@ func (r *Rehearsal) openTables(ctx context.Context, c *Session, loaded map[strin
 			continue
 		}
 		_, err := c.Rows(brief, r.NoWait+"1 FROM "+name(t["place"])+"."+name(t["name"])+" LIMIT 0")
+		r.skipped = r.skipped || Is(err, ErrLockWait) || Is(err, errTimeLimit)
 		if slices.Contains(unreadable, number(err)) { // MariaDB's message would advise to drop the table
 			remedy := "if it is encrypted, " + r.Keys + "; otherwise see the server's error log for the missing file or plugin"
 			if engine != "innodb" {
-				remedy = "install and load the table's storage engine on this node"
+				remedy = "install and load the table's storage engine on that node"
 			}
 			table := t["place"] + "." + t["name"]
 			found = append(found, rehearsal.Lacks(problem.DataUnreadable, "table "+table,
