@@ -20,7 +20,7 @@ func TestAnOutageThatLastsDoesNotLookLikeAChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	row := strings.Join(strings.Fields(strings.Split(text.String(), "\n")[1]), " ")
-	if !strings.HasPrefix(row, "still down db db1 none yet - 42.0 s so far") || !strings.HasSuffix(row, "switchover to db2; 3 attempts failed (the last on db2: no)") {
+	if !strings.HasPrefix(row, "still down db - db1 none yet - 42.0 s so far") || !strings.HasSuffix(row, "switchover to db2; 3 attempts failed (the last on db2: no)") {
 		t.Errorf("the first row is %q", row)
 	}
 

@@ -127,6 +127,9 @@ func TestEverybodyIsNotified(t *testing.T) {
 	r = c.play(lab.Crash, 0)
 	hook.has(t, "the webhook", r.Heir+" fence off 3 power-off-verified")
 	hook.has(t, "the webhook", r.Heir+" role holder 3 power-off-verified")
+	hook.has(t, "the webhook", r.Heir+" failover")
+	c.wrote(filepath.Join(safe, "script."+r.Heir), r.Heir+" failover mine 3 power-off-verified")
+	c.mailed(mail, "db failed over from "+r.Holder+" to "+r.Heir)
 	c.mailed(mail, r.Heir+" fenced "+r.Holder+" by ipmi")
 	if calls := slices.DeleteFunc(hook.all(), func(l string) bool { return !strings.HasPrefix(l, r.Heir+" role holder 3") }); len(calls) != 1 {
 		t.Errorf("the webhook was told %d times: %v", len(calls), calls)
