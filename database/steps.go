@@ -104,6 +104,8 @@ func (k *Keeper) perform(ctx context.Context, step control.Step, log *slog.Logge
 		return "rebuild this replica", k.rebuildAutomatically(ctx, m)
 	case control.Restart:
 		log.Warn("restarting the database server")
+		ctx, end := gauge.Patient(ctx) // a large server takes long to stop, and to start
+		defer end()
 		return "restart the database server", k.restart(ctx)
 	case control.Fix:
 		return "fix a problem on the database server", k.fix(ctx, m.State(), log)

@@ -28,6 +28,7 @@ func TestServerRefusesEverybody(t *testing.T) {
 	playOn(t, onAll, 0, builtIn{}, scenario{name: "both servers", befall: bothRefuse})
 	playOn(t, onAll, 0, builtIn{}, scenario{name: "only the sockets are deleted", befall: socketsAreDeleted})
 	playOn(t, onPostgreSQL, 0, builtIn{}, scenario{name: "a library is missing", befall: libraryIsMissing})
+	playOn(t, withBinaryLog, 0, builtIn{}, scenario{name: "init_connect of the option files", befall: initConnectIsConfigured})
 	playOn(t, onMySQL, 0, builtIn{}, scenario{name: "offline_mode", befall: primaryIsOffline})
 }
 
@@ -154,4 +155,28 @@ func primaryIsOffline(b *bed, primary, _ string) {
 	b.mustDo(primary, "SET GLOBAL offline_mode = OFF")
 	b.needsNobody()
 	untouched("in offline_mode")
+}
+
+// initConnectIsConfigured is a fault that a restart would bring back, after it had ended the working sessions.
+func initConnectIsConfigured(b *bed, primary, standby string) {
+	b.load.eased.Store(true)
+	untouched, files := b.untouched(primary), map[string][]byte{}
+	for _, node := range []string{standby, primary} {
+		path := b.file(node, "my.cnf")
+		options, err := os.ReadFile(path)
+		b.must(err)
+		files[path] = options
+		b.must(os.WriteFile(path, fmt.Appendf(nil, "%s\n[mysqld]\ninit-connect = 'SET NAMES no_such_set'\n", options), 0o644))
+		b.refuseEverybody(node)
+	}
+	b.awaitCause(api.StateDown, problem.RefusesEverybody, primary)
+	time.Sleep(pastRefusalLimit)
+	for path, options := range files {
+		b.must(os.WriteFile(path, options, 0o644))
+	}
+	for _, node := range []string{primary, standby} {
+		b.mustDo(node, "SET GLOBAL init_connect = ''")
+	}
+	b.needsNobody()
+	untouched("although a restart could not help")
 }

@@ -54,7 +54,7 @@ type Kind struct {
 	Member, Privileges string
 	TakesHashes        bool // an account can be made from the hash of mysql_native_password
 	// LoginSettings selects init_connect as "statement", and offline_mode as "offline". InitUnsaved
-	// returns a row if a restart would undo the value of init_connect.
+	// returns a row if the value of init_connect was set by SQL, and not persisted.
 	LoginSettings, InitUnsaved string
 }
 

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 
+	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/db/dbstate"
 )
@@ -56,11 +58,20 @@ func (h *Host) testLogin(ctx context.Context) dbstate.Logins {
 		Result: dbstate.RefusesForGood, Why: fmt.Sprintf("init_connect fails with error %d", number(err)),
 		Remedy: "correct init_connect; administrators can still log in",
 	}
-	if rows, _ = read(ctx, l.conn, h.kind.InitUnsaved); len(rows) > 0 {
+	if rows, _ = read(ctx, l.conn, h.kind.InitUnsaved); len(rows) > 0 && h.startsWithoutInitConnect(ctx) {
 		out.Result = dbstate.RefusesUntilRestart
 	}
 	return out
 }
+
+// startsWithoutInitConnect reports whether the option files are known not to set init_connect. The
+// server can't tell, because any SET GLOBAL hides where a value came from, and a switchover runs one.
+func (h *Host) startsWithoutInitConnect(ctx context.Context) bool {
+	options, err := relaysync.OptionsOf(ctx, h.lastMet().ID, h.kind.Sections...)
+	return err == nil && !slices.ContainsFunc(options, initConnectOption.MatchString)
+}
+
+var initConnectOption = regexp.MustCompile(`^--(loose[-_])?init[-_]connect=.`)
 
 // LastLogin returns the result of the last test login, if that is recent and was made to this process.
 func (h *Host) LastLogin() dbstate.Logins { return h.login.result(h.lastMet()) }

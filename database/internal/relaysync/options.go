@@ -18,21 +18,30 @@ import (
 // Configured is the value that a server's option files and command line give the variable, as SQL.
 // sections are the arguments with which my_print_defaults prints the server's.
 func Configured(ctx context.Context, process int, sections ...string) (string, error) {
-	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", process))
+	options, err := OptionsOf(ctx, process, sections...)
 	if err != nil {
 		return "", err
+	}
+	return valueIn(options)
+}
+
+// OptionsOf lists the options that a server's files and command line would give its next start.
+func OptionsOf(ctx context.Context, process int, sections ...string) ([]string, error) {
+	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", process))
+	if err != nil {
+		return nil, err
 	}
 	program, err := exec.LookPath("my_print_defaults")
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	uid, err := confine.UserOfProcess(process) // that user chooses the files
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	as, err := confine.RunnerOf(uid)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	given := strings.Split(string(line), "\x00")
 	files := slices.DeleteFunc(slices.Clone(given), func(option string) bool {
@@ -41,12 +50,12 @@ func Configured(ctx context.Context, process int, sections ...string) (string, e
 	r, err := proc.Run(ctx, proc.Command{Path: program, Args: append(files, sections...), Env: proc.Env(), User: as,
 		Timeout: 5 * time.Second, Quiet: true})
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	if r.Code != 0 { // its output may hold passwords
-		return "", fmt.Errorf("my_print_defaults ended with status %d", r.Code)
+		return nil, fmt.Errorf("my_print_defaults ended with status %d", r.Code)
 	}
-	return valueIn(append(strings.Split(string(r.Output), "\n"), given...))
+	return append(strings.Split(string(r.Output), "\n"), given...), nil
 }
 
 // valueIn is the value of the last option that sets the variable.
