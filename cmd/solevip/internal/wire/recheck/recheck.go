@@ -57,7 +57,7 @@ func (c *Checker) Run(ctx context.Context, reload func(context.Context)) {
 				c.env.Log.Warn(p.String())
 			}
 		}
-		if !reloaded && c.env.Excluded().Repaired(found) {
+		if !reloaded && !edited && c.env.Excluded().Repaired(found) {
 			c.env.Log.Info("the problems that kept this node from a group are gone; reloading")
 			reload(ctx)
 			reloaded = true
