@@ -51,7 +51,7 @@ func summarize(g api.Group) string {
 		return g.Data()
 	case d.Writer == "" || state == api.StateUnknown:
 		return ""
-	case d.DetachedBy != "":
+	case state == api.StateReady || d.DetachedBy != "":
 		return g.Data()
 	case takingOver(g):
 		return "nobody writes"
@@ -63,7 +63,7 @@ func summarize(g api.Group) string {
 		return ""
 	case d.Partner == "":
 		return d.Writer + " writes, alone"
-	case slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == d.Partner && (n.Complete || n.MayTakeOver) }):
+	case slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == d.Partner && n.Complete }):
 		return fmt.Sprintf("%s writes; %s has every acknowledged write", d.Writer, d.Partner)
 	}
 	return d.Writer + " writes"
