@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"slices"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/solevip/solevip/database/internal/rehearsal"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
@@ -28,6 +30,8 @@ type rehearser struct {
 	conns *connections
 
 	configuration, libraries rehearsal.Survey
+	lacking                  map[string][]pgsql.Row // the missing libraries of each database
+	next                     int                    // the database to search next
 }
 
 // CREATE EXTENSION is replayed without its library, and nothing shows that cheaply. So the databases
@@ -149,24 +153,40 @@ const librariesQuery = `SET lock_timeout = 1; SELECT DISTINCT path FROM pg_proc,
 		WHEN current_setting('dynamic_library_path') = '$libdir' THEN dir || '/' || probin END AS path) AS file
 	WHERE oid >= 16384 AND path LIKE '/%' AND (pg_stat_file(path, true)).size IS NULL AND (pg_stat_file(path || '.so', true)).size IS NULL ORDER BY 1`
 
-// findLibraries skips a database that is locked, was dropped or refuses the login, and those for which
-// it has no time left.
+// findLibraries goes on where it ran out of time. A database that is locked, or refuses the login,
+// keeps its last result.
 func (r *rehearser) findLibraries(ctx context.Context, databases []pgsql.Row) (found []dbstate.Finding) {
 	ctx, cancel := context.WithTimeout(ctx, rehearsal.SurveyTime)
 	defer cancel()
+	lacking := map[string][]pgsql.Row{}
 	for _, db := range databases {
-		c, err := r.conns.connect(ctx, db["datname"])
-		if err != nil {
-			continue
+		lacking[db["datname"]] = r.lacking[db["datname"]]
+	}
+	for i := 0; i < len(databases) && ctx.Err() == nil; i, r.next = i+1, r.next+1 {
+		name := databases[r.next%len(databases)]["datname"]
+		if c, err := r.pg.endpoint().Dial(ctx, name, r.withoutTriggers); err == nil {
+			if all, err := c.All(ctx, librariesQuery); err == nil {
+				lacking[name] = all[len(all)-1]
+			}
+			c.Drop()
 		}
-		all, err := c.All(ctx, librariesQuery)
-		if c.Drop(); err != nil {
-			continue
-		}
-		for _, row := range all[len(all)-1] {
+	}
+	r.lacking = lacking
+	for _, db := range databases {
+		for _, row := range lacking[db["datname"]] {
 			found = append(found, rehearsal.Lacks(problem.DataUnreadable, "library "+path.Base(row["path"]),
-				"functions in the database "+db["datname"]+" need the library "+row["path"]+", which is missing", "install the extension's package on that node"))
+				"functions in the database "+db["datname"]+" need the library "+row["path"]+", which is missing",
+				"install the extension's package on that node"))
 		}
 	}
 	return found
+}
+
+// withoutTriggers logs in without firing the login triggers of version 17 and later, which may write.
+func (r *rehearser) withoutTriggers(ctx context.Context, config *pgconn.Config) (*kept.Conn, error) {
+	if version, _ := r.pg.data().Read("PG_VERSION"); string(version) >= "17" {
+		config.RuntimeParams = maps.Clone(config.RuntimeParams)
+		config.RuntimeParams["event_triggers"] = "off"
+	}
+	return kept.Ordinary(ctx, config)
 }

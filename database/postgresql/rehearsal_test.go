@@ -52,6 +52,18 @@ func TestARehearsalFindsWhatAPromotionWouldMeet(t *testing.T) {
 		drivertest.Finds(t, b, problem.CannotConfigure, "the next reload")
 		b.do("SELECT pg_reload_conf()")
 		drivertest.Finds(t, b, problem.CannotConfigure, "ALTER SYSTEM is refused")
+		a.do("CREATE DATABASE audited")
+		c, err := a.conns.connect(a.ctx(), "audited")
+		must(t, err)
+		defer c.Drop()
+		must(t, c.Do(a.ctx(), "CREATE TABLE public.logins ()",
+			"CREATE FUNCTION public.note() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO public.logins DEFAULT VALUES; END'",
+			"CREATE EVENT TRIGGER note ON login EXECUTE FUNCTION public.note()"))
+		a.rehearser.libraries = rehearsal.Survey{}
+		drivertest.Passes(t, a)
+		if row, err := c.Row(a.ctx(), "SELECT 1 AS fired FROM public.logins"); row != nil || err != nil {
+			t.Errorf("the rehearsal has fired a login trigger: %v", err)
+		}
 	}
 	reload("")
 	drivertest.Passes(t, b)

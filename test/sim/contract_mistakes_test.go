@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/contract"
 )
 
@@ -45,6 +46,8 @@ var flaws = []flaw{
 		}},
 	{name: "a former primary loses a row", promise: "a former primary rejoins", method: "Start",
 		after: func(s *Server) { s.skipped = slices.Clone(s.log[len(s.log)/2:]) }},
+	{name: "a rehearsal switches the wait off", promise: "a rehearsal", method: "Rehearse",
+		after: func(s *Server) { s.waits = false }},
 	{name: "Kill does nothing", promise: "Kill", method: "Kill", skips: true},
 	{name: "AwaitExit doesn't wait", promise: "Kill", method: "AwaitExit", skips: true},
 	{name: "AwaitExit succeeds without a server", promise: "Kill", method: "AwaitExit", hides: true},
@@ -155,6 +158,11 @@ func (f flawed) Look(ctx context.Context) database.State {
 
 func (f flawed) Start(ctx context.Context, role database.Role) error {
 	return f.do("Start", func() error { return f.statements.Start(ctx, role) })
+}
+
+func (f flawed) Rehearse(ctx context.Context) (found []dbstate.Finding, _ error) {
+	err := f.do("Rehearse", func() (err error) { found, err = f.statements.Rehearse(ctx); return err })
+	return found, err
 }
 
 func (f flawed) Kill(ctx context.Context) error {

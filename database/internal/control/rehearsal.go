@@ -91,6 +91,7 @@ func (m *Machine) rehearsed() (report proof.Rehearsal, problems []dbstate.Proble
 	}
 	report.Done = true
 	for _, f := range r.found {
+		f.Warns = f.Needs == "" || r.other.Done // otherwise it is only listed, as beside an older release
 		if f.Needs == "" && m.ledger.isPrimary() {
 			f.Text += "; so the primary can't drop a failed standby, or switch over"
 		} else if f.Needs == "" {
@@ -101,16 +102,16 @@ func (m *Machine) rehearsed() (report proof.Rehearsal, problems []dbstate.Proble
 			if !r.other.Done && m.counterpart().Rehearsal.Pending != "" { // an older release reports neither
 				report.Pending = "waiting for the primary's rehearsal"
 			}
-			if !r.other.Done || strings.Contains(r.other.Lacks, hash) {
+			if strings.Contains(r.other.Lacks, hash) || !f.Warns && m.ledger.isPrimary() {
 				continue
 			}
 		}
-		if f.Warns = true; !slices.ContainsFunc(problems, func(p dbstate.Problem) bool { return p.Code == f.Code }) {
+		if !slices.ContainsFunc(problems, func(p dbstate.Problem) bool { return p.Code == f.Code }) {
 			problems = append(problems, f.Problem)
 		}
 	}
-	if len(problems) > 0 {
-		report.Code, report.Failed, report.Remedy = problems[0].Code, arbiter.Brief(problems[0].Text), arbiter.Brief(problems[0].Remedy)
+	if i := slices.IndexFunc(problems, func(p dbstate.Problem) bool { return p.Warns }); i >= 0 {
+		report.Code, report.Failed, report.Remedy = problems[i].Code, arbiter.Brief(problems[i].Text), arbiter.Brief(problems[i].Remedy)
 	}
 	return report, problems
 }

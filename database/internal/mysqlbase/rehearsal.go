@@ -32,8 +32,8 @@ type Rehearsal struct {
 	LoadPlugin func(name string) string
 	Keys       string
 
-	tables  rehearsal.Survey
-	skipped bool // the last survey has met a table that was locked
+	steps, tables rehearsal.Survey
+	skipped       bool // the last survey has met a table that was locked
 }
 
 // Run does the work of [database.Rehearser].
@@ -43,13 +43,16 @@ func (r *Rehearsal) Run(ctx context.Context) ([]dbstate.Finding, error) {
 		return nil, err
 	}
 	defer c.Close()
-	steps, err := r.promote(ctx, c)
-	if err != nil || len(steps) > 0 { // the rest may need the same privileges
-		return steps, err
-	}
-	loaded, err := c.Pairs(ctx, "SELECT plugin_name AS name, plugin_status AS value FROM information_schema.plugins")
-	if err != nil {
+	loaded, err1 := c.Pairs(ctx, "SELECT plugin_name AS name, plugin_status AS value FROM information_schema.plugins")
+	grants, err2 := c.Rows(ctx, "SHOW GRANTS") // with those of the active roles
+	if err := cmp.Or(err1, err2); err != nil {
 		return nil, err
+	}
+	steps, err := r.steps.Get(fmt.Sprint(r.Host.Find(), loaded, grants), rehearsal.Rarely, func() ([]dbstate.Finding, error) {
+		return r.promote(ctx, c, grants)
+	})
+	if steps = slices.Concat(steps, rehearsal.Files(r.Host.o.Data, nil, r.Notes...)); err != nil || len(steps) > 0 {
+		return steps, err // the rest may need the same privileges
 	}
 	clients, err1 := r.logIn(ctx, c, loaded)
 	every := rehearsal.Rarely
@@ -67,7 +70,7 @@ var globalGrant = regexp.MustCompile(`^GRANT (.+?) ON \*\.\* TO `)
 
 // promote assigns an invalid value to each variable, which the server rejects after it has checked the
 // privilege. The replication statements have no harmless form, so their privileges are looked up.
-func (r *Rehearsal) promote(ctx context.Context, c *Session) (found []dbstate.Finding, err error) {
+func (r *Rehearsal) promote(ctx context.Context, c *Session, grants []map[string]string) (found []dbstate.Finding, _ error) {
 	const grant = "on the primary, grant ALL ON *.* to solevip's account, then run solevip reload on that node"
 	for _, variable := range r.Variables {
 		switch err := c.Exec(ctx, "SET GLOBAL "+variable+" = 'solevip rehearsal'"); number(err) {
@@ -80,9 +83,8 @@ func (r *Rehearsal) promote(ctx context.Context, c *Session) (found []dbstate.Fi
 			return nil, err
 		}
 	}
-	rows, err := c.Rows(ctx, "SHOW GRANTS") // with those of the active roles
 	var has []string
-	for _, row := range rows {
+	for _, row := range grants {
 		for _, line := range row {
 			if m := globalGrant.FindStringSubmatch(line); m != nil {
 				has = append(has, strings.Split(strings.ReplaceAll(m[1], ", ", ","), ",")...)
@@ -95,7 +97,7 @@ func (r *Rehearsal) promote(ctx context.Context, c *Session) (found []dbstate.Fi
 			found = append(found, rehearsal.Step("solevip's account lacks the privilege "+needed, grant))
 		}
 	}
-	return append(found, rehearsal.Files(r.Host.o.Data, nil, r.Notes...)...), err
+	return found, nil
 }
 
 var pluginName = regexp.MustCompile(`\w+`)
@@ -133,24 +135,16 @@ var unreadable = []uint16{1030, 1286, 1296, 1524, 1812, 1877, 1932, 3185, 4161}
 // openTables reads no row. It opens no table of another engine that is loaded: that could repair a
 // MyISAM table, log the emptying of a MEMORY table, or connect to another server.
 func (r *Rehearsal) openTables(ctx context.Context, c *Session, loaded map[string]string) (found []dbstate.Finding, _ error) {
+	tables, failed := r.chooseTables(ctx, c, loaded)
 	brief, cancel := Soon(ctx, rehearsal.SurveyTime)
 	defer cancel()
-	kinds, _ := c.Pairs(brief, r.Kinds) // without them, all tables count as alike
-	tables, failed := c.Rows(brief, `/*M! SET STATEMENT lock_wait_timeout = 0 FOR */ SELECT table_schema AS place, table_name AS name, engine
-		FROM information_schema.tables WHERE table_type <> 'VIEW' AND table_schema NOT IN `+ownSchemas+" ORDER BY 1, 2")
-	opened := map[string]int{}
 	r.skipped = false
 	for _, t := range tables {
-		engine := strings.ToLower(t["engine"])
-		kind := engine + kinds[strings.ToLower(t["place"]+"/"+t["name"])]
-		if opened[kind]++; opened[kind] > perKind || engine != "innodb" && loaded[engine] == "ACTIVE" {
-			continue
-		}
 		_, err := c.Rows(brief, r.NoWait+"1 FROM "+name(t["place"])+"."+name(t["name"])+" LIMIT 0")
 		r.skipped = r.skipped || Is(err, ErrLockWait) || Is(err, errTimeLimit)
 		if slices.Contains(unreadable, number(err)) { // MariaDB's message would advise to drop the table
 			remedy := "if it is encrypted, " + r.Keys + "; otherwise see the server's error log for the missing file or plugin"
-			if engine != "innodb" {
+			if t["engine"] != "InnoDB" {
 				remedy = "install and load the table's storage engine on that node"
 			}
 			table := t["place"] + "." + t["name"]
@@ -161,8 +155,32 @@ func (r *Rehearsal) openTables(ctx context.Context, c *Session, loaded map[strin
 			break
 		}
 	}
-	if brief.Err() != nil { // a server with very many tables must be able to pass
+	if brief.Err() != nil {
 		return found, ctx.Err()
 	}
 	return found, failed
+}
+
+// chooseTables lists the first table of each kind, then the second of each, and so on.
+func (r *Rehearsal) chooseTables(ctx context.Context, c *Session, loaded map[string]string) ([]map[string]string, error) {
+	brief, cancel := Soon(ctx, rehearsal.SurveyTime)
+	defer cancel()
+	kinds, _ := c.Pairs(brief, r.Kinds) // without them, all tables count as alike
+	brief, cancel = Soon(ctx, 3*rehearsal.SurveyTime)
+	defer cancel()
+	tables, err := c.Rows(brief, `/*M! SET STATEMENT lock_wait_timeout = 0 FOR */ SELECT table_schema AS place, table_name AS name, engine
+		FROM information_schema.tables WHERE table_type <> 'VIEW' AND table_schema NOT IN `+ownSchemas+" ORDER BY 1, 2")
+	if brief.Err() != nil && ctx.Err() == nil { // a server with very many tables must be able to pass
+		r.Host.o.Log.Warn("the rehearsal of a takeover opened no table, because the server took too long to list them")
+		return nil, nil
+	}
+	rounds, chosen := make([][]map[string]string, perKind), map[string]int{}
+	for _, t := range tables {
+		engine := strings.ToLower(t["engine"])
+		kind := engine + kinds[strings.ToLower(t["place"]+"/"+t["name"])]
+		if n := chosen[kind]; n < perKind && (engine == "innodb" || loaded[engine] != "ACTIVE") {
+			rounds[n], chosen[kind] = append(rounds[n], t), n+1
+		}
+	}
+	return slices.Concat(rounds...), err
 }

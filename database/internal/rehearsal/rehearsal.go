@@ -28,21 +28,26 @@ type Survey struct {
 	basis string
 	ended time.Time
 	took  time.Duration
+	retry time.Duration // doubles while the part keeps failing
 	found []dbstate.Finding
 }
 
 // Get repeats the part when its basis has changed, such as the server's process, or after an interval.
-// A part that has failed is repeated sooner. A slow one waits longer, which limits its share of the time.
+// A part that has failed is repeated sooner at first. A slow one waits longer, which limits its share of the time.
 func (s *Survey) Get(basis string, every time.Duration, part func() ([]dbstate.Finding, error)) ([]dbstate.Finding, error) {
 	if every = max(every, 200*s.took); len(s.found) > 0 {
-		every = min(every, max(9*time.Second, 50*s.took))
+		every = min(every, max(s.retry, 50*s.took))
 	}
 	if began := time.Now(); basis != s.basis || began.Sub(s.ended) >= every {
 		found, err := part()
 		if err != nil {
 			return nil, err
 		}
-		*s = Survey{basis, time.Now(), time.Since(began), found}
+		retry := 9 * time.Second
+		if basis == s.basis && len(s.found) > 0 {
+			retry = min(2*s.retry, Rarely)
+		}
+		*s = Survey{basis, time.Now(), time.Since(began), retry, found}
 	}
 	return s.found, nil
 }
