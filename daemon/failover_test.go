@@ -29,14 +29,45 @@ func (c *cluster) mustStop(names ...string) {
 	}
 }
 
+type diskError struct{}
+
+func (diskError) Error() string { return "input/output error" }
+
+func (diskError) Fatal() {}
+
+func TestAFailedCheckIsAFailoverWithoutALedger(t *testing.T) {
+	for _, weight := range []int{0, -150} {
+		story(t, func(t *testing.T, c *cluster) {
+			c.protection = arbiter.ProtectVRRP
+			services := checked(c, health.Options{Name: "web", Interval: time.Second, Timeout: time.Second, Fall: 1, Rise: 1, Weight: weight})
+			c.start("db1", "db2")
+			time.Sleep(time.Minute)
+			c.want("up on db1", c.upOn("db1"), true)
+			services["db1"].set(errors.New("down"))
+			time.Sleep(time.Minute)
+			c.want("up on db2", c.upOn("db2"), true)
+			c.want("events", c.tape.count("db1 notifies failover: db failed over from db1 to db2"), 1)
+			services["db1"].set(nil)
+			time.Sleep(time.Minute)
+			c.mustStop("db2")
+			time.Sleep(time.Minute)
+			c.want("events after a failback or a stop", c.events(api.ChangeFailover), 1)
+		})
+	}
+}
+
 func TestOnlyAFaultIsAFailover(t *testing.T) {
 	for name, row := range map[string]struct {
 		want  api.ChangeKind
 		cause func(c *cluster, db1 *service)
 	}{
-		"a crash":         {api.ChangeFailover, func(c *cluster, _ *service) { c.kill("db1") }},
-		"a cut cable":     {api.ChangeFailover, func(c *cluster, _ *service) { c.machine["db1"].running.replica.set(silent) }},
-		"a failed check":  {api.ChangeFailover, func(_ *cluster, db1 *service) { db1.set(errors.New("down")) }},
+		"a crash":        {api.ChangeFailover, func(c *cluster, _ *service) { c.kill("db1") }},
+		"a cut cable":    {api.ChangeFailover, func(c *cluster, _ *service) { c.machine["db1"].running.replica.set(silent) }},
+		"a failed check": {api.ChangeFailover, func(_ *cluster, db1 *service) { db1.set(errors.New("down")) }},
+		"a stop after a fatal error": {api.ChangeFailover, func(c *cluster, _ *service) {
+			c.machine["db1"].running.stop(diskError{})
+			_ = c.stop("db1") // it returns that error
+		}},
 		"an orderly stop": {api.ChangePlanned, func(c *cluster, _ *service) { c.mustStop("db1") }},
 		"a switchover": {api.ChangePlanned, func(c *cluster, _ *service) {
 			_, err := c.switchover("db1", "db2")

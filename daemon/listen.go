@@ -104,6 +104,9 @@ func (ls *listener) heard(now time.Duration, r *router, h vrrp.Heard) {
 	was, priority := r.fsm.State(), r.fsm.Priority()
 	ls.stepper.route(now, r, h)
 	r.noteSender(h.From, now)
+	if g := r.group; r.active.Name != "" && g.vrrpFailed.Why != "" {
+		ls.stepper.notifier.Changed(g.o.Name, g.vrrpFailed.Replaced(now, ls.stepper.o.Node, r.active.Name, 2*r.fsm.DownInterval()+g.o.Promote.Timeout))
+	}
 	switch {
 	case h.Advert.Priority == vrrp.PriorityReleased || was != vrrp.Active:
 	case r.fsm.State() == vrrp.Active:

@@ -59,6 +59,12 @@ type eventLoop struct {
 	stoppedAt time.Duration // since when a stop only waits for the ledger; 0 before that
 }
 
+// fatalError is a cause of the daemon's end that nobody has ordered.
+type fatalError interface {
+	error
+	Fatal()
+}
+
 // never is the time of a timer that is not set.
 const never = sysclock.Never
 
@@ -127,6 +133,7 @@ func (l *eventLoop) turn(ctx context.Context) {
 		case <-timer.C:
 		case <-stop:
 			stop = nil
+			_, l.stepper.fatal = errors.AsType[fatalError](context.Cause(ctx))
 			l.stop(l.o.Clock(), context.Cause(ctx).Error())
 		}
 		now := l.o.Clock()

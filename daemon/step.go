@@ -49,6 +49,7 @@ type stepper struct {
 	watchdog *feeder.Feeder // nil without one
 	alarms   alert.Alarms
 	stopping bool
+	fatal    bool // a failed part has caused that stop, so its moves are failovers
 }
 
 // cluster copies the state that does not depend on groups. It is cheap enough for every event.

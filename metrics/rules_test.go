@@ -176,8 +176,9 @@ func TestFailoversAreCountedFromTheHistory(t *testing.T) {
 		return api.Change{Kind: kind, At: now.Add(-ago).Format(time.RFC3339Nano), Groups: groups}
 	}
 	scrape := scraped(t, node{status: api.Status{
-		Groups: []api.Group{{Name: "a"}, {Name: "b"}, {Name: "c"}, {Name: "plain", Protection: "vrrp"}},
+		Groups: []api.Group{{Name: "a"}, {Name: "b"}, {Name: "c"}, {Name: "plain", Protection: "vrrp"}, {Name: "unnamed", Holder: "db2", Previous: "db1"}},
 		History: []api.Change{
+			{Kind: api.ChangeFailover, At: now.Format(time.RFC3339), From: "db1", To: "db2", Groups: []string{"other"}, Count: 30},
 			change(api.ChangePlanned, 0, "a", "c"), change(api.ChangeRestart, 0, "b"), change("", 0, "c"),
 			change(api.ChangeFailover, time.Minute, "a", "b"), change(api.ChangeFailover, 50*time.Minute, "a"),
 			change(api.ChangeFailover, 61*time.Minute, "a"),
@@ -187,6 +188,7 @@ func TestFailoversAreCountedFromTheHistory(t *testing.T) {
 		`solevip_group_recent_failovers{cluster="orders",group="a"} 2`,
 		`solevip_group_recent_failovers{cluster="orders",group="b"} 1`,
 		`solevip_group_recent_failovers{cluster="orders",group="c"} 0`,
+		`solevip_group_recent_failovers{cluster="orders",group="unnamed"} 1`,
 		`solevip_group_recent_restarts{cluster="orders",group="b"} 1`,
 		`solevip_group_last_failover_timestamp_seconds{cluster="orders",group="c"} 0`,
 		fmt.Sprint(`solevip_group_last_failover_timestamp_seconds{cluster="orders",group="a"} `, float64(now.Unix()-60)),

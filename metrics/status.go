@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math"
 	"runtime"
+	"slices"
 	"strconv"
 	"time"
 
@@ -157,7 +158,7 @@ func (g gauges) history(s api.Status, now time.Time) {
 	last, recent := map[string]int64{}, map[[2]string]float64{}
 	for _, c := range s.History {
 		at, _ := time.Parse(time.RFC3339, c.At)
-		for _, name := range c.Groups {
+		for _, name := range groupsOf(s, c) {
 			if c.Kind == api.ChangeFailover {
 				last[name] = max(last[name], at.Unix())
 			}
@@ -173,6 +174,18 @@ func (g gauges) history(s api.Status, now time.Time) {
 			g.value(restarts, recent[[2]string{x.Name, string(api.ChangeRestart)}], x.Name)
 		}
 	}
+}
+
+// groupsOf names the groups of a change. The history has room for only some names, so it adds the groups
+// whose last move went the same way.
+func groupsOf(s api.Status, c api.Change) []string {
+	names := slices.Clone(c.Groups)
+	for _, g := range s.Groups {
+		if len(names) < c.Count && g.Holder == c.To && g.Previous == c.From && !slices.Contains(c.Groups, g.Name) {
+			names = append(names, g.Name)
+		}
+	}
+	return names
 }
 
 func (g gauges) problems(all []api.Problem) {

@@ -107,7 +107,7 @@ func (s Saved) Stopwatch(boot arbiter.Boot, group string) Stopwatch {
 }
 
 // LostRouter is the active router of a group without a ledger, once it has fallen silent. A router
-// that resigns or is preempted doesn't say why, so that never counts as a failover.
+// that resigns or is preempted doesn't say why, so it reports its own failover; see [FailedRouter].
 type LostRouter struct {
 	name    string
 	heardAt time.Duration
@@ -133,4 +133,25 @@ func (l *LostRouter) Replaced(cl *snapshot.Cluster, serves bool) *arbiter.Change
 		From: lost.name, To: cl.Self, Kind: string(api.ChangeFailover), Why: lost.name + " stopped sending VRRP adverts",
 		WaitMS: (cl.Now - lost.heardAt).Milliseconds(),
 	}
+}
+
+// FailedRouter is this node as the holder of a group without a ledger, once a failed check has made it
+// give the group up. The zero value is none.
+type FailedRouter struct {
+	Why       string
+	At        time.Duration
+	Preempted bool // the other router was active already
+}
+
+// Replaced returns the failover once, if another router is heard in time. Otherwise it returns nil.
+func (f *FailedRouter) Replaced(now time.Duration, self, by string, within time.Duration) *arbiter.Change {
+	failed := *f
+	if *f = (FailedRouter{}); failed.Why == "" || now > failed.At+within {
+		return nil
+	}
+	c := &arbiter.Change{From: self, To: by, Kind: string(api.ChangeFailover), Why: arbiter.Brief(failed.Why)}
+	if !failed.Preempted {
+		c.WaitMS = (now - failed.At).Milliseconds()
+	}
+	return c
 }
