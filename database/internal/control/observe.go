@@ -63,7 +63,7 @@ func (m *Machine) observe(now time.Duration, e Observed) {
 	o.copyID = cmp.Or(s.Copy, o.copyID)
 
 	m.replica.note(now, s, e.Reading)
-	m.refusal.note(now, s.Logins)
+	m.refusal.note(now, s.Logins, m.ledger)
 	m.noteBacklog(now)
 	m.noteProgress(now, s)
 	m.noteTrust(now, s)

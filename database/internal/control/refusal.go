@@ -27,6 +27,9 @@ const (
 	// RefusalLimit is how long a server may refuse everybody until solevip acts.
 	RefusalLimit = 30 * time.Second
 
+	// retestTime covers the primary's next test login. One repair may have cured both servers.
+	retestTime = 10 * time.Second
+
 	refusalMemory = time.Hour
 	refusalText   = "the database server refuses new clients"
 )
@@ -34,13 +37,16 @@ const (
 type refusing struct {
 	since       time.Duration // of a permanent fault, without a break
 	offeredAt   time.Duration // when this primary last decided to hand over
+	sharedAt    time.Duration // when the standby last refused everybody too
 	restartedAt time.Duration
 	restarts    int  // each within refusalMemory of the one before
 	uncured     bool // no login has worked since the last restart
 }
 
-func (r *refusing) note(now time.Duration, l dbstate.Logins) {
-	since(&r.since, now, l.Result >= dbstate.RefusesForGood)
+func (r *refusing) note(now time.Duration, l dbstate.Logins, g Standing) {
+	if since(&r.since, now, l.Result >= dbstate.RefusesForGood); r.since != 0 && g.side(g.Data.Partner).RefusesEverybody() {
+		r.sharedAt = now
+	}
 	r.uncured = r.uncured && l.Result != dbstate.LoginWorks
 	if now-r.restartedAt > refusalMemory {
 		r.restarts = 0
@@ -65,6 +71,7 @@ func (m *Machine) hasRefusedFor(now, limit time.Duration) bool {
 func (m *Machine) mustHandOver(now time.Duration) bool {
 	g, standby := m.ledger, m.ledger.side(m.ledger.Data.Partner)
 	paused := m.refusal.offeredAt != 0 && now-m.refusal.offeredAt < RefusalLimit<<min(m.failover.unusedTurns, 10)
+	paused = paused || m.refusal.sharedAt != 0 && now-m.refusal.sharedAt < retestTime
 	serves := standby.Fresh && standby.Logins.Work && standby.Rehearsal.Failed == ""
 	better := serves && g.standbyIsReady() && !standby.Leaves() && !m.standbyMayLackWrites()
 	return m.hasRefusedFor(now, RefusalLimit) && m.writes() && !m.In(Restarting) && better && !paused
