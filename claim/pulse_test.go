@@ -17,7 +17,7 @@ func TestOnlyABeatRestartsTheWatch(t *testing.T) {
 	}{
 		{"nothing changed", func(*arbiter.Node) {}, claim.Pulse{At: 1, Began: 1}},
 		{"it was unfenced", func(n *arbiter.Node) { n.Barred = false }, claim.Pulse{At: 1, Began: 1}},
-		{"it was declared dead", func(n *arbiter.Node) { n.Fenced = true }, claim.Pulse{At: 1, Began: 1}},
+		{"it was declared dead", func(n *arbiter.Node) { n.Fenced = true }, claim.Pulse{At: 1, Began: 1, FencedAt: 2}},
 		{"it beat", func(n *arbiter.Node) { n.Beat++ }, claim.Pulse{At: 2, Began: 1}},
 		{"it came back", func(n *arbiter.Node) { n.Boot.Kernel, n.Beat = "k2", 8 }, claim.Pulse{At: 2, Began: 2}},
 	} {

@@ -43,7 +43,7 @@ type Reloader struct {
 // NewReloader wraps a daemon that was built from conf.
 func NewReloader(d *daemon.Daemon, s *Source, f app.Paths, node string, conf config.Config, log *slog.Logger) *Reloader {
 	r := &Reloader{Daemon: d, source: s, flags: f, node: node, log: log, reloading: make(chan struct{}, 1)}
-	r.edited = s.RolledBack() && !s.isUnchanged()
+	r.edited = s.RolledBack() && !s.IsUnchanged()
 	for _, g := range conf.Groups {
 		list := g.ServiceList()
 		r.work = max(r.work, g.Hooks.Promote.Timeout+list.StartTime(), g.Hooks.Demote.Timeout+list.StopTime(), g.Hooks.Post.Timeout)
@@ -83,7 +83,7 @@ func (r *Reloader) noteRestored() {
 	default:
 		return
 	}
-	if r.edited && r.source.isUnchanged() {
+	if r.edited && r.source.IsUnchanged() {
 		r.edited = false
 		r.Refuse(nil)
 		r.log.Info("the refused edit of the configuration file was undone")
@@ -118,7 +118,7 @@ func (r *Reloader) Reload(ctx context.Context) (api.Configuration, error) {
 	found, err := r.check(ctx)
 	keep, refused := found.groups, found.refusals
 	if err == nil {
-		c.Refused, r.edited = refused, len(refused) > 0 && !r.source.isUnchanged()
+		c.Refused, r.edited = refused, len(refused) > 0 && !r.source.IsUnchanged()
 		r.Refuse(refused)
 	}
 	if err == nil && len(refused) == 0 {
@@ -146,7 +146,7 @@ func (r *Reloader) Reload(ctx context.Context) (api.Configuration, error) {
 
 // ReloadUnchanged reloads unless the file was edited, because an edit may be unfinished.
 func (r *Reloader) ReloadUnchanged(ctx context.Context) {
-	if r.source.isUnchanged() {
+	if r.source.IsUnchanged() {
 		_, _ = r.Reload(ctx) // Reload logs the result
 	}
 }

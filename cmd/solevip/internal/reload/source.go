@@ -126,8 +126,8 @@ func (s *Source) PreviousTexts() *config.Texts { return s.previousTexts }
 // isNew reports whether the text differs from the one that the previous process used.
 func (s *Source) isNew() bool { return s.previous != nil && !bytes.Equal(s.text, s.previous) }
 
-// isUnchanged reports whether the operator's file has the text that this process uses.
-func (s *Source) isUnchanged() bool {
+// IsUnchanged reports whether the operator's file has the text that this process uses.
+func (s *Source) IsUnchanged() bool {
 	if info, err := os.Stat(s.file); err != nil || !info.Mode().IsRegular() { // a pipe would block
 		return false
 	}
@@ -210,9 +210,8 @@ func (s *Source) Recheck(o config.Options) (found []config.Problem, edited bool)
 	o.Kept, o.Read = &config.Texts{Variables: s.texts.Variables}, &config.Texts{}
 	conf, err := config.Parse(s.file, s.text, o)
 	mistakes, _ := errors.AsType[config.Errors](err)
-	if info, err := os.Stat(s.file); err == nil && info.Mode().IsRegular() { // a pipe would block
-		text, _ := config.Read(s.file)
-		edited = !bytes.Equal(text, s.text)
+	if info, err := os.Stat(s.file); err == nil && info.Mode().IsRegular() {
+		edited = !s.IsUnchanged()
 	}
 	for path, is := range o.Read.Files {
 		was, read := s.texts.Files[path]

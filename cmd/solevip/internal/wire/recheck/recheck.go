@@ -48,7 +48,7 @@ func (c *Checker) Run(ctx context.Context, reload func(context.Context)) {
 	starts := startsOf(c.env)
 	every := pause + pausePerItem*time.Duration(len(c.env.Conf.Groups)+len(c.env.Conf.VirtualServers)+len(starts.addresses))
 	c.problems.Store(new(slices.Concat(c.Problems(), starts.rehearse())))
-	for reloaded := false; sleep.For(ctx, every); {
+	for reloaded := false; sleep.For(ctx, c.pause(every)); {
 		found, edited := c.env.Source().Recheck(c.options)
 		is := slices.Concat(c.fileProblems(found, edited), starts.rehearse())
 		was := *c.problems.Swap(&is)
@@ -57,12 +57,20 @@ func (c *Checker) Run(ctx context.Context, reload func(context.Context)) {
 				c.env.Log.Warn(p.String())
 			}
 		}
-		if !reloaded && !edited && c.env.Excluded().Repaired(found) {
+		if !reloaded && c.env.Excluded().Repaired(found) && c.env.Source().IsUnchanged() {
 			c.env.Log.Info("the problems that kept this node from a group are gone; reloading")
 			reload(ctx)
 			reloaded = true
 		}
 	}
+}
+
+// pause is at most a minute while a problem bars a takeover, however large the configuration is.
+func (c *Checker) pause(usual time.Duration) time.Duration {
+	if slices.ContainsFunc(c.Problems(), func(p api.Problem) bool { return p.BarsTakeoverBy(c.env.Node) }) {
+		return min(usual, time.Minute)
+	}
+	return usual
 }
 
 // fileProblems joins the fresh problems of the machine with those that last until a reload.
