@@ -201,8 +201,9 @@ func (h *Host) LogIn(ctx context.Context, tabled string, peer database.Peer, fir
 	return there, err
 }
 
-// deniedErrors are the numbers with which a server refuses a password, or a host.
-var deniedErrors = []uint16{1045, 1130, 1698}
+// deniedErrors are the numbers with which a server refuses a password, or a host. MySQL 8.4 picks a
+// random plugin for an unknown account, and gives 1524 if that one isn't loaded (MySQL bug 114876).
+var deniedErrors = []uint16{1045, 1130, 1524, 1698}
 
 // Denied reports whether a server has no account for a login.
 func Denied(err error) bool {
