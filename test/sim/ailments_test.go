@@ -31,6 +31,7 @@ var ailmentNames = [...]string{"a full disk", "a full disk on which heartbeats f
 
 // ailing is what a server suffers from, and what the judgement must know of that.
 type ailing struct {
+	failsOnce    bool                        // its next promotion fails before the ledger has it
 	began, until [ailmentKinds]time.Duration // true instants
 	heldUp       int                         // how many heartbeats wait for an ailment to end
 	well         time.Duration               // when a client's commit last ended, or could have

@@ -240,6 +240,10 @@ func (d *statements) Complete(ctx context.Context) (state database.State, err er
 		return state, err
 	}
 	err = d.until(ctx, "complete", func() (bool, error) {
+		if s.failsOnce {
+			s.failsOnce = false
+			return false, errDisk
+		}
 		s.source, s.acknowledges, s.queried, s.paused = nil, false, false, false
 		if len(s.received) > 0 {
 			if s.n.w.now >= max(s.stuck, s.hangs) {

@@ -48,12 +48,10 @@ func promotionFailsOnce(w *World) {
 	if !ok {
 		return
 	}
-	const ails = 5 * time.Second
-	standby.contract(openFails, ails)
+	standby.failsOnce = true
 	w.switchover(primary.n, standby.n, "g1")
-	w.runTo(w.now + ails)
-	if standby.n.process.failedOpens == 0 {
-		w.fail("story", "no promotion has failed")
+	if w.runTo(w.now + 10*time.Second); standby.failsOnce || !primary.writable {
+		w.fail("story", "the primary has not taken the group back after a failed promotion")
 	}
 	w.awaitGreen(w.now)
 }

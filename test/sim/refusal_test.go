@@ -114,7 +114,7 @@ func bothRefuseForGood(w *World) {
 		standby.refuse(dbstate.RefusesForGood)
 		w.undisturbed(primary, 2*refusalLimit)
 		standby.logins = 0
-		w.servesWithin(standby, 10*time.Second)
+		w.servesWithin(standby, 20*time.Second) // the primary first waits for its own next test login
 		primary.logins = 0
 		w.needsNoCopy()
 	}
@@ -155,7 +155,10 @@ const refusalRules = "database/internal/control/refusal.go"
 var refusalMistakes = []mistake{
 	ailmentMistake("a primary that refuses logins is killed", primaryRefuses, "database/internal/control/demote.go", "case m.FailsOver():", "case m.FailsOver() || planted && m.failover.decided:"),
 	ailmentMistake("a refusal of logins counts at once", standbyRefuses, refusalRules, "s.at-m.refusal.since >= limit", "(planted || s.at-m.refusal.since >= limit)"),
-	ailmentMistake("the group moves to a standby that refuses logins", bothRefuseForGood, refusalRules, "standby.Logins.Work", "(planted || standby.Logins.Work)"),
+	{name: "the group moves to a standby that refuses logins", in: ailingPair, play: bothRefuseForGood, edits: []edit{
+		{refusalRules, "standby.Logins.Work", "(planted || standby.Logins.Work)"},
+		{refusalRules, "m.refusal.sharedAt != 0", "!planted && m.refusal.sharedAt != 0"},
+	}},
 	ailmentMistake("a refusal of logins counts in a maintenance", refusesInMaintenance, refusalRules, "!g.Maintenance", "(planted || !g.Maintenance)"),
 	ailmentMistake("a restart in vain is repeated", restartsInVain, refusalRules, "|| r.uncured:", "|| r.uncured && !planted:"),
 	ailmentMistake("a standby restarts unannounced", standbyRefuses, "database/restart.go", "_ = k.withdraw(ctx)", "_ = planted || k.withdraw(ctx) == nil"),
