@@ -42,8 +42,8 @@ func runScripts(t *testing.T, dir string) {
 		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){
 			"needs": needs, "isolated": isolated, "next": next,
 			"code": wantCode, "in": inside, "on": onHost, "terminal": atTerminal,
-			"begin": begin, "halt": halt, "crash": crash, "ends": ends,
-			"small": small, "roomy": roomy, "fill": fill,
+			"begin": begin, "halt": halt, "crash": crash,
+			"small": small, "fill": fill, "empty": empty,
 			"eventually": eventually, "waitout": waitOut, "awaitfile": awaitFile, "waitsocket": waitSocket,
 		},
 	})
