@@ -83,9 +83,9 @@ func (j *judge) addNode(n snapshot.Node) {
 func (j *judge) noteProblems(node string, all []api.Problem) {
 	for _, p := range all {
 		switch p.ReportedBy = ""; p.Code {
-		case problem.NoRouteToClients, problem.GatewayStale:
+		case problem.GatewayStale:
 			j.unreachable[nodeGroup{node, p.Group}] = p
-		case problem.NodePortUnserved:
+		case problem.NoRouteToClients, problem.NodePortUnserved:
 			j.unreachable[nodeGroup{node, p.Group}], j.lacks[nodeGroup{node, p.Group}] = p, p
 		case problem.OtherFile:
 			j.lacks[nodeGroup{node, p.Group}] = p

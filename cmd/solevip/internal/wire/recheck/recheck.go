@@ -53,7 +53,7 @@ func (c *Checker) Run(ctx context.Context, reload func(context.Context)) {
 		is := slices.Concat(c.fileProblems(found, edited), starts.rehearse())
 		was := *c.problems.Swap(&is)
 		for _, p := range is {
-			if !slices.Contains(was, p) && p.Code != problem.StartWouldFail { // the daemon logs that one
+			if !slices.Contains(was, p) && !p.BarsTakeoverBy(c.env.Node) { // the daemon logs those
 				c.env.Log.Warn(p.String())
 			}
 		}

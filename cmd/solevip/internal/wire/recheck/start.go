@@ -141,9 +141,18 @@ func (s starts) network() (all []api.Problem) {
 	}
 	if len(s.addresses) > 0 {
 		reasons, _ := vip.WhyUnroutable(s.addresses)
+		reachable := map[string]bool{} // the groups that would serve some of their clients
 		for i, why := range reasons {
-			if !why.IsZero() {
-				all = append(all, wouldFail(s.env.Node, s.owners[i], why))
+			reachable[s.owners[i]] = reachable[s.owners[i]] || why.IsZero()
+		}
+		for i, why := range reasons {
+			switch group := s.owners[i]; {
+			case why.IsZero():
+			case reachable[group]:
+				why.Node, why.Group, why.What = s.env.Node, group, s.env.Node+": "+why.What
+				all = append(all, why)
+			default:
+				all = append(all, wouldFail(s.env.Node, group, why))
 			}
 		}
 	}
