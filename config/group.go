@@ -38,7 +38,8 @@ type Group struct {
 	// Priority has a value for each member; the live member with the highest gets the group. 255
 	// marks the address owner (RFC 9568 §5.2.4), which only a group with protection vrrp can have.
 	Priority map[string]uint8 `mapstructure:"priority" computed:"100" range:"1-255" entry:"NODE" hint:"write a number from 1 to 254 for each node: {db1: 200, db2: 100}"`
-	// Preempt hands the group to a returning node of higher priority. It needs protection vrrp.
+	// Preempt hands the group to a returning node of higher priority. A protected group moves by a
+	// switchover.
 	Preempt      bool          `mapstructure:"preempt" default:"false"`
 	PreemptDelay time.Duration `mapstructure:"preempt_delay" default:"0s" range:"0s-1000s"`
 	// StartDelay is how long a node stays out of the group after it starts.
@@ -211,9 +212,8 @@ func validateOwner(rep *report.Report, g *Group, path string) {
 }
 
 func validatePreempt(rep *report.Report, g *Group, path string) {
-	if g.Preempt && g.Protection != ProtectVRRP && !rep.HasError(path+".protection") {
-		rep.Error(path+".preempt", fmt.Sprintf("a group with protection: %s does not preempt: a healthy holder keeps the group", g.Protection),
-			"remove it, and move the group with solevip switchover "+g.Name)
+	if g.Preempt && g.Reads != "" {
+		rep.Error(path+".preempt", "a read-only VIP follows the roles of "+g.Reads+", so priorities don't move it", "remove it")
 	}
 	if g.PreemptDelay > 0 && !g.Preempt && !rep.HasError(path+".preempt") {
 		rep.Error(path+".preempt_delay", "there is nothing to delay without preempt: true", "remove it")

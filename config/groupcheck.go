@@ -46,7 +46,7 @@ type Check struct {
 	// Reverse inverts the results.
 	Reverse bool `mapstructure:"reverse" default:"false"`
 	// Weight 0 makes a bad check a fault. A positive weight is added to the priority while the
-	// check is good, and a negative one while it is bad. Weights need protection vrrp.
+	// check is good, and a negative one while it is bad.
 	Weight int `mapstructure:"weight" default:"0" range:"-253-253"`
 	// Follows names the program that chooses the primary, for a script that passes only there.
 	Follows string `mapstructure:"follows" json:",omitempty" hint:"write follows: Sentinel"`
@@ -139,10 +139,7 @@ func validateCheck(rep *report.Report, g *Group, c *Check, p string) {
 	if c.Timeout == 0 && !rep.Has(p+".timeout") {
 		c.Timeout = c.Interval
 	}
-	if c.Weight != 0 && g.Protection != ProtectVRRP && !rep.HasError("groups."+g.Name+".protection") {
-		rep.Error(p+".weight", fmt.Sprintf("a group with protection: %s isn't moved by priorities", g.Protection), "remove it: then a failed check causes a failover")
-	}
-	if c.Weight != 0 && g.Protection == ProtectVRRP && !g.Preempt && !rep.HasError("groups."+g.Name+".preempt") {
+	if c.Weight != 0 && !g.Preempt && !rep.HasError("groups."+g.Name+".preempt") {
 		rep.Warn(p+".weight", "without preempt: true the group stays with its holder, however low its priority falls", "write preempt: true, or remove the weight: then a failed check causes a failover")
 	}
 	reversible := c.Script != nil || c.Interface != nil || c.Process != nil || c.Ping != nil || c.ARP != nil || c.File != nil && c.Weight == 0
