@@ -54,6 +54,6 @@ func AskSecret(c *cobra.Command, terminal bool, question string) ([]byte, error)
 	}
 	defer term.Restore(fd, state) // after Ctrl-C the echo is still off
 	defer fmt.Fprintln(c.ErrOrStderr())
-	fmt.Fprint(c.ErrOrStderr(), question, " ")
+	fmt.Fprint(c.ErrOrStderr(), Fit(c.ErrOrStderr(), question), " ")
 	return Interruptible(c.Context(), func() ([]byte, error) { return term.ReadPassword(fd) })
 }

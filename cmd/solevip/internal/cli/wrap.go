@@ -2,6 +2,7 @@ package cli
 
 import (
 	"io"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -30,20 +31,32 @@ func FitHelp(root *cobra.Command) {
 	})
 }
 
-// wrap breaks long lines between words, and keeps their indentation.
+// tableRow is an indented line with columns. A command's comment is no column.
+var tableRow = regexp.MustCompile(`^ +\S[^#]*  [^ #]`)
+
+// wrap breaks long lines between words, and keeps their indentation. A sentence that goes on in the
+// next line is filled anew. Indented lines other than a table's are commands, which stay whole so
+// that they can be pasted.
 func wrap(text string, width int) string {
 	var out strings.Builder
-	for line := range strings.Lines(text) {
+	lines := strings.SplitAfter(text, "\n")
+	for i, line := range lines {
 		indent := line[:len(line)-len(strings.TrimLeft(line, " "))]
-		for len(strings.TrimRight(line, "\n")) > width {
+		whole, broken := indent != "" && !tableRow.MatchString(line), false
+		for !whole && len(strings.TrimRight(line, "\n")) > width {
 			at := strings.LastIndexByte(line[:width+1], ' ')
 			if at <= len(indent) {
 				break
 			}
 			out.WriteString(strings.TrimRight(line[:at], " ") + "\n")
-			line = indent + strings.TrimLeft(line[at:], " ")
+			line, broken = indent+strings.TrimLeft(line[at:], " "), true
 		}
-		out.WriteString(line)
+		if broken && indent == "" && i+1 < len(lines) && strings.IndexAny(lines[i+1]+"\n", " \n") > 0 &&
+			!strings.HasSuffix(line, ".\n") {
+			lines[i+1] = strings.TrimSuffix(line, "\n") + " " + lines[i+1]
+		} else {
+			out.WriteString(line)
+		}
 	}
 	return out.String()
 }

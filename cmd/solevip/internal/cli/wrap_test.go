@@ -25,3 +25,19 @@ func TestATerminalGetsWholeWords(t *testing.T) {
 		t.Errorf("a pipe got:\n%s", got)
 	}
 }
+
+func TestWrap(t *testing.T) {
+	for name, row := range map[string]struct{ text, want string }{
+		"a sentence is filled anew": {"one two three four\nfive six seven\n", "one two three\nfour five six\nseven\n"},
+		"a finished one is not":     {"one two three four.\nFive\n", "one two three\nfour.\nFive\n"},
+		"paragraphs stay apart":     {"one two three four\n\nfive\n", "one two three\nfour\n\nfive\n"},
+		"a command stays whole": {
+			"one two three four:\n  ssh db1 solevip status   # why\n",
+			"one two three\nfour:\n  ssh db1 solevip status   # why\n",
+		},
+	} {
+		if got := wrap(row.text, 14); got != row.want {
+			t.Errorf("%s: got %q, want %q", name, got, row.want)
+		}
+	}
+}

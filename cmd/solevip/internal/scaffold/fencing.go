@@ -19,12 +19,14 @@ const defaultWatchdog = "/dev/watchdog"
 const protectionMenu = `
 Before a node takes over from a failed one, it fences that machine. Choose how:
 
-  ipmi, redfish  by the machine's BMC, which fails if the machine loses all power
+  ipmi, redfish  by the machine's BMC, which fails if all power is lost
   webhook        by a PDU or another device with an HTTP API
   script         by a program of your own, or an example for a hypervisor
   agent          by a fence agent of ClusterLabs, for PDUs and clouds
-  watchdog       the machine resets itself; not for shared storage or machines that may be paused
-  lease          you have no such device; works for a database, but not for shared storage
+  watchdog       the machine resets itself; not for shared storage or machines
+                 that may be paused
+  lease          you have no such device; works for a database, but not for
+                 shared storage
 
 Name several to try them in order, such as ipmi,agent or redfish,watchdog. "fence" means ipmi.
 
@@ -135,7 +137,7 @@ func (p *plan) complete(c *cobra.Command, s *setup) error {
 			if s.terminal && l.byQuestions() {
 				fmt.Fprintf(c.ErrOrStderr(), "\nLevel %d: %s\n", i+1, l.name)
 				if l.settings[0].form != formBMC {
-					fmt.Fprintln(c.ErrOrStderr(), valueSyntax)
+					fmt.Fprintln(c.ErrOrStderr(), cli.Fit(c.ErrOrStderr(), valueSyntax))
 				}
 			}
 			err := l.collect(c, s)

@@ -36,6 +36,7 @@ type setup struct {
 	nodePort         uint16 // zero: none
 	portByFlag       bool   // so no VIP is asked for
 	acceptsDetached  bool
+	etcdByAnswer     bool // so its settings are asked; those of --etcd are only flags
 
 	machines  string        // physical, virtual, or "" if unknown
 	ttl       time.Duration // zero: the default
@@ -72,6 +73,7 @@ type question struct {
 	suggested  string      // what an empty answer means
 	needed     func() bool // nil: always
 	parse      func(answer string) error
+	followUps  []question // asked after the answer, if they are needed
 }
 
 func (s *setup) questions() []question {
@@ -81,8 +83,10 @@ func (s *setup) questions() []question {
 	}
 	return []question{
 		cluster,
-		{flag: "members", text: "nodes that may hold the VIP, as HOSTNAME=IP,HOSTNAME=IP, the preferred one first", parse: s.parseMembers},
-		{flag: "arbiters", text: "node that only votes, as HOSTNAME=IP; two members need one for quorum", parse: parseHosts(&s.Arbiters), needed: func() bool { return len(s.Members) < 3 && !s.ledger.elsewhere() }},
+		{flag: "members", intro: membersIntro, text: "nodes that may hold the VIP, as HOSTNAME=IP,HOSTNAME=IP, the preferred one first", parse: s.parseMembers},
+		{flag: "arbiters", text: "node that only votes, as HOSTNAME=IP, or the word etcd; two members need either for quorum",
+			parse: s.parseArbiters, followUps: s.etcdQuestions(),
+			needed: func() bool { return len(s.Members) < 3 && !s.ledger.elsewhere() }},
 		{flag: "group", text: "name of the service behind the VIP, such as mysql", parse: parseName(&s.Group)},
 		{flag: "vip", intro: vipIntro, text: "virtual IP, such as 10.0.0.100/24", parse: s.parseVIP, needed: func() bool { return !s.portByFlag }},
 		{flag: "node-port", text: "unused TCP port for a database's clients, such as 5000; it is open only on the primary", parse: s.parseNodePort, needed: func() bool { return !s.VIP.IsValid() }},
@@ -141,6 +145,14 @@ func (s *setup) complete(c *cobra.Command) error {
 				return err
 			}
 		}
+		for _, next := range q.followUps {
+			if !next.needed() {
+				continue
+			}
+			if err := next.ask(c); err != nil {
+				return err
+			}
+		}
 		s.dir = cmp.Or(s.dir, s.Cluster)
 		if _, err := os.Lstat(s.dir); err == nil && s.terminal { // before a person types the other answers in vain
 			return existsAlready(s.dir)
@@ -173,7 +185,7 @@ func (q question) ask(c *cobra.Command) error {
 		if err = q.parse(answer); err == nil {
 			return nil
 		}
-		fmt.Fprintln(c.ErrOrStderr(), " ", err)
+		fmt.Fprintln(c.ErrOrStderr(), cli.Fit(c.ErrOrStderr(), "! "+err.Error()))
 	}
 }
 
@@ -214,6 +226,12 @@ func parseHosts(to *[]host) func(string) error {
 		return nil
 	}
 }
+
+const membersIntro = `
+A failover needs a quorum. Three members have their own, unless you run init
+with --etcd. For two members, the next question offers an arbiter or etcd.
+
+`
 
 func (s *setup) parseMembers(text string) error {
 	if err := parseHosts(&s.Members)(text); err != nil {
@@ -257,8 +275,9 @@ func (s *setup) parseEvidence(text string) error {
 }
 
 const machinesIntro = `
-A holder that pauses for longer than the ttl counts as failed. Snapshots and live migrations pause
-virtual machines, so these get a ttl of 10s instead of 3s. A failover after a crash takes that long.
+A holder that pauses for longer than the ttl counts as failed. Snapshots and
+live migrations pause virtual machines, so these get a ttl of 10s instead of 3s.
+A failover after a crash takes that long.
 
 `
 
