@@ -297,6 +297,7 @@ func (in *instance) readAuth(s statement) {
 			kind = m.word(0)
 		case "auth_pass":
 			password = m.word(0) != ""
+			in.secret = m.word(0)[:min(len(m.word(0)), 8)] // an advert has room for no more
 		default:
 			in.router.log.add(m.at, Unknown, leadingName(m.keyword()), unknownText) // the rest may be the password
 		}

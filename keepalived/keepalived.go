@@ -1,10 +1,11 @@
 // Package keepalived reads the configuration of keepalived, of one router or of several, and writes
 // the one file of solevip that does the same: groups with protection vrrp, which is what they were.
+// For a protected cluster it provides the groups, and its caller writes the rest.
 //
 // It owns keepalived's configuration language (includes, macros, conditionals, sequences, quotes,
 // comments, blocks), its keywords, and what becomes of each: mapped, changed, or dropped, told with
 // file and line. A keyword that it doesn't know is named; nothing is lost in silence. It knows
-// keys of solevip's file as text only, and runs nothing. Passwords are neither written nor told.
+// keys of solevip's file as text only, and runs nothing. Passwords are in neither the file nor the notes.
 package keepalived
 
 import (
@@ -31,6 +32,8 @@ type Options struct {
 	Glob func(pattern string) ([]string, error)
 	// Host names the router of a lone file that has no router_id.
 	Host string
+	// Members, if given, name the routers, one each. The result then has [Result.Protected].
+	Members []Member
 }
 
 // Place is where something stands.
@@ -77,6 +80,8 @@ type Result struct {
 	Group int
 	// Missing are the places where a router's copied files include others that aren't there: what these say is in no group.
 	Missing []string
+	// Protected is nil without [Options.Members].
+	Protected *Protected
 }
 
 // ErrNothing says that no virtual router could be imported; the notes say why.
@@ -107,11 +112,21 @@ func Import(sources []Source, o Options) (Result, error) {
 			routers = append(routers, r)
 		}
 	}
-	nameRouters(routers, o.Host, log)
-	c := merge(routers, log)
-	res := Result{Notes: log.sorted(sources), Nodes: len(c.nodes), Group: len(c.groups), Missing: log.missing}
-	if len(c.groups)+len(c.balancers) == 0 {
-		return res, ErrNothing
+	if o.Members == nil {
+		nameRouters(routers, o.Host, log)
+	} else if err := nameMembers(routers, o.Members, log); err != nil {
+		return Result{Notes: log.sorted(sources)}, err
+	}
+	c := merge(routers, o.Members != nil, log)
+	res := Result{Nodes: len(c.nodes), Group: len(c.groups), Missing: log.missing}
+	var err error
+	if c.protected {
+		res.Protected, err = protect(c)
+	} else if len(c.groups)+len(c.balancers) == 0 {
+		err = ErrNothing
+	}
+	if res.Notes = log.sorted(sources); err != nil {
+		return res, err
 	}
 	res.File = c.write()
 	return res, nil

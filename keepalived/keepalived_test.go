@@ -65,7 +65,7 @@ func TestRaised(t *testing.T) {
 }
 
 var (
-	lower  = regexp.MustCompile(`(?m)^( +protection: vrrp| +preempt: true| +preempt_delay: .*| +weight: .*| +unicast_any_source: .*| +priority: .*255.*|    [^ #:]+: \{\})\n`)
+	lower  = regexp.MustCompile(`(?m)^( +protection: vrrp| +unicast_any_source: .*| +priority: .*255.*|    [^ #:]+: \{\})\n`)
 	raised = regexp.MustCompile(`(?m)^( *)#([A-Za-z"]|  )`)
 )
 
@@ -80,7 +80,10 @@ func TestRaiseReallyRaises(t *testing.T) {
 	}
 	c := load(t, raise(string(res.File)))
 	if c.Groups[0].Protection != config.ProtectFence || len(c.Fencing) != 2 || len(c.Cluster.Nodes) != 3 {
-		t.Errorf("%+v", c)
+		t.Fatalf("%+v", c)
+	}
+	if c.Cluster.ReconnectGrace == 0 || c.Fencing[0].Then != "on" || c.Fencing[1].Then != "on" {
+		t.Errorf("a network outage could leave a healthy holder powered off: %+v", c)
 	}
 }
 

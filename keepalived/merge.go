@@ -20,6 +20,7 @@ type cluster struct {
 	told    []told
 	log     *journal
 
+	protected bool // the groups get protection lease or fence
 	balancers []*balancer
 	ipvs      pairs
 }
@@ -50,7 +51,7 @@ type virtual struct {
 	anyFirst  bool                  // IPv6: a router's first address is not link-local
 	grouped   bool
 	vmacName  string // of the virtual MAC's interface; "": the name that solevip gives
-	password  string // the name of its file, without directory and ending
+	password  string // the name of its file
 }
 
 func (v *virtual) first() *instance { return v.at[v.nodes[0]] }
@@ -64,8 +65,8 @@ func (v *virtual) instances() (all []*instance) {
 }
 
 // merge finds the virtual routers that are the same on several nodes, and what moves together.
-func merge(routers []*router, log *journal) *cluster {
-	c := &cluster{routers: routers, log: log}
+func merge(routers []*router, protected bool, log *journal) *cluster {
+	c := &cluster{routers: routers, protected: protected, log: log}
 	var all []*virtual
 	for _, r := range routers {
 		c.nodes = append(c.nodes, r.name)

@@ -13,8 +13,8 @@ func (c *cluster) namePasswords() {
 	for _, g := range c.groups {
 		for _, v := range g.virtual {
 			if v.first().pass {
-				v.password = unique(fmt.Sprintf("%s-%d", g.name, v.vrid), nodeLength, func(n string) bool { return used[n] })
-				used[v.password] = true
+				name := unique(fmt.Sprintf("%s-%d", g.name, v.vrid), nodeLength, func(n string) bool { return used[n] })
+				v.password, used[name] = name+".vrrp", true
 			}
 		}
 	}

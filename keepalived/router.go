@@ -89,6 +89,7 @@ type instance struct {
 	checksum  bool // without the pseudo-header
 	pass      bool
 	auth      statement // where it stands
+	secret    string    // the password
 	deaf      bool      // no_accept
 	ways      []way
 	vmac      vmac

@@ -64,6 +64,11 @@ func (c *cluster) checkSenders(v *virtual, named map[string]netip.Addr) {
 		if i < 0 || in.checksSource {
 			continue
 		}
+		if c.protected {
+			c.log.add(in.at, Changed, "unicast_peer", in.label()+fmt.Sprintf(
+				"a protected group accepts adverts only from the listed peers: %v must be on its router's interface, or on lo", in.peers[i]))
+			continue
+		}
 		v.anySource = true
 		c.log.add(in.at, Changed, "unicast_peer", in.label()+fmt.Sprintf(
 			"no file has the unicast_src_ip %v, so keepalived there may send from another address: unicast_any_source takes adverts from every sender, "+

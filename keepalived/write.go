@@ -2,6 +2,7 @@ package keepalived
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"net/netip"
 	"path/filepath"
@@ -29,12 +30,17 @@ func (c *cluster) write() []byte {
 	}
 	p("# The same file goes to every node. Check it with: solevip check -c FILE")
 	p("#")
-	p("# As in keepalived, the groups use VRRP only, so two nodes can have a VIP at once. To prevent that with fencing,")
-	p("# uncomment the lines below that have no space after the #, fill in their values, and remove the lines that")
-	p("# they replace. Certificates come from solevip cert init and solevip cert issue NODE.")
+	p("# As in keepalived, the groups use VRRP only, so two nodes can have a VIP at once. To prevent that, import again")
+	p("# with --cluster, --members, --arbiters and a fence device or --protection lease: see solevip import --help.")
+	p("# To add fencing by hand instead, uncomment the lines below that have no space after the #, fill in their values,")
+	p("# and remove the lines that they replace. These commands make the certificates, the second once for each node:")
+	p("#")
+	p("# $ solevip cert init --cluster %s", c.name())
+	p("# $ solevip cert issue %s", c.nodes[0])
 	p("cluster:")
-	p("  #name: %s", quote(c.groups[0].name))
+	p("  #name: %s", quote(c.name()))
 	p(`  #tls: {ca: /etc/solevip/ca.crt, cert: "/etc/solevip/{node}.crt", key: "/etc/solevip/{node}.key"}`)
+	p("  #reconnect_grace: 30s          # after a network outage or a boot, wait this long before fencing a holder")
 	p("  nodes:")
 	e := c.examples()
 	for _, n := range c.nodes {
@@ -47,18 +53,25 @@ func (c *cluster) write() []byte {
 	if len(c.nodes)%2 == 0 {
 		p("    #%s: {address: %v, role: arbiter}", unique("arb", nodeLength, func(n string) bool { return slices.Contains(c.nodes, n) }), e.next())
 	}
-	p("#fencing:")
+	p("#fencing:                        # with then: on, a fenced machine is powered on again after the failover")
 	for _, n := range c.nodes {
-		p("#  %s: {levels: [[{ipmi: {address: %v, username: fence, password_file: /etc/solevip/%s.pass}}]]}", quote(n), e.next(), n)
+		p("#  %s: {then: on, levels: [[{ipmi: {address: %v, username: fence, password_file: /etc/solevip/%s.pass}}]]}", quote(n), e.next(), n)
 	}
+	c.writeSections(p, style{})
+	return b.Bytes()
+}
+
+// name is a name for the cluster. Unlike a group's, it can't end with a hyphen or an underscore.
+func (c *cluster) name() string { return entryName(c.groups[0].name, nodeLength, "cluster") }
+
+func (c *cluster) writeSections(p func(string, ...any), s style) {
 	p("groups:")
 	for _, g := range c.groups {
-		c.writeGroup(p, g)
+		c.writeGroup(p, g, s)
 		c.writeBalancers(p, g)
 	}
 	c.writeBalancers(p, nil)
 	c.writeNotify(p)
-	return b.Bytes()
 }
 
 // address is the node's, as far as unicast says, or an example.
@@ -100,18 +113,20 @@ func (e *examples) next() netip.Addr {
 	return e.last
 }
 
-func (c *cluster) writeGroup(p func(string, ...any), g *group) {
+func (c *cluster) writeGroup(p func(string, ...any), g *group, s style) {
 	lead := g.virtual[0]
 	in := lead.first()
 	p("  %s:", quote(g.name))
-	p("    protection: vrrp")
-	p("    #protection: fence           # instead of the line above, and without preempt, preempt_delay and weights")
+	p("%s", cmp.Or(s.protection, "    protection: vrrp\n    #protection: fence           # instead of the line above"))
 	if len(lead.nodes) < len(c.nodes) {
 		p("    members: [%s]", strings.Join(each(lead.nodes, quote), ", "))
 	}
-	p("    priority: {%s}", lead.priorities(255))
-	if lead.owned() {
-		p("    #priority: {%s}           # instead of the line above: a protected group has no address owner (255)", lead.priorities(254))
+	asGiven := lead.priorities(func(node string) int { return lead.at[node].priority })
+	if lowered := lead.priorities(lead.withoutOwner); s.protection != "" || lowered == asGiven {
+		p("    priority: {%s}", lowered)
+	} else {
+		p("    priority: {%s}", asGiven)
+		p("    #priority: {%s}           # instead of the line above: a protected group has no address owner (255)", lowered)
 	}
 	if g.preempt {
 		p("    preempt: true")
@@ -124,7 +139,7 @@ func (c *cluster) writeGroup(p func(string, ...any), g *group) {
 	}
 	p("    instances:")
 	for i, name := range c.instanceNames(g) {
-		c.writeInstance(p, g.virtual[i], name)
+		c.writeInstance(p, g.virtual[i], name, s)
 	}
 	if len(g.checks) > 0 {
 		p("    checks:")
@@ -162,17 +177,22 @@ func (c *cluster) writeGroup(p func(string, ...any), g *group) {
 	}
 }
 
-// priorities are the nodes', up to a highest one.
-func (v *virtual) priorities(highest int) string {
-	return strings.Join(each(v.nodes, func(n string) string { return fmt.Sprintf("%s: %d", quote(n), min(v.at[n].priority, highest)) }), ", ")
+func (v *virtual) priorities(of func(node string) int) string {
+	return strings.Join(each(v.nodes, func(n string) string { return fmt.Sprintf("%s: %d", quote(n), of(n)) }), ", ")
 }
 
-// owned reports whether a node owns the addresses.
-func (v *virtual) owned() bool {
-	return slices.ContainsFunc(v.nodes, func(n string) bool { return v.at[n].priority == 255 })
+// withoutOwner is a node's priority where none may be 255. Those just below the owner move down with it.
+func (v *virtual) withoutOwner(node string) int {
+	own := v.at[node].priority
+	for above := own + 1; above <= 255; above++ {
+		if !slices.ContainsFunc(v.instances(), func(in *instance) bool { return in.priority == above }) {
+			return own
+		}
+	}
+	return own - 1
 }
 
-func (c *cluster) writeInstance(p func(string, ...any), v *virtual, name string) {
+func (c *cluster) writeInstance(p func(string, ...any), v *virtual, name string, s style) {
 	in := v.first()
 	p("      - interface: %s", v.interfaces())
 	if name != "" {
@@ -209,8 +229,10 @@ func (c *cluster) writeInstance(p func(string, ...any), v *virtual, name string)
 		p("        checksum: no-pseudo-header")
 	}
 	c.writeWire(p, v)
-	if in.pass {
-		p("        auth: {password_file: %s}         # write keepalived's auth_pass into it, mode 0600", filepath.Join("/etc/solevip", v.password+".vrrp"))
+	if in.pass && s.path != nil {
+		p("        auth: {password_file: %s}", s.path(v.password))
+	} else if in.pass {
+		p("        auth: {password_file: %s}         # write keepalived's auth_pass into it, mode 0600", filepath.Join("/etc/solevip", v.password))
 	}
 }
 

@@ -1,22 +1,27 @@
 # Imported from keepalived: testdata/include/keepalived.conf
 # The same file goes to every node. Check it with: solevip check -c FILE
 #
-# As in keepalived, the groups use VRRP only, so two nodes can have a VIP at once. To prevent that with fencing,
-# uncomment the lines below that have no space after the #, fill in their values, and remove the lines that
-# they replace. Certificates come from solevip cert init and solevip cert issue NODE.
+# As in keepalived, the groups use VRRP only, so two nodes can have a VIP at once. To prevent that, import again
+# with --cluster, --members, --arbiters and a fence device or --protection lease: see solevip import --help.
+# To add fencing by hand instead, uncomment the lines below that have no space after the #, fill in their values,
+# and remove the lines that they replace. These commands make the certificates, the second once for each node:
+#
+# $ solevip cert init --cluster FROM_INC
+# $ solevip cert issue edge-1
 cluster:
   #name: FROM_INC
   #tls: {ca: /etc/solevip/ca.crt, cert: "/etc/solevip/{node}.crt", key: "/etc/solevip/{node}.key"}
+  #reconnect_grace: 30s          # after a network outage or a boot, wait this long before fencing a holder
   nodes:
     edge-1: {}
     #edge-1: {address: 198.51.100.3}
     # Only one router was given: add the others, or import all files at once.
-#fencing:
-#  edge-1: {levels: [[{ipmi: {address: 198.51.100.4, username: fence, password_file: /etc/solevip/edge-1.pass}}]]}
+#fencing:                        # with then: on, a fenced machine is powered on again after the failover
+#  edge-1: {then: on, levels: [[{ipmi: {address: 198.51.100.4, username: fence, password_file: /etc/solevip/edge-1.pass}}]]}
 groups:
   FROM_INC:
     protection: vrrp
-    #protection: fence           # instead of the line above, and without preempt, preempt_delay and weights
+    #protection: fence           # instead of the line above
     priority: {edge-1: 100}
     preempt: true
     instances:
@@ -27,7 +32,7 @@ groups:
         addresses: [198.51.100.2/32]
   MAIN:
     protection: vrrp
-    #protection: fence           # instead of the line above, and without preempt, preempt_delay and weights
+    #protection: fence           # instead of the line above
     priority: {edge-1: 100}
     preempt: true
     instances:

@@ -2,25 +2,30 @@
 # and testdata/six/b.conf
 # The same file goes to every node. Check it with: solevip check -c FILE
 #
-# As in keepalived, the groups use VRRP only, so two nodes can have a VIP at once. To prevent that with fencing,
-# uncomment the lines below that have no space after the #, fill in their values, and remove the lines that
-# they replace. Certificates come from solevip cert init and solevip cert issue NODE.
+# As in keepalived, the groups use VRRP only, so two nodes can have a VIP at once. To prevent that, import again
+# with --cluster, --members, --arbiters and a fence device or --protection lease: see solevip import --help.
+# To add fencing by hand instead, uncomment the lines below that have no space after the #, fill in their values,
+# and remove the lines that they replace. These commands make the certificates, the second once for each node:
+#
+# $ solevip cert init --cluster LAN
+# $ solevip cert issue gw-a
 cluster:
   #name: LAN
   #tls: {ca: /etc/solevip/ca.crt, cert: "/etc/solevip/{node}.crt", key: "/etc/solevip/{node}.key"}
+  #reconnect_grace: 30s          # after a network outage or a boot, wait this long before fencing a holder
   nodes:
     gw-a: {}
     #gw-a: {address: "2001:db8:1::a"}
     gw-b: {}
     #gw-b: {address: "2001:db8:2::b"}
     #arb: {address: 198.51.100.1, role: arbiter}
-#fencing:
-#  gw-a: {levels: [[{ipmi: {address: 198.51.100.2, username: fence, password_file: /etc/solevip/gw-a.pass}}]]}
-#  gw-b: {levels: [[{ipmi: {address: 198.51.100.3, username: fence, password_file: /etc/solevip/gw-b.pass}}]]}
+#fencing:                        # with then: on, a fenced machine is powered on again after the failover
+#  gw-a: {then: on, levels: [[{ipmi: {address: 198.51.100.2, username: fence, password_file: /etc/solevip/gw-a.pass}}]]}
+#  gw-b: {then: on, levels: [[{ipmi: {address: 198.51.100.3, username: fence, password_file: /etc/solevip/gw-b.pass}}]]}
 groups:
   LAN:
     protection: vrrp
-    #protection: fence           # instead of the line above, and without preempt, preempt_delay and weights
+    #protection: fence           # instead of the line above
     priority: {gw-a: 150, gw-b: 100}
     preempt: true
     instances:
@@ -42,7 +47,7 @@ groups:
         source: {gw-a: "fe80::a", gw-b: "fe80::b"}
   GLOBAL:
     protection: vrrp
-    #protection: fence           # instead of the line above, and without preempt, preempt_delay and weights
+    #protection: fence           # instead of the line above
     priority: {gw-a: 150, gw-b: 100}
     preempt: true
     instances:
@@ -55,7 +60,7 @@ groups:
         multicast_group: "ff02::7512"
   SITE:
     protection: vrrp
-    #protection: fence           # instead of the line above, and without preempt, preempt_delay and weights
+    #protection: fence           # instead of the line above
     priority: {gw-a: 150, gw-b: 100}
     preempt: true
     instances:
@@ -70,7 +75,7 @@ groups:
         unicast_min_ttl: {gw-a: 61, gw-b: 60}
   SITE4:
     protection: vrrp
-    #protection: fence           # instead of the line above, and without preempt, preempt_delay and weights
+    #protection: fence           # instead of the line above
     priority: {gw-a: 150, gw-b: 100}
     preempt: true
     instances:

@@ -2,27 +2,32 @@
 # and testdata/state/b.conf
 # The same file goes to every node. Check it with: solevip check -c FILE
 #
-# As in keepalived, the groups use VRRP only, so two nodes can have a VIP at once. To prevent that with fencing,
-# uncomment the lines below that have no space after the #, fill in their values, and remove the lines that
-# they replace. Certificates come from solevip cert init and solevip cert issue NODE.
+# As in keepalived, the groups use VRRP only, so two nodes can have a VIP at once. To prevent that, import again
+# with --cluster, --members, --arbiters and a fence device or --protection lease: see solevip import --help.
+# To add fencing by hand instead, uncomment the lines below that have no space after the #, fill in their values,
+# and remove the lines that they replace. These commands make the certificates, the second once for each node:
+#
+# $ solevip cert init --cluster OWNED
+# $ solevip cert issue a
 cluster:
   #name: OWNED
   #tls: {ca: /etc/solevip/ca.crt, cert: "/etc/solevip/{node}.crt", key: "/etc/solevip/{node}.key"}
+  #reconnect_grace: 30s          # after a network outage or a boot, wait this long before fencing a holder
   nodes:
     a: {}
     #a: {address: 198.51.100.1}
     b: {}
     #b: {address: 198.51.100.2}
     #arb: {address: 198.51.100.3, role: arbiter}
-#fencing:
-#  a: {levels: [[{ipmi: {address: 198.51.100.4, username: fence, password_file: /etc/solevip/a.pass}}]]}
-#  b: {levels: [[{ipmi: {address: 198.51.100.5, username: fence, password_file: /etc/solevip/b.pass}}]]}
+#fencing:                        # with then: on, a fenced machine is powered on again after the failover
+#  a: {then: on, levels: [[{ipmi: {address: 198.51.100.4, username: fence, password_file: /etc/solevip/a.pass}}]]}
+#  b: {then: on, levels: [[{ipmi: {address: 198.51.100.5, username: fence, password_file: /etc/solevip/b.pass}}]]}
 groups:
   OWNED:
     protection: vrrp
-    #protection: fence           # instead of the line above, and without preempt, preempt_delay and weights
+    #protection: fence           # instead of the line above
     priority: {a: 255, b: 254}
-    #priority: {a: 254, b: 254}           # instead of the line above: a protected group has no address owner (255)
+    #priority: {a: 254, b: 253}           # instead of the line above: a protected group has no address owner (255)
     preempt: true
     start_delay: 20s
     instances:
@@ -40,7 +45,7 @@ groups:
         fall: 6
   QUICK:
     protection: vrrp
-    #protection: fence           # instead of the line above, and without preempt, preempt_delay and weights
+    #protection: fence           # instead of the line above
     priority: {a: 100, b: 100}
     start_delay: 20s
     instances:
@@ -69,7 +74,7 @@ groups:
         fall: 1
   NEVER:
     protection: vrrp
-    #protection: fence           # instead of the line above, and without preempt, preempt_delay and weights
+    #protection: fence           # instead of the line above
     priority: {a: 100, b: 100}
     preempt: true
     start_delay: 20s

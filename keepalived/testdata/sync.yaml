@@ -2,25 +2,30 @@
 # and testdata/sync/b.conf
 # The same file goes to every node. Check it with: solevip check -c FILE
 #
-# As in keepalived, the groups use VRRP only, so two nodes can have a VIP at once. To prevent that with fencing,
-# uncomment the lines below that have no space after the #, fill in their values, and remove the lines that
-# they replace. Certificates come from solevip cert init and solevip cert issue NODE.
+# As in keepalived, the groups use VRRP only, so two nodes can have a VIP at once. To prevent that, import again
+# with --cluster, --members, --arbiters and a fence device or --protection lease: see solevip import --help.
+# To add fencing by hand instead, uncomment the lines below that have no space after the #, fill in their values,
+# and remove the lines that they replace. These commands make the certificates, the second once for each node:
+#
+# $ solevip cert init --cluster FW
+# $ solevip cert issue fw-a
 cluster:
   #name: FW
   #tls: {ca: /etc/solevip/ca.crt, cert: "/etc/solevip/{node}.crt", key: "/etc/solevip/{node}.key"}
+  #reconnect_grace: 30s          # after a network outage or a boot, wait this long before fencing a holder
   nodes:
     fw-a: {}
     #fw-a: {address: 198.51.100.1}
     fw-b: {}
     #fw-b: {address: 198.51.100.2}
     #arb: {address: 198.51.100.3, role: arbiter}
-#fencing:
-#  fw-a: {levels: [[{ipmi: {address: 198.51.100.4, username: fence, password_file: /etc/solevip/fw-a.pass}}]]}
-#  fw-b: {levels: [[{ipmi: {address: 198.51.100.5, username: fence, password_file: /etc/solevip/fw-b.pass}}]]}
+#fencing:                        # with then: on, a fenced machine is powered on again after the failover
+#  fw-a: {then: on, levels: [[{ipmi: {address: 198.51.100.4, username: fence, password_file: /etc/solevip/fw-a.pass}}]]}
+#  fw-b: {then: on, levels: [[{ipmi: {address: 198.51.100.5, username: fence, password_file: /etc/solevip/fw-b.pass}}]]}
 groups:
   FW:
     protection: vrrp
-    #protection: fence           # instead of the line above, and without preempt, preempt_delay and weights
+    #protection: fence           # instead of the line above
     priority: {fw-a: 150, fw-b: 100}
     instances:
       - interface: eth0

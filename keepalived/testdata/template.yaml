@@ -1,25 +1,30 @@
 # Imported from keepalived: testdata/template/keepalived.conf
 # The same file goes to every node. Check it with: solevip check -c FILE
 #
-# As in keepalived, the groups use VRRP only, so two nodes can have a VIP at once. To prevent that with fencing,
-# uncomment the lines below that have no space after the #, fill in their values, and remove the lines that
-# they replace. Certificates come from solevip cert init and solevip cert issue NODE.
+# As in keepalived, the groups use VRRP only, so two nodes can have a VIP at once. To prevent that, import again
+# with --cluster, --members, --arbiters and a fence device or --protection lease: see solevip import --help.
+# To add fencing by hand instead, uncomment the lines below that have no space after the #, fill in their values,
+# and remove the lines that they replace. These commands make the certificates, the second once for each node:
+#
+# $ solevip cert init --cluster VI_1
+# $ solevip cert issue main_router
 cluster:
   #name: VI_1
   #tls: {ca: /etc/solevip/ca.crt, cert: "/etc/solevip/{node}.crt", key: "/etc/solevip/{node}.key"}
+  #reconnect_grace: 30s          # after a network outage or a boot, wait this long before fencing a holder
   nodes:
     main_router: {}
     #main_router: {address: 192.0.2.1}
     backup_router: {}
     #backup_router: {address: 192.0.2.2}
     #arb: {address: 198.51.100.1, role: arbiter}
-#fencing:
-#  main_router: {levels: [[{ipmi: {address: 198.51.100.2, username: fence, password_file: /etc/solevip/main_router.pass}}]]}
-#  backup_router: {levels: [[{ipmi: {address: 198.51.100.3, username: fence, password_file: /etc/solevip/backup_router.pass}}]]}
+#fencing:                        # with then: on, a fenced machine is powered on again after the failover
+#  main_router: {then: on, levels: [[{ipmi: {address: 198.51.100.2, username: fence, password_file: /etc/solevip/main_router.pass}}]]}
+#  backup_router: {then: on, levels: [[{ipmi: {address: 198.51.100.3, username: fence, password_file: /etc/solevip/backup_router.pass}}]]}
 groups:
   VI_1:
     protection: vrrp
-    #protection: fence           # instead of the line above, and without preempt, preempt_delay and weights
+    #protection: fence           # instead of the line above
     priority: {main_router: 240, backup_router: 200}
     preempt: true
     instances:
@@ -34,7 +39,7 @@ groups:
         unicast_min_ttl: 1
   VI_2:
     protection: vrrp
-    #protection: fence           # instead of the line above, and without preempt, preempt_delay and weights
+    #protection: fence           # instead of the line above
     priority: {main_router: 240, backup_router: 200}
     preempt: true
     instances:
@@ -49,7 +54,7 @@ groups:
         unicast_min_ttl: 1
   VI_3:
     protection: vrrp
-    #protection: fence           # instead of the line above, and without preempt, preempt_delay and weights
+    #protection: fence           # instead of the line above
     priority: {main_router: 240, backup_router: 200}
     preempt: true
     instances:
@@ -64,7 +69,7 @@ groups:
         unicast_min_ttl: 1
   VI_7:
     protection: vrrp
-    #protection: fence           # instead of the line above, and without preempt, preempt_delay and weights
+    #protection: fence           # instead of the line above
     priority: {main_router: 240, backup_router: 200}
     preempt: true
     instances:
@@ -79,7 +84,7 @@ groups:
         unicast_min_ttl: 1
   VI_8:
     protection: vrrp
-    #protection: fence           # instead of the line above, and without preempt, preempt_delay and weights
+    #protection: fence           # instead of the line above
     priority: {main_router: 240, backup_router: 200}
     preempt: true
     instances:
@@ -94,7 +99,7 @@ groups:
         unicast_min_ttl: 1
   LIST:
     protection: vrrp
-    #protection: fence           # instead of the line above, and without preempt, preempt_delay and weights
+    #protection: fence           # instead of the line above
     priority: {main_router: 240, backup_router: 200}
     preempt: true
     instances:

@@ -1,12 +1,17 @@
 # Imported from keepalived: testdata/unicast/keepalived.conf
 # The same file goes to every node. Check it with: solevip check -c FILE
 #
-# As in keepalived, the groups use VRRP only, so two nodes can have a VIP at once. To prevent that with fencing,
-# uncomment the lines below that have no space after the #, fill in their values, and remove the lines that
-# they replace. Certificates come from solevip cert init and solevip cert issue NODE.
+# As in keepalived, the groups use VRRP only, so two nodes can have a VIP at once. To prevent that, import again
+# with --cluster, --members, --arbiters and a fence device or --protection lease: see solevip import --help.
+# To add fencing by hand instead, uncomment the lines below that have no space after the #, fill in their values,
+# and remove the lines that they replace. These commands make the certificates, the second once for each node:
+#
+# $ solevip cert init --cluster FRONT
+# $ solevip cert issue app1
 cluster:
   #name: FRONT
   #tls: {ca: /etc/solevip/ca.crt, cert: "/etc/solevip/{node}.crt", key: "/etc/solevip/{node}.key"}
+  #reconnect_grace: 30s          # after a network outage or a boot, wait this long before fencing a holder
   nodes:
     app1: {}
     #app1: {address: 10.0.0.11}
@@ -14,14 +19,14 @@ cluster:
     #peer1: {address: 10.0.0.12}
     peer2: {}
     #peer2: {address: 10.0.0.13}
-#fencing:
-#  app1: {levels: [[{ipmi: {address: 198.51.100.1, username: fence, password_file: /etc/solevip/app1.pass}}]]}
-#  peer1: {levels: [[{ipmi: {address: 198.51.100.2, username: fence, password_file: /etc/solevip/peer1.pass}}]]}
-#  peer2: {levels: [[{ipmi: {address: 198.51.100.3, username: fence, password_file: /etc/solevip/peer2.pass}}]]}
+#fencing:                        # with then: on, a fenced machine is powered on again after the failover
+#  app1: {then: on, levels: [[{ipmi: {address: 198.51.100.1, username: fence, password_file: /etc/solevip/app1.pass}}]]}
+#  peer1: {then: on, levels: [[{ipmi: {address: 198.51.100.2, username: fence, password_file: /etc/solevip/peer1.pass}}]]}
+#  peer2: {then: on, levels: [[{ipmi: {address: 198.51.100.3, username: fence, password_file: /etc/solevip/peer2.pass}}]]}
 groups:
   FRONT:
     protection: vrrp
-    #protection: fence           # instead of the line above, and without preempt, preempt_delay and weights
+    #protection: fence           # instead of the line above
     priority: {app1: 101, peer1: 100, peer2: 100}
     preempt: true
     preempt_delay: 30s
@@ -36,7 +41,7 @@ groups:
         unicast_min_ttl: {app1: 1, peer1: 1, peer2: 255}
   NOSOURCE:
     protection: vrrp
-    #protection: fence           # instead of the line above, and without preempt, preempt_delay and weights
+    #protection: fence           # instead of the line above
     members: [app1]
     priority: {app1: 100}
     preempt: true

@@ -66,10 +66,18 @@ func (p *plan) addFlags(c *cobra.Command) {
 	f.Lookup("watchdog").NoOptDefVal = defaultWatchdog
 }
 
-// takeArguments accepts "--watchdog DEVICE". The flag's value is optional, so it arrives as an argument.
+// takeWatchdog accepts "--watchdog DEVICE". The flag's value is optional, so it arrives as an argument.
+func (p *plan) takeWatchdog(arg string) bool {
+	if p.watchdog != defaultWatchdog || !strings.HasPrefix(arg, "/dev/") {
+		return false
+	}
+	p.watchdog = arg
+	return true
+}
+
 func (p *plan) takeArguments(c *cobra.Command, args []string) error {
-	if len(args) > 0 && p.watchdog == defaultWatchdog && strings.HasPrefix(args[0], "/dev/") {
-		p.watchdog, args = args[0], args[1:]
+	if len(args) > 0 && p.takeWatchdog(args[0]) {
+		args = args[1:]
 	}
 	return cli.Exactly()(c, args)
 }

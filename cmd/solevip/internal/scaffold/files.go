@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -70,7 +71,11 @@ metrics:
   listen: 127.0.0.1:9420  # status page and Prometheus metrics
 `)
 	s.plan.render(&b, s.Members, file)
-	if !s.ledger.arbitersOnly {
+	if s.imported != nil {
+		protection := bytes.NewBufferString("    protection: " + string(s.Protection) + "\n")
+		s.renderAccept(protection)
+		fmt.Fprintf(&b, "\n%s", s.imported.Sections(strings.TrimSuffix(protection.String(), "\n"), file))
+	} else if !s.ledger.arbitersOnly {
 		s.renderGroup(&b, file)
 	}
 	return b.Bytes()
@@ -176,6 +181,9 @@ func (s *setup) write(ctx context.Context, dir string) (_ *config.Config, err er
 		}
 		o := checkOptions(ctx, s.agents)
 		o.Node, o.Machine.Certificate = n.Name, certs.Validator(n.Name)
+		if s.imported != nil { // keepalived's scripts are only on the routers
+			o.Files = config.WarnFiles
+		}
 		checked, err := config.Parse("solevip.yaml", s.render(own), o)
 		if err != nil {
 			return nil, err
@@ -209,6 +217,9 @@ func (s *setup) writeNode(dir, authority, node string) error {
 	}
 	modes := map[string]fs.FileMode{}
 	if indexOf(s.Members, node) >= 0 {
+		if s.imported != nil {
+			maps.Copy(files, s.imported.Passwords(node))
+		}
 		if len(s.databasePassword) > 0 {
 			files[databasePassword] = s.databasePassword
 		}

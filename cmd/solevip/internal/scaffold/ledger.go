@@ -57,7 +57,7 @@ func (l *ledger) addFlags(c *cobra.Command) {
 func (l *ledger) checkFlags(c *cobra.Command) error {
 	given := func(name string) bool {
 		f := c.Flags().Lookup(name)
-		return f.Value.String() != f.DefValue
+		return f != nil && f.Value.String() != f.DefValue
 	}
 	for _, pair := range [][2]string{
 		{"etcd-ca", "etcd"}, {"etcd-cert", "etcd-ca"}, {"etcd-cert", "etcd-key"}, {"etcd-key", "etcd-cert"},

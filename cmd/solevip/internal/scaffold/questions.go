@@ -20,6 +20,7 @@ import (
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/doctor"
 	"github.com/solevip/solevip/internal/db/dbkind"
+	"github.com/solevip/solevip/keepalived"
 )
 
 // setup holds the answers that describe a new cluster.
@@ -37,6 +38,8 @@ type setup struct {
 	portByFlag       bool   // so no VIP is asked for
 	acceptsDetached  bool
 	etcdByAnswer     bool // so its settings are asked; those of --etcd are only flags
+
+	imported *keepalived.Protected // the groups of an import, in place of the one above
 
 	machines  string        // physical, virtual, or "" if unknown
 	ttl       time.Duration // zero: the default
@@ -127,13 +130,17 @@ func (s *setup) complete(c *cobra.Command) error {
 		return cli.UsageError(err)
 	}
 	s.terminal = cli.IsTerminal(c.InOrStdin()) // before ask puts a buffer in front of it
-	s.guided = s.terminal && !c.Flags().Changed("group")
+	s.guided = s.terminal && !c.Flags().Changed("group") && (c.Flags().Lookup("group") != nil || !c.Flags().Changed("members"))
 	s.portByFlag = c.Flags().Changed("node-port")
 	if s.plan.chosen() {
 		s.Protection = config.ProtectFence
 	}
 	for _, q := range s.questions() {
-		if flag := c.Flags().Lookup(q.flag); flag.Changed {
+		flag := c.Flags().Lookup(q.flag)
+		if flag == nil { // import has no flags for a group
+			continue
+		}
+		if flag.Changed {
 			if err := q.parse(flag.Value.String()); err != nil {
 				return cli.UsageError(fmt.Errorf("--%s: %w", q.flag, err))
 			}
@@ -165,7 +172,7 @@ func (s *setup) complete(c *cobra.Command) error {
 	if s.machines == virtual || s.plan.watchdog != "" {
 		s.ttl = cmp.Or(s.ttl, doctor.VirtualTTL)
 	}
-	return s.plan.complete(c, s)
+	return nil
 }
 
 // ask repeats a question until the answer is usable.
@@ -191,7 +198,7 @@ func (q question) ask(c *cobra.Command) error {
 
 func unanswered(c *cobra.Command, flag string) error {
 	fmt.Fprintln(c.ErrOrStderr())
-	return cli.UsageError(hint.With(errors.New("no answer; nothing was written"), "in a script, give --"+flag+"; see solevip init --help"))
+	return cli.UsageError(hint.With(errors.New("no answer; nothing was written"), "in a script, give --"+flag+"; see "+c.CommandPath()+" --help"))
 }
 
 var plainName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]*$`)
