@@ -1,8 +1,8 @@
 // Package program inspects the programs that a configuration names: hooks, and the scripts of
 // checks, notifications and fence devices.
 //
-// It reports a program that is missing, cannot start, can be changed by other users, or stops
-// keepalived. It runs no program, and does not know which of them a node needs.
+// It reports a program that is missing, cannot start, can be changed by other users, has the wrong
+// shell, or stops keepalived. It runs no program, and does not know which of them a node needs.
 package program
 
 import (
@@ -103,6 +103,7 @@ func (in *Inspector) Inspect(p Invocation) {
 	p = in.followEnv(p, severity)
 	in.inspectStart(p, severity)
 	in.warnIfStopsKeepalived(p)
+	in.warnOfShell(p)
 }
 
 func (in *Inspector) inspectStart(p Invocation, severity report.Severity) {
@@ -172,13 +173,18 @@ func (in *Inspector) warnIfStopsKeepalived(p Invocation) {
 		in.rep.Warn(p.Key, "the command stops keepalived, which moves no VIP of solevip", remedy)
 		return
 	}
-	file := p.Path
-	if i := slices.IndexFunc(p.Args, func(w string) bool { return !strings.HasPrefix(w, "-") }); i >= 0 && shell.IsShell(file) {
-		file = filepath.Join("/", p.Args[i])
-	}
+	file := p.script()
 	if line := shell.LineThatStopsKeepalived(scriptText(file)); line > 0 {
 		in.rep.Warn(p.Key, fmt.Sprintf("line %d of %s stops keepalived, which moves no VIP of solevip", line, file), remedy)
 	}
+}
+
+// script returns the file with the commands: the program, or the file that a shell is given.
+func (p Invocation) script() string {
+	if i := slices.IndexFunc(p.Args, func(w string) bool { return !strings.HasPrefix(w, "-") }); i >= 0 && shell.IsShell(p.Path) {
+		return filepath.Join("/", p.Args[i])
+	}
+	return p.Path
 }
 
 // scriptText returns a script's text. It returns "" for a binary, a very large file or an
