@@ -2,7 +2,6 @@ package keepalived
 
 import (
 	"fmt"
-	"math"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -220,10 +219,9 @@ func (r *router) downTimer(s statement, label string) int {
 
 // startDelay reads one of vrrp_startup_delay and vrrp_delay_after_boot.
 func (r *router) startDelay(s statement) {
-	d, ok := seconds(s.word(0))
+	d, ok := r.seconds(s, "")
 	switch {
 	case !ok:
-		r.note(s, Dropped, fmt.Sprintf("%q is not a number of seconds", s.word(0)))
 		return
 	case s.keyword() == "vrrp_delay_after_boot":
 		r.note(s, Changed, "becomes a start_delay, which counts from the start of the daemon")
@@ -259,7 +257,15 @@ func (r *router) version(s statement) {
 func (in *instance) readInterval(s statement) {
 	d, ok := seconds(s.word(0))
 	if !ok || d < 10*time.Millisecond || d > 255*time.Second {
-		in.drop(s, fmt.Sprintf("%q is not a number of seconds from 0.01 to 255; 1 is taken, as by keepalived", s.word(0)))
+		t, text := timerOf(s), fmt.Sprintf("%q is not a number of seconds from 0.01 to 255; 1 is taken, as by keepalived", s.word(0))
+		if in.version == 3 || in.six() {
+			t.most = 40950 * time.Millisecond
+		} else if d, _ := intendedDuration(s.word(0)); d%time.Second != 0 {
+			t.most, text = 0, text+"; version 2 has only whole seconds"
+		} else if d > time.Second {
+			text += "; in version 2, routers with different intervals are both active, so change all of them at once"
+		}
+		in.router.adviseSeconds(s, t, Note{Fate: Dropped, Text: in.label() + text})
 		return
 	}
 	in.interval = d
@@ -269,20 +275,18 @@ func (in *instance) readInterval(s statement) {
 func (in *instance) readDelay(s statement) {
 	d, ok := seconds(s.word(0))
 	if !ok || d > 1000*time.Second {
-		in.drop(s, fmt.Sprintf("%q is not a number of seconds up to 1000", s.word(0)))
+		t, text := timerOf(s), fmt.Sprintf("%q is not a number of seconds up to 1000", s.word(0))
+		switch {
+		case in.nopreempt && !in.master:
+			t.most, text = 0, text+", and there is nothing to delay beside nopreempt"
+		case in.master || in.strict:
+			s.raw, text = "", text+"; keepalived ignores any delay beside state MASTER or vrrp_strict" // so it gets no line
+		}
+		in.router.adviseSeconds(s, t, Note{Fate: Dropped, Text: in.label() + text})
 		return
 	}
 	in.delay = d
 	in.mapped(s, "groups.GROUP.preempt_delay")
-}
-
-// seconds reads a <TIMER>: seconds with a fraction.
-func seconds(s string) (time.Duration, bool) {
-	f, err := strconv.ParseFloat(s, 64)
-	if err != nil || math.IsNaN(f) || f < 0 || f > 1e6 {
-		return 0, false
-	}
-	return time.Duration(math.Round(f*1e6)) * time.Microsecond, true
 }
 
 // truth reads a <BOOL>; a keyword alone is true.
@@ -334,9 +338,12 @@ func (r *router) minGARP(s statement) {
 
 // garp reads one of garp_master_repeat, _delay, _refresh and _refresh_repeat, and of vrrp_garp_interval and vrrp_gna_interval.
 func (r *router) garp(s statement, to *announce, label string) {
-	d, ok := seconds(s.word(0))
-	if !ok {
+	if _, ok := seconds(s.word(0)); !ok && strings.HasSuffix(s.keyword(), "repeat") {
 		r.note(s, Dropped, label+fmt.Sprintf("%q is not a number", s.word(0)))
+		return
+	}
+	d, ok := r.seconds(s, label)
+	if !ok {
 		return
 	}
 	switch key := s.keyword(); {

@@ -66,10 +66,22 @@ type Note struct {
 	Fate    Fate   `json:"fate"`
 	Keyword string `json:"keyword"`
 	Text    string `json:"text"` // the key that it is mapped to, or the consequence
+	// KeepalivedLine and SolevipLine say what the statement's author probably meant. Either one is
+	// enough: the first replaces the statement before another import, and the second goes into the
+	// imported file. Both may be empty.
+	KeepalivedLine string `json:"keepalived_line,omitempty"`
+	SolevipLine    string `json:"solevip_line,omitempty"`
 }
 
 func (n Note) String() string {
-	return fmt.Sprintf("%v: %s: %s: %s", n.Place, n.Fate, n.Keyword, n.Text)
+	text, lead := fmt.Sprintf("%v: %s: %s: %s", n.Place, n.Fate, n.Keyword, n.Text), "write"
+	if n.SolevipLine != "" {
+		text, lead = text+"\n    write in solevip.yaml: "+n.SolevipLine, "or"
+	}
+	if n.KeepalivedLine != "" {
+		text += "\n    " + lead + " in keepalived.conf, and import again: " + n.KeepalivedLine
+	}
+	return text
 }
 
 // Result is what an import makes.
@@ -171,7 +183,11 @@ type journal struct {
 }
 
 func (j *journal) add(p Place, f Fate, keyword, text string) {
-	n := Note{p, f, clean(keyword), clean(text)}
+	j.put(Note{Place: p, Fate: f, Keyword: keyword, Text: text})
+}
+
+func (j *journal) put(n Note) {
+	n.Keyword, n.Text, n.KeepalivedLine = clean(n.Keyword), clean(n.Text), clean(n.KeepalivedLine)
 	if j.seen[n] {
 		return
 	}

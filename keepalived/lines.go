@@ -43,6 +43,8 @@ type reader struct {
 	work   int
 	log    *journal
 
+	written map[Place]string // the files' lines, before conditions and macros
+
 	ids *[]string // when set: only collect the ids of conditions
 }
 
@@ -64,6 +66,9 @@ func (r *reader) file(path string, depth int) error {
 	raw, err := linesOf(b)
 	if err != nil {
 		return fmt.Errorf("keepalived configuration: %s: %w", path, err)
+	}
+	if r.written == nil {
+		r.written = map[Place]string{}
 	}
 	pwd := r.macros["_PWD"]
 	r.macros["_PWD"] = r.home.onRouter(filepath.Dir(path))
@@ -88,6 +93,7 @@ func (r *reader) file(path string, depth int) error {
 			}
 			text = strings.TrimSuffix(text, `\`)
 		}
+		r.written[at] = text
 		if err := r.line(text, at, depth, 0); err != nil {
 			return err
 		}

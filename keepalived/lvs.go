@@ -88,7 +88,7 @@ func (r *router) option(s statement, name string, least, most int64) int64 {
 		return n
 	}
 	if slices.Contains(s.words, name) {
-		r.note(s, Dropped, "the value of "+name+" is out of range")
+		r.adviseSeconds(s, timerOf(s), Note{Fate: Dropped, Text: "the value of " + name + " is out of range"})
 	}
 	return 0
 }

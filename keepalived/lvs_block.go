@@ -90,7 +90,8 @@ func setting[T any](b *block, keywords, key string, value T, parse func(statemen
 			value = v
 			b.r.note(s, Mapped, lvsKey+"."+key)
 		} else {
-			b.r.note(s, Dropped, fmt.Sprintf("%q is not a value that %s takes", strings.Join(s.words[1:], " "), key))
+			text := fmt.Sprintf("%q is not a value that %s takes", strings.Join(s.words[1:], " "), key)
+			b.r.adviseSeconds(s, timerOf(s), Note{Fate: Dropped, Text: text})
 		}
 	}
 	return value
@@ -108,11 +109,17 @@ func (b *block) count(keywords, key string, otherwise int64) int64 {
 	return b.number(keywords, key, otherwise, 0, math.MaxInt32)
 }
 
-func (b *block) timer(keywords, key string, otherwise, least time.Duration) time.Duration {
-	return setting(b, keywords, key, otherwise, func(s statement) (time.Duration, bool) {
-		t, ok := seconds(s.word(0))
-		return min(max(t.Round(time.Millisecond), least), 24*time.Hour), ok
-	})
+func (b *block) timer(keyword, key string, otherwise, least time.Duration) time.Duration {
+	if b.parent != nil && inherited[keyword] {
+		otherwise = b.parent.timer(keyword, key, otherwise, least)
+	}
+	for _, s := range b.all(keyword) {
+		if t, ok := b.r.seconds(s, ""); ok {
+			otherwise = min(max(t.Round(time.Millisecond), least), day)
+			b.r.note(s, Mapped, lvsKey+"."+key)
+		}
+	}
+	return otherwise
 }
 
 func (b *block) text(keywords, key string) string {
@@ -138,27 +145,26 @@ func (b *block) host(keywords, key string) string {
 	})
 }
 
-// program reads a command line that a user may follow.
-func (b *block) program(keyword, key, user string) (p pairs) {
+// program reads a command line that a user may follow. The keys in more are added to its own.
+func (b *block) program(keyword, key, user string, more ...string) (p pairs) {
 	for _, s := range b.all(keyword) {
 		c := commandOf(s)
 		path, args, why := c.program()
 		if why != "" {
 			b.r.note(s, Dropped, why)
+			b.r.reportCommand(s, "", "", nil)
 			continue
 		}
-		switch {
-		case len(c.user) > 0 && keyword == "misc_path":
-			b.r.note(s, Changed, fmt.Sprintf("keepalived runs it without %q, which stands outside of the quotes; so does this", strings.Join(c.user, " ")))
-		case len(c.user) > 0:
+		if len(c.user) > 0 && takesUser(s) {
 			user = b.r.user(statement{at: s.at, words: append([]string{keyword}, c.user...)}, lvsKey+"."+key)
-		case c.remark != "":
-			b.r.note(s, Changed, c.remark)
-		default:
+		}
+		var others pairs
+		others.text("user", user)
+		others = append(others, more...)
+		if !b.r.reportCommand(s, "", key[strings.LastIndex(key, ".")+1:], others) {
 			b.r.note(s, Mapped, lvsKey+"."+key)
 		}
-		p = pairs{fmt.Sprintf("path: %q%s", path, argsOf(args))}
-		p.text("user", user)
+		p = append(programKeys(path, args), others...)
 	}
 	return p
 }

@@ -246,12 +246,12 @@ func scriptProbes(b *block) []string {
 	for _, s := range b.all("user") {
 		user = b.r.user(s, lvsKey+".checks[].script.user")
 	}
-	dynamic := b.flag("misc_dynamic", "checks[].script.sets_weight", false)
-	p := b.program("misc_path", "checks[].script", user)
+	var more pairs
+	more.add("sets_weight", b.flag("misc_dynamic", "checks[].script.sets_weight", false))
+	p := b.program("misc_path", "checks[].script", user, more...)
 	if p == nil {
 		return nil
 	}
-	p.add("sets_weight", dynamic)
 	return []string{fmt.Sprint("script: ", p)}
 }
 

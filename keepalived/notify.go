@@ -15,7 +15,7 @@ import (
 const (
 	notifyKey  = "notify[].keepalived"
 	noDeleted  = "a virtual router that is removed from the configuration stops when the daemon restarts; notify_stop runs then"
-	noForeign  = "the addresses are announced again, and an alarm is raised. To run a script for alarms: notify: [{script: ..., events: [alarm]}]"
+	noForeign  = "the addresses are announced again, and an alarm is raised. To run a script for alarms, add an entry with script and events: [alarm] under notify"
 	noPriority = "changes of a priority are in the log and the status only"
 	noReload2  = "the daemon reports every state when it starts"
 
@@ -47,6 +47,7 @@ func (in *instance) readNotify(s statement) {
 	}
 	if why != "" {
 		in.remember(s, why)
+		in.router.reportCommand(s, in.label(), "", nil)
 		return
 	}
 	p := program{path: path, args: args, user: in.router.defaults.user}
@@ -57,11 +58,9 @@ func (in *instance) readNotify(s statement) {
 		in.scripts = map[string]program{}
 	}
 	in.scripts[of] = p
-	if c.remark != "" {
-		in.change(s, c.remark)
-		return
+	if !in.router.reportCommand(s, in.label(), of, nil) {
+		in.mapped(s, notifyKey)
 	}
-	in.mapped(s, notifyKey)
 }
 
 // readAlert reads smtp_alert.
@@ -94,9 +93,8 @@ func (r *router) mail(s statement) {
 	case "smtp_helo_name":
 		r.letters.helo, key = clean(s.word(0)), key+".helo"
 	case "smtp_connect_timeout":
-		d, ok := seconds(s.word(0))
+		d, ok := r.seconds(s, "")
 		if !ok {
-			r.note(s, Dropped, fmt.Sprintf("%q is not a number of seconds", s.word(0)))
 			return
 		}
 		r.letters.timeout, key = min(max(d.Round(time.Millisecond), 100*time.Millisecond), 5*time.Minute), key+".timeout"
@@ -181,6 +179,7 @@ func (r *router) fifoReader(s statement) {
 		f.reader.user = r.user(statement{words: append([]string{s.keyword()}, c.user...), at: s.at}, "notify[].fifo.user")
 	}
 	r.note(s, Changed, readerRestarts)
+	r.reportCommand(s, "", "reader", nil)
 }
 
 func (r *router) fifoOf(keyword string) *fifo {
@@ -207,7 +206,7 @@ func (r *router) pipes() (out []string) {
 		keys := fmt.Sprintf("path: %q, format: keepalived", f.path)
 		user := f.user
 		if f.reader.path != "" {
-			keys += fmt.Sprintf(", reader: {path: %q%s}", f.reader.path, argsOf(f.reader.args))
+			keys += fmt.Sprintf(", reader: %v", programKeys(f.reader.path, f.reader.args))
 			user = f.reader.user
 		}
 		if user != "" {
@@ -378,7 +377,7 @@ func (c *cluster) writeNotify(p func(string, ...any)) {
 		var keys []string
 		for _, k := range []string{"master", "backup", "fault", "stop", "notify"} {
 			if s, ok := t.programs[k]; ok {
-				keys = append(keys, fmt.Sprintf("%s: {path: %q%s}", k, s.path, argsOf(s.args)))
+				keys = append(keys, fmt.Sprintf("%s: %v", k, programKeys(s.path, s.args)))
 			}
 		}
 		keys = append(keys, "as: "+t.as)

@@ -50,7 +50,8 @@ func (p *process) read(r *router, s statement) bool {
 	case "delay", "fork_delay", "terminate_delay":
 		d, ok := seconds(s.word(0))
 		if !ok || d > time.Hour {
-			r.note(s, Dropped, fmt.Sprintf("%q is not a number of seconds up to 3600", s.word(0)))
+			text := fmt.Sprintf("%q is not a number of seconds up to 3600", s.word(0))
+			r.adviseSeconds(s, timer{most: time.Hour}, Note{Fate: Dropped, Text: text})
 			return true
 		}
 		if k != "fork_delay" {

@@ -23,6 +23,7 @@ type router struct {
 	letters   letters
 	lvs       lvs
 	fifos     map[string]*fifo // by keyword
+	written   map[Place]string // see [reader]
 	log       *journal
 }
 
@@ -116,7 +117,7 @@ func readRouter(s Source, o Options, log *journal) (*router, error) {
 	if err := in.file(s.Path, 0); err != nil {
 		return nil, err
 	}
-	r := &router{source: s, log: log, tracked: map[string]statement{}, used: map[string]bool{}, delays: map[string]linkDelay{}, rules: map[bool]int{}, defaults: defaults{version: 2}}
+	r := &router{source: s, log: log, written: in.written, tracked: map[string]statement{}, used: map[string]bool{}, delays: map[string]linkDelay{}, rules: map[bool]int{}, defaults: defaults{version: 2}}
 	all := parse(in.lines, log)
 	for _, st := range all { // they hold for instances above them, too
 		if st.keyword() == "global_defs" {
@@ -246,14 +247,19 @@ func (r *router) instance(s statement) {
 			in.readInterface(m)
 		}
 	}
+	var timed []statement // The advice about these depends on the other statements.
 	for _, m := range s.body {
-		k := m.keyword()
-		rule, known := instanceRules[k]
-		if !known {
+		switch k := m.keyword(); {
+		case instanceRules[k] == nil:
 			r.note(m, Unknown, unknownText)
-			continue
+		case k == "advert_int", k == "preempt_delay":
+			timed = append(timed, m)
+		default:
+			instanceRules[k](in, m)
 		}
-		rule(in, m)
+	}
+	for _, m := range timed {
+		instanceRules[m.keyword()](in, m)
 	}
 	if len(r.instances) >= maxInstances {
 		in.drop(s, fmt.Sprintf("the virtual router is left out: there are more than %d", maxInstances))

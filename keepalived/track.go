@@ -139,7 +139,8 @@ func (r *router) linkDelays(s statement) {
 		}
 		const longest = 255 * time.Second // keepalived's
 		if !ok || name == "" || down > longest || up > longest {
-			r.note(l, Dropped, "is not an interface with one or two delays of up to 255 seconds")
+			const text = "is not an interface with one or two delays of up to 255 seconds"
+			r.adviseSeconds(l, timer{most: longest}, Note{Fate: Dropped, Text: text})
 			continue
 		}
 		r.delays[name] = linkDelay{down, up}
@@ -185,6 +186,7 @@ func (in *instance) define(c *check, kind string, def statement) bool {
 		c.weight = 1
 	}
 	usable := true
+	var script statement // It is read last, because its user may follow it.
 	for _, s := range def.body {
 		if k := s.keyword(); (k == "script" || k == "file") && k != kind {
 			r.note(s, Dropped, "belongs in another kind of block, and keepalived ignores it here")
@@ -192,15 +194,15 @@ func (in *instance) define(c *check, kind string, def statement) bool {
 		}
 		switch k := s.keyword(); k {
 		case "script":
-			c.probe, usable = in.script(s)
+			script = s
 		case "file":
 			c.probe = fmt.Sprintf("file: {path: %q, format: keepalived}", clean(s.word(0)))
 			usable = strings.HasPrefix(s.word(0), "/")
 		case "interval", "timeout":
-			t, ok := seconds(s.word(0))
+			t, ok := r.seconds(s, "")
 			t = cmp.Or(t, time.Second) // keepalived takes 0 for 1
 			if t = min(max(t.Round(time.Millisecond), 100*time.Millisecond), time.Hour); !ok {
-				r.note(s, Dropped, fmt.Sprintf("%q is not a number of seconds", s.word(0)))
+				continue
 			} else if k == "interval" {
 				d.interval = t
 			} else {
@@ -237,8 +239,8 @@ func (in *instance) define(c *check, kind string, def statement) bool {
 		c.timing = d.process.timing()
 		c.turned = c.turned != d.process.none
 	}
-	if strings.HasPrefix(c.probe, "script:") && d.user != "" {
-		c.probe = strings.TrimSuffix(c.probe, "}") + fmt.Sprintf(", user: %q}", d.user)
+	if script.keyword() != "" {
+		c.probe, usable = r.script(script, d.user)
 	}
 	return usable && c.probe != ""
 }
@@ -246,29 +248,30 @@ func (in *instance) define(c *check, kind string, def statement) bool {
 var connects = regexp.MustCompile(`^<\s*/dev/tcp/([^/\s]+)/([0-9]+)$`)
 
 // script makes a probe of a script's command line. Only one that begins with < goes to a shell, as with keepalived.
-func (in *instance) script(s statement) (string, bool) {
-	r, c := in.router, commandOf(s)
+func (r *router) script(s statement, user string) (string, bool) {
+	var more pairs
+	if user != "" {
+		more.add("user", strconv.Quote(user))
+	}
+	c := commandOf(s)
 	if strings.HasPrefix(c.said(), "<") {
-		return r.opens(s, c)
+		return r.opens(s, c, more)
 	}
 	path, args, why := c.program()
 	if why != "" {
 		r.note(s, Dropped, why)
+		r.reportCommand(s, "", "", nil)
 		return "", false
 	}
-	switch extra := strings.Join(c.user, " "); {
-	case extra != "":
-		r.note(s, Changed, fmt.Sprintf("keepalived runs it without %q, which stands outside of the quotes; so does this", extra))
-	case c.remark != "":
-		r.note(s, Changed, c.remark)
-	default:
+	doubtful := r.reportCommand(s, "", "script", more)
+	if !r.adviseProcess(s) && !doubtful {
 		r.note(s, Mapped, checksKey+"[].script")
 	}
-	return fmt.Sprintf("script: {path: %q%s}", path, argsOf(args)), true
+	return fmt.Sprint("script: ", append(programKeys(path, args), more...)), true
 }
 
 // opens is keepalived's one use of a shell: < and a file, which must be there to be read; or a port, where the shell is bash.
-func (r *router) opens(s statement, c command) (string, bool) {
+func (r *router) opens(s statement, c command, more pairs) (string, bool) {
 	if m := connects.FindStringSubmatch(c.said()); m != nil {
 		host := m[1]
 		if host == "localhost" {
@@ -284,15 +287,17 @@ func (r *router) opens(s statement, c command) (string, bool) {
 		r.note(s, Dropped, "the command has a control character, which solevip's configuration can't hold")
 		return "", false
 	}
-	r.note(s, Mapped, checksKey+"[].script")
-	return fmt.Sprintf("script: {path: /bin/sh, args: [-c, %q]}", c.said()), true
+	if !r.reportCommand(s, "", "script", more) {
+		r.note(s, Mapped, checksKey+"[].script")
+	}
+	return fmt.Sprint("script: ", append(pairs{fmt.Sprintf("path: /bin/sh, args: [-c, %q]", c.said())}, more...)), true
 }
 
-func argsOf(args []string) string {
-	if len(args) == 0 {
-		return ""
-	}
-	return ", args: [" + strings.Join(each(args, strconv.Quote), ", ") + "]"
+// programKeys are a program's path and arguments in solevip's file.
+func programKeys(path string, args []string) pairs {
+	p := pairs{"path: " + strconv.Quote(path)}
+	p.add("args", listYAML(each(args, strconv.Quote)))
+	return p
 }
 
 // placed is a check with the nodes that have it.

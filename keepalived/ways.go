@@ -48,7 +48,7 @@ func (in *instance) readWays(s statement, key string, read func(words []string) 
 		}
 		switch {
 		case why != "":
-			in.drop(l, why+": set it in a promote hook, and take it back in a demote hook")
+			in.drop(l, why+": set it in a post hook, which runs when the addresses are up, and remove it in a demote hook")
 			in.left = append(in.left, s.keyword()+" "+strings.Join(l.words, " "))
 			continue
 		case len(in.ways) >= mostWays:
@@ -78,7 +78,7 @@ func (in *instance) reportRouteLinks() {
 	for _, w := range in.ways {
 		if w.tracks != "" && w.tracks != in.iface && !in.tracksForAddress(w.tracks) && !in.tracksAlready("interface", w.tracks) {
 			in.router.log.add(w.at, Changed, w.yaml, fmt.Sprintf(
-				"%skeepalived fails over when %s loses its carrier; for that add the check {interface: {name: %[2]s}}", in.label(), w.tracks))
+				"%skeepalived fails over when %s loses its carrier; for that add the check {interface: {name: %s}}", in.label(), w.tracks, quote(w.tracks)))
 		}
 	}
 }

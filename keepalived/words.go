@@ -2,7 +2,6 @@ package keepalived
 
 import (
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -96,12 +95,11 @@ func lowerCase(c byte) byte {
 
 // command is a program as keepalived starts it.
 type command struct {
-	words  []string // the program and its arguments; none: keepalived can't read the line, and ignores it
-	user   []string // what follows: a user and a group
-	remark string   // what somebody who wrote the line may not know
+	words []string // the program and its arguments; none: keepalived can't read the line, and ignores it
+	user  []string // what follows: a user and a group
+	// escapes means that keepalived 2.3.2 and later read other words.
+	escapes bool
 }
-
-var operators = regexp.MustCompile(`^(?:[|&;]+|[0-9]?[<>]+(?:&[0-9])?.*)$`)
 
 // commandOf reads the program of a statement.
 func commandOf(s statement) command {
@@ -117,12 +115,7 @@ func commandOf(s statement) command {
 		return c
 	}
 	c := read(true)
-	switch i := slices.IndexFunc(c.words, operators.MatchString); {
-	case !slices.Equal(c.words, read(false).words):
-		c.remark = "keepalived 2.3.2 changed how backslashes are read; the import follows the earlier releases"
-	case i > 0:
-		c.remark = "there is no shell, so the program gets " + c.words[i] + " as an argument, as from keepalived. Where it is meant for a shell write /bin/sh -c '...'"
-	}
+	c.escapes = !slices.Equal(c.words, read(false).words)
 	return c
 }
 

@@ -78,7 +78,7 @@ var generalArea = area{
 		"notify/webhook": {may: []string{"notify", "internal/text/mask", "internal/network/web"}, why: adapter},
 
 		"doctor":     {may: []string{"api", "internal/host/room", "internal/status/verdict"}, why: "it judges what others have seen, and looks at nothing"},
-		"keepalived": {why: "it turns another program's file into text, and runs nothing"},
+		"keepalived": {may: []string{"internal/text/shell"}, why: "it turns another program's file into text, and runs nothing"},
 
 		"test/apps":       {why: "applications know their drivers, and no cluster"},
 		"test/apps/goapp": {why: "applications know their drivers, and no cluster"},
