@@ -5,6 +5,7 @@ cluster:
     ca: /etc/solevip/ca.crt
     cert: /etc/solevip/{node}.crt
     key: /etc/solevip/{node}.key
+  reconnect_grace: 30s             # after a network outage or a boot, wait this long before fencing
   nodes:
     db1: {address: 10.0.0.5}
     db2: {address: 10.0.0.6}
@@ -15,6 +16,7 @@ ledger:
 
 fencing:                           # how to power off each member
   db1:
+    then: on                       # power it on again after the failover
     levels:
       - - ipmi: {address: 10.1.0.5, username: fence, password_file: /etc/solevip/db1.pass}
       - - webhook:                 # tried when the BMC doesn't respond
@@ -22,6 +24,7 @@ fencing:                           # how to power off each member
             headers_file: /etc/solevip/pdu.headers
             status: {url: "https://pdu.example.net/outlet/5", off: outlet.state = off}
   db2:
+    then: on
     levels:
       - - ipmi: {address: 10.1.0.6, username: fence, password_file: /etc/solevip/db2.pass}
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/perm"
@@ -56,9 +55,7 @@ func validateLevel(ctx context.Context, s *setup, l *level) error {
 		return err
 	}
 	for _, f := range conf.Fencing {
-		if slices.ContainsFunc(f.Levels[0], func(d config.Device) bool {
-			return d.Webhook != nil && !d.Webhook.CanPowerOn() || d.Agent != nil && s.agents.CannotPowerOn(ctx, d.Agent.Name)
-		}) {
+		if !fencing.CanPowerOn(ctx, f, s.agents) {
 			s.plan.staysOff[f.Node] = true
 		}
 	}
