@@ -1,6 +1,7 @@
 # solevip: the commands of the README, and those of its developers. "make help" lists them.
 
 GO      ?= go
+HAS_GO  := $(shell command -v $(GO) 2>/dev/null)
 SEEDS   ?= 1000
 FROM    ?= 1
 TIME    ?= 30s
@@ -10,10 +11,10 @@ BUILD   := $(GO) build -tags grpcnotrace -ldflags "-s -w -X main.release=$(VERSI
 
 # Tests and linters compile as the release does, so that each package is compiled only once.
 export CGO_ENABLED := 0
-export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
+export GOFLAGS := $(if $(HAS_GO),$(shell $(GO) env GOFLAGS)) -trimpath
 
 # A user without a writable home, as in many containers, gets Go's caches below bin.
-unwritable = $(shell dir=$$($(GO) env $(1)); case $$dir in (/*) mkdir -p "$$dir" 2>/dev/null && exit;; esac; echo yes)
+unwritable = $(if $(HAS_GO),$(shell dir=$$($(GO) env $(1)); case $$dir in (/*) mkdir -p "$$dir" 2>/dev/null && exit;; esac; echo yes))
 ifneq ($(call unwritable,GOCACHE),)
 export GOCACHE := $(CURDIR)/bin/.cache/build
 endif
@@ -29,11 +30,15 @@ export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/bin/tools/usr/bin
 # Runs suites of tests, and counts the results. "make test PACKAGES=./fence/..." runs a part of one.
 RUN = @$(GO) run ./test/run -packages '$(PACKAGES)' $(if $(STRICT),-strict)
 
-.PHONY: demo-db demo-build setup-lab test-lab test-all soak sweep
+.PHONY: needs-go demo-db demo-build setup-lab test-lab test-all soak sweep
 .PHONY: help build setup demo test test-db test-machines race sim model fuzz bench lint install packages release pictures clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 16
+
+build demo-build test packages release: needs-go
+needs-go:
+	@[ -n "$(HAS_GO)" ] || { echo 'Go is not on the PATH. Install Go 1.26. Before "sudo make install", run "make build" without sudo.' >&2; exit 1; }
 
 build: ## build bin/solevip and bin/solevip-lab
 	$(BUILD) -o bin/solevip ./cmd/solevip
@@ -145,7 +150,9 @@ lint: ## gofmt, vet, staticcheck, and the Go API against the released one
 	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 	GO="$(GO)" test/api/check.sh
 
-install: build ## install the binary and the systemd units
+# sudo resets PATH, so root often has no Go, or an older one. It installs what "make build" has made, unless that is out of date.
+BUILT = $(and $(or $(SUDO_USER),$(if $(HAS_GO),,yes)),$(wildcard bin/solevip),$(if $(shell find go.mod $(filter-out dist/,$(SOURCES)) -type f -newer bin/solevip),,yes))
+install: $(if $(BUILT),,build) ## install the binary and the systemd units
 	install -D -m 0755 bin/solevip $(DESTDIR)/usr/sbin/solevip
 	install -D -m 0644 -t $(DESTDIR)/lib/systemd/system packaging/*.service
 	install -D -m 0644 packaging/solevip.sysusers $(DESTDIR)/usr/lib/sysusers.d/solevip.conf

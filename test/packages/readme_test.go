@@ -55,10 +55,10 @@ func TestFromNothingToAProtectedAddress(t *testing.T) {
 	s.run(on + "apt-get purge -y solevip; " + on + "test ! -e /etc/solevip -a ! -e /var/lib/solevip")
 }
 
-// followREADME runs its commands as it says for an address without a database. The administrator's
-// machine is the host, so the package is only unpacked there.
+// followREADME runs the commands of its example. The administrator's machine is the host, so the
+// package is only unpacked there.
 func (s *site) followREADME(dist string) {
-	steps := manual.README(s.t, " --database mariadb", "")
+	steps := manual.README(s.t)
 	_, write, found := strings.Cut(steps.Init, "\n/usr/sbin/")
 	if !found {
 		s.t.Fatalf("the first step runs no installed program:\n%s", steps.Init)
@@ -66,7 +66,7 @@ func (s *site) followREADME(dist string) {
 	s.run(fmt.Sprintf(`cp '%s'/solevip_*_%s.deb .; dpkg-deb -x *.deb built`, dist, runtime.GOARCH))
 	s.t.Log(s.run(`printf 'secret-db1\nsecret-db2\n' | built/usr/sbin/` + write))
 	s.run(steps.Install)
-	for command := range strings.SplitSeq(steps.Try, "\n") {
+	for command := range strings.SplitSeq(steps.Try+"\n"+manual.Switchover(s.t), "\n") {
 		s.eventually(command)
 	}
 }

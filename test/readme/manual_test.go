@@ -25,9 +25,18 @@ func TestREADMELeadsToEveryPage(t *testing.T) {
 
 // TestFirstStepsCanBeRead fails at once for an edit that would break the long tests that type them.
 func TestFirstStepsCanBeRead(t *testing.T) {
-	for _, steps := range []manual.Steps{manual.README(t), manual.ThreeMembers(t)} {
+	for _, steps := range []manual.Steps{manual.README(t), manual.FencedPair(t), manual.ThreeMembers(t)} {
 		if init := steps.UnderLease().Init; !strings.HasSuffix(init, "--protection lease") || strings.Contains(init, "--webhook") {
 			t.Errorf("IPMI is not the only fence device in:\n%s", steps.Init)
+		}
+	}
+}
+
+// TestNothingBeginsWithADownload keeps the repository enough by itself: no release is published.
+func TestNothingBeginsWithADownload(t *testing.T) {
+	for name, text := range documents(t) {
+		if strings.Contains(text, "solevip/solevip/releases") {
+			t.Errorf("%s links to a published release", name)
 		}
 	}
 }

@@ -122,7 +122,7 @@ func TestAgentsAreShownAsTheyAreTried(t *testing.T) {
 func TestMakeTargetsExist(t *testing.T) {
 	need.Programs(t, "make")
 	for name, text := range documents(t) {
-		for _, b := range blocks(text, "") {
+		for _, b := range append(blocks(text, ""), blocks(text, "sh")...) {
 			for _, m := range regexp.MustCompile(`(?m)^make ([a-z-]+)`).FindAllStringSubmatch(b, -1) {
 				if out, err := exec.Command("make", "-n", "-C", root, m[1]).CombinedOutput(); err != nil {
 					t.Errorf("%s: make %s: %v\n%s", name, m[1], err, out)

@@ -96,19 +96,8 @@ func TestAnsibleWithThreeMembers(t *testing.T) {
 	})
 }
 
-// initForPlaybook does the README's first step, with other flags in place of the database.
+// initForPlaybook does an example's first step, with other flags in place of the database.
 func (s *site) initForPlaybook(flags string) { s.initBesidePackage(s.firstSteps(flags)) }
-
-// initBesidePackage gives the package a release's name, from which the playbook reads the version.
-func (s *site) initBesidePackage(steps manual.Steps) {
-	s.run(nspawn.Client, fmt.Sprintf(`deb=solevip_$(dpkg-deb --field /mnt/solevip_test.deb Version | tr "~+" ..)_%s.deb
-		cp /mnt/solevip_test.deb $deb; sha256sum $deb >SHA256SUMS
-		sudo() { command sudo "$@" </dev/null; }
-		yes %s | {
-%s
-}`, runtime.GOARCH, nspawn.BMCPassword, steps.Init))
-	s.slowDown()
-}
 
 func (s *site) installByPlaybook() {
 	s.initForPlaybook("")

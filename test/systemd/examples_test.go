@@ -3,6 +3,7 @@
 package systemd
 
 import (
+	"flag"
 	"slices"
 	"strings"
 	"testing"
@@ -13,20 +14,24 @@ import (
 	"github.com/solevip/solevip/test/tier"
 )
 
-// TestREADMEWebhookPair types the README's first example unchanged, and then cuts the primary off.
-func TestREADMEWebhookPair(t *testing.T) {
+const databaseFlag = " --database mariadb"
+
+var underLease = flag.Bool("systemd.lease", false, "set up the weeks' databases with --protection lease, and no fence device")
+
+// TestExampleWebhookPair types the first of the database examples unchanged, and then cuts the primary off.
+func TestExampleWebhookPair(t *testing.T) {
 	tier.Long(t)
 	need.Available(t, nspawn.Available(nspawn.MySQL))
 	t.Parallel()
 	newSite(t, engineOf(nspawn.MySQL)).play(t, func(s *site) {
 		hook := s.startWebhook()
 		s.typeExample(manual.WebhookPair(t))
-		s.run(nspawn.Client, "echo app | "+manual.Quoted(t, "mysql -h")+" -e 'insert into t values (-2)'")
+		s.run(nspawn.Client, "echo app | "+manual.Quoted(t, manual.Examples, "mysql -h")+" -e 'insert into t values (-2)'")
 
-		t.Log(s.run(nspawn.Client, "echo db1 | "+manual.Quoted(t, "ssh -t root@db2 solevip fence test")))
+		t.Log(s.run(nspawn.Client, "echo db1 | "+manual.Quoted(t, manual.Examples, "ssh -t root@db2 solevip fence test")))
 		s.await("db1 is back", func() error { return s.onAll([]string{"db2"}, "solevip status | grep '^✓.*db1 can take over'") })
 		s.run("db2", "solevip switchover orders")
-		t.Log(s.run(nspawn.Client, "echo db2 | "+manual.Quoted(t, "ssh -t root@db1 solevip fence test")))
+		t.Log(s.run(nspawn.Client, "echo db2 | "+manual.Quoted(t, manual.Examples, "ssh -t root@db1 solevip fence test")))
 		s.awaitNoProblem()
 
 		s.unplugPrimary()
@@ -37,8 +42,8 @@ func TestREADMEWebhookPair(t *testing.T) {
 	})
 }
 
-// TestREADMEThreeMembers does the same with the second example.
-func TestREADMEThreeMembers(t *testing.T) {
+// TestExampleThreeMembers does the same with the second example.
+func TestExampleThreeMembers(t *testing.T) {
 	tier.Long(t)
 	need.Available(t, nspawn.Available(nspawn.PostgreSQL))
 	t.Parallel()
@@ -52,25 +57,66 @@ func TestREADMEThreeMembers(t *testing.T) {
 }
 
 // typeExample types steps 1 to 4 without a pause between them, as someone who pastes them would.
-// The output must have the line that the README shows as success.
 func (s *site) typeExample(steps manual.Steps) {
 	s.run("db1", s.engine.createShop)
 	s.initAndInstall(steps)
 	s.confirm(nspawn.Client, steps.Pair)
-	out := s.run(nspawn.Client, steps.Try)
-	s.t.Log(out)
-	_, success, shown := strings.Cut(steps.Try, "# ✓")
-	if success, _, _ = strings.Cut(success, "\n"); !shown || !strings.Contains(out, "✓"+success) {
-		s.t.Errorf("the output lacks the README's line %q", success)
-	}
+	s.expectSuccess(steps.Try)
 	s.client = startClient(s.lab, s.engine)
 	if p := s.awaitPair(); p.writer != "db2" {
 		s.t.Fatalf("%s is the primary after the switchover, want db2", p.writer)
 	}
 }
 
+// expectSuccess types commands, whose output must have the line that their comment shows.
+func (s *site) expectSuccess(commands string) {
+	out := s.run(nspawn.Client, commands)
+	s.t.Log(out)
+	_, success, shown := strings.Cut(commands, "# ✓")
+	if success, _, _ = strings.Cut(success, "\n"); !shown || !strings.Contains(out, "✓"+success) {
+		s.t.Errorf("the output lacks the manual's line %q", success)
+	}
+}
+
+// protectDatabase types all steps of an example, and nothing else. Only db1 knows the application
+// until then.
+func (s *site) protectDatabase() {
+	s.expectNoGo()
+	s.run("db1", s.engine.createShop)
+	steps := s.firstSteps(" --database " + string(s.engine.kind))
+	if *underLease {
+		steps = steps.UnderLease()
+	}
+	s.initAndInstall(steps)
+	s.confirm(nspawn.Client, steps.Pair)
+	s.client = startClient(s.lab, s.engine)
+	before := s.awaitPair()
+	if before.writer != "db1" {
+		s.t.Fatalf("%s writes, but db1 had the data", before.writer)
+	}
+	s.t.Log(s.run(nspawn.Client, steps.Try))
+	s.expectOneMove(before)
+	if *underLease {
+		s.run("db1", `solevip status -o json | grep '"protection_in_force": *"lease"'`)
+	}
+	if s.lab.ThreeMembers { // each device was tested from only one of the other members
+		s.await("all fence devices count as verified", func() error {
+			return s.onAll(s.nodes, "! solevip status | grep fence-device-unverified")
+		})
+	}
+}
+
+// firstSteps are those of the fenced pair, or those of docs/install.md for three members, with other flags
+// in place of the database.
+func (s *site) firstSteps(flags string) manual.Steps {
+	if s.lab.ThreeMembers {
+		return manual.ThreeMembers(s.t, databaseFlag, flags)
+	}
+	return manual.FencedPair(s.t, databaseFlag, flags)
+}
+
 func (s *site) insertWithPsql(row string) {
-	s.run(nspawn.Client, "PGPASSWORD=app "+manual.Quoted(s.t, "psql ")+" -c 'insert into t values ("+row+")'")
+	s.run(nspawn.Client, "PGPASSWORD=app "+manual.Quoted(s.t, manual.Examples, "psql ")+" -c 'insert into t values ("+row+")'")
 }
 
 func (s *site) awaitNoProblem() {

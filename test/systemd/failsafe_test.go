@@ -27,8 +27,7 @@ func (s *site) installWithSharedArbiter() {
 	s.followREADMEWith(
 		"/usr/sbin/solevip init", "/usr/sbin/solevip init --cluster quorum --arbiters-only --arbiters arb=10.0.0.7\n/usr/sbin/solevip init",
 		"--arbiters arb=10.0.0.7", "--shared-arbiters 10.0.0.7 --shared-ca quorum/ca",
-		"scp orders/", "scp [oq]*/",
-		"root@arb solevip history", "root@db1 solevip history")
+		"scp orders/", "scp [oq]*/")
 }
 
 func (s *site) loseArbiter() {

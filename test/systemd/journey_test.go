@@ -21,7 +21,7 @@ var journey = []struct {
 	name string
 	do   func(*site)
 }{
-	{"README", (*site).protectDatabase},
+	{"set-up", (*site).setUpPair},
 	{"switchover", (*site).switchOver},
 	{"kill of the writer's server", (*site).killWriter},
 	{"reboot of the writer", (*site).rebootWriter},
@@ -32,6 +32,15 @@ var journey = []struct {
 	{"stop of a server that is down", (*site).stopWhileDown},
 	{"detach", (*site).detach},
 	{"removal of the package", (*site).removePackage},
+}
+
+// setUpPair follows the README for its own database, and the example of a fenced pair for the others.
+func (s *site) setUpPair() {
+	if s.engine.kind == nspawn.MariaDB {
+		s.typeREADME()
+	} else {
+		s.protectDatabase()
+	}
 }
 
 func TestFromTheREADMEToLeaving(t *testing.T) {

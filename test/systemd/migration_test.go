@@ -45,7 +45,7 @@ func (m *migration) install() {
 	m.client = startClient(m.lab, m.engine)
 	m.awaitWrites()
 	m.unnoticed(func() {
-		m.initAndInstall(manual.README(m.t, databaseFlag, " --database "+string(m.engine.kind), "--vip 10.0.0.100/24", "--vip 10.0.0.101/24"))
+		m.initAndInstall(manual.FencedPair(m.t, databaseFlag, " --database "+string(m.engine.kind), "--vip 10.0.0.100/24", "--vip 10.0.0.101/24"))
 	})
 }
 

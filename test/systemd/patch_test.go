@@ -59,7 +59,7 @@ func TestTheAdministratorHasAPassword(t *testing.T) {
 		s.run("db1", s.engine.createShop)
 		s.must(s.onAll(members, demandPassword[s.engine.kind]))
 		s.run(nspawn.Client, "echo Adm1n >admin.pass")
-		steps := manual.README(s.t, databaseFlag, fmt.Sprintf(" --database %s --database-password-file admin.pass", s.engine.kind))
+		steps := manual.FencedPair(s.t, databaseFlag, fmt.Sprintf(" --database %s --database-password-file admin.pass", s.engine.kind))
 		s.initAndInstall(steps)
 		s.run("arb", "test ! -e /etc/solevip/database.password")
 

@@ -66,7 +66,7 @@ func placesSite(t *testing.T, kind nspawn.Database, commands string, steps func(
 	s := newSite(t, engines[slices.IndexFunc(engines, func(e engine) bool { return e.kind == kind })])
 	s.play(t, func(s *site) {
 		s.must(s.onAll(members, commands))
-		s.initAndInstall(manual.README(t, databaseFlag, " --database "+string(kind)))
+		s.initAndInstall(manual.FencedPair(t, databaseFlag, " --database "+string(kind)))
 		steps(s)
 	})
 }

@@ -3,75 +3,140 @@
 package systemd
 
 import (
-	"flag"
 	"fmt"
+	"regexp"
 	"runtime"
+	"slices"
+	"strings"
+	"testing"
 
 	"github.com/solevip/solevip/test/manual"
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/tier"
 )
 
-const databaseFlag = " --database mariadb"
-
-var underLease = flag.Bool("systemd.lease", false, "set up the weeks' databases with --protection lease, and no fence device")
-
-// protectDatabase types all the README's steps, and nothing else. Only db1 knows the application
-// until then.
-func (s *site) protectDatabase() {
-	for _, machine := range append([]string{nspawn.Client}, s.nodes...) {
-		s.run(machine, "if command -v go; then exit 1; fi")
+// typeREADME types all the README's commands as they are printed, and pulls the cable where it says so.
+func (s *site) typeREADME() {
+	s.expectNoGo()
+	steps := manual.README(s.t)
+	s.protectVIP(steps)
+	s.failOverByFence()
+	if cuts := s.powerCuts(); cuts != 1 {
+		s.t.Errorf("the BMCs cut the power %d times, want once", cuts)
 	}
+
 	s.run("db1", s.engine.createShop)
-	steps := s.firstSteps(" --database " + string(s.engine.kind))
-	if *underLease {
-		steps = steps.UnderLease()
+	// Each command gets its own answers, as at a terminal: scp and ssh would swallow those of the next.
+	for command := range strings.Lines(steps.Pair) {
+		s.confirm(nspawn.Client, command)
 	}
-	s.initAndInstall(steps)
-	s.confirm(nspawn.Client, steps.Pair)
 	s.client = startClient(s.lab, s.engine)
-	before := s.awaitPair()
-	if before.writer != "db1" {
-		s.t.Fatalf("%s writes, but db1 had the data", before.writer)
+	if p := s.awaitPair(); p.writer != "db1" {
+		s.t.Fatalf("%s writes, but db1 had the data", p.writer)
 	}
-	s.t.Log(s.run(nspawn.Client, steps.Try))
-	s.expectOneMove(before)
-	if *underLease {
-		s.run("db1", `solevip status -o json | grep '"protection_in_force": *"lease"'`)
-	}
-	if s.lab.ThreeMembers { // each device was tested from only one of the other members
-		s.await("all fence devices count as verified", func() error {
-			return s.onAll(s.nodes, "! solevip status | grep fence-device-unverified")
+	s.awaitNoProblem()
+}
+
+func (s *site) protectVIP(steps manual.Steps) {
+	s.initAndInstall(steps)
+	s.await("the few seconds of step 3", func() error { return s.onAll(members, "solevip status --require-failover") })
+	s.expectSuccess(steps.Try)
+	s.run(nspawn.Client, "ping -c 1 "+address)
+}
+
+var duration = regexp.MustCompile(`[\d.]+ m?s\b`)
+
+// failOverByFence is step 4. The output must have the README's lines, except for their times.
+func (s *site) failOverByFence() {
+	shown := strings.Split(manual.Blocks(s.t, "README.md", "Protect a VIP", "console", 1)[0], "\n")
+	s.mayFence = true
+	s.must(s.lab.Unplug("db1"))
+	s.await("the status that the README shows", func() error {
+		out, err := s.try(nspawn.Client, strings.TrimPrefix(shown[0], "$ "))
+		lines := strings.Split(duration.ReplaceAllString(out, "TIME"), "\n")
+		for _, line := range shown[1:] {
+			if line != "..." && !slices.Contains(lines, duration.ReplaceAllString(line, "TIME")) {
+				return fmt.Errorf("%q is missing (%v):\n%s", line, err, out)
+			}
+		}
+		return err
+	})
+	s.run("db2", "solevip history | grep power-off-verified; ip address | grep -F "+address+"/")
+	s.run(nspawn.Client, "ping -c 1 "+address)
+
+	s.must(s.lab.Plug("db1"))
+	s.await("db1 has rejoined", func() error { return s.onAll(members, "solevip status | grep '^✓.*db1 can take over'") })
+	s.run(nspawn.Client, manual.Switchover(s.t))
+	s.run("db1", "ip address | grep -F "+address+"/")
+}
+
+// TestREADMEVariations uses each of the lines that the README offers in place of IPMI and the arbiter.
+func TestREADMEVariations(t *testing.T) {
+	tier.Long(t)
+	need.Available(t, nspawn.Available(nspawn.MariaDB))
+	t.Parallel()
+	for name, prepare := range map[string]func(*site) manual.Steps{
+		"webhook": func(s *site) manual.Steps {
+			return manual.README(s.t).FencedBy(manual.Quoted(s.t, "README.md", "--webhook "))
+		},
+		"script": func(s *site) manual.Steps {
+			s.run(nspawn.Client, "cat >fence.sh <<'END'\n"+outletScript+"\nEND")
+			return manual.README(s.t).FencedBy(manual.Quoted(s.t, "README.md", "--script "))
+		},
+		"etcd": (*site).startEtcd,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			newSite(t, engineOf(nspawn.MariaDB)).play(t, func(s *site) {
+				hook := s.startOpenWebhook()
+				s.protectVIP(prepare(s))
+				s.failOverByFence()
+				if cuts := len(hook.switchedOff()) + s.powerCuts(); cuts != 1 {
+					t.Errorf("the power was cut %d times, want once", cuts)
+				}
+			})
 		})
 	}
 }
 
-// firstSteps are the README's steps, or those of docs/install.md for three members, with other flags
-// in place of the database.
-func (s *site) firstSteps(flags string) manual.Steps {
-	if s.lab.ThreeMembers {
-		return manual.ThreeMembers(s.t, databaseFlag, flags)
-	}
-	return manual.README(s.t, databaseFlag, flags)
-}
+// outletScript takes the number of an outlet, and an action.
+const outletScript = `#!/bin/sh
+url=https://` + webhookAddress + `/db$1
+[ "$2" = status ] || { curl -fsS --cacert ` + trustedCA + ` -X POST "$url/$2" || exit 1; exit 0; }
+case $(curl -fsS --cacert ` + trustedCA + ` "$url") in *'"on"'*) exit 0 ;; *'"off"'*) exit 2 ;; *) exit 1 ;; esac`
 
-// followREADME does what it says for an address without a database.
+// followREADME sets up the README's VIP, and moves it to db2.
 func (s *site) followREADME() { s.followREADMEWith() }
 
 // followREADMEWith replaces texts in the commands; changes are pairs of an old and a new one.
 func (s *site) followREADMEWith(changes ...string) {
-	steps := manual.README(s.t, append(changes, databaseFlag, "")...)
+	steps := manual.README(s.t, changes...)
 	s.initAndInstall(steps)
 	s.await("the address is up", func() error { return s.onAll(s.nodes, "solevip status") })
-	s.run(nspawn.Client, steps.Try)
+	s.run(nspawn.Client, steps.Try+"\n"+manual.Switchover(s.t)+"\nping -c 1 "+address)
+}
+
+func (s *site) expectNoGo() {
+	for _, machine := range append([]string{nspawn.Client}, s.nodes...) {
+		s.run(machine, "if command -v go; then exit 1; fi")
+	}
 }
 
 func (s *site) initAndInstall(steps manual.Steps) {
-	s.run(nspawn.Client, fmt.Sprintf("cp /mnt/solevip_test.deb solevip_test_%s.deb; sha256sum *.deb >SHA256SUMS", runtime.GOARCH)) // the download
+	s.initBesidePackage(steps)
+	s.run(nspawn.Client, steps.Install)
+}
+
+// initBesidePackage begins in a clone, with the package under the name that "make packages" gives it.
+// The playbook reads the version from that name.
+func (s *site) initBesidePackage(steps manual.Steps) {
 	// apt-get would swallow the passwords that a person types after it has ended.
-	s.run(nspawn.Client, fmt.Sprintf(`sudo() { command sudo "$@" </dev/null; }
+	s.run(nspawn.Client, fmt.Sprintf(`mkdir -p clone/dist; cd clone
+		cp /mnt/solevip_test.deb dist/solevip_$(dpkg-deb --field /mnt/solevip_test.deb Version | tr "~+" ..)_%s.deb
+		sudo() { command sudo "$@" </dev/null; }
 		yes %s | {
 %s
-}`, nspawn.BMCPassword, steps.Init))
+}`, runtime.GOARCH, nspawn.BMCPassword, steps.Init))
 	s.slowDown()
-	s.run(nspawn.Client, steps.Install)
 }

@@ -78,7 +78,7 @@ func TestRunbooks(t *testing.T) {
 		w.site = newSite(t, engineOf(nspawn.MariaDB))
 		w.moveDisks()
 		w.run("db1", w.engine.createShop)
-		w.initAndInstall(manual.README(t))
+		w.initAndInstall(manual.FencedPair(t))
 		w.await("the fence devices are verified", func() error {
 			return w.onAll([]string{nspawn.Client}, `ssh root@db1 solevip fence test db2; ssh root@db2 solevip fence test db1
 				! ssh root@db1 solevip status | grep fence-device-unverified`)

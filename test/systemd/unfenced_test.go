@@ -20,7 +20,7 @@ import (
 // beyondHangLimit is longer than a daemon may hang, with the ttl of virtual machines.
 const beyondHangLimit = 18 * time.Second
 
-// TestWithoutAPowerDevice follows the README for three members with a lease and a node port.
+// TestWithoutAPowerDevice follows the example of three members with a lease and a node port.
 func TestWithoutAPowerDevice(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

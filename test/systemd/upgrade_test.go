@@ -143,9 +143,9 @@ func (s *site) share(r release) {
 func (s *site) pairOfRelease(r release) {
 	s.run(nspawn.Client, "cp /mnt/solevip_test.deb /tmp/new.deb")
 	s.share(r)
-	steps := manual.README(s.t, databaseFlag, " --database "+string(s.engine.kind))
+	steps := manual.FencedPair(s.t, databaseFlag, " --database "+string(s.engine.kind))
 	if r.commit == release020.commit { // It has neither that flag nor a unit for arbiters.
-		steps = manual.README(s.t, databaseFlag, "", "solevip-arbiter", "solevip")
+		steps = manual.FencedPair(s.t, databaseFlag, "", "solevip-arbiter", "solevip")
 		steps.Init += fmt.Sprintf("\nsed -i '/^  orders:/a\\%s' orders/*/solevip.yaml", databaseLine(s.t, s.engine.kind))
 	}
 	s.run("db1", s.engine.createShop)

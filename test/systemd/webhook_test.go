@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
 	"net"
@@ -23,7 +24,7 @@ import (
 
 const webhookAddress = "10.1.0.9"
 
-// webhook is the power API that the README describes. It really switches the lab's machines.
+// webhook is the power API that the example of a MySQL pair describes. It really switches the lab's machines.
 type webhook struct {
 	mu  sync.Mutex
 	off []string
@@ -36,14 +37,30 @@ func (h *webhook) switchedOff() []string {
 	return slices.Clone(h.off)
 }
 
-// startWebhook takes the requests and answers from the README's text. It also saves the two files
-// that the README asks for on the workstation.
+// startWebhook also saves the two files that the example asks for on the workstation.
 func (s *site) startWebhook() *webhook {
+	quoted := func(prefix string) string { return manual.Quoted(s.t, manual.Examples, prefix) }
+	login := quoted("Authorization: ")
+	h, ca := s.serveWebhook(login)
+	s.run(nspawn.Client, fmt.Sprintf("echo '%s' >%s; echo '%s' >%s", ca, quoted("power-ca"), login, quoted("power.headers")))
+	return h
+}
+
+const trustedCA = "/etc/ssl/certs/power.pem"
+
+// startOpenWebhook needs no login, and the members' systems trust its certificate.
+func (s *site) startOpenWebhook() *webhook {
+	h, ca := s.serveWebhook("Authorization: ")
+	s.must(s.onAll(members, fmt.Sprintf("mkdir -p /etc/ssl/certs; echo '%s' >%s", ca, trustedCA)))
+	return h
+}
+
+// serveWebhook takes the requests and answers from the example's text.
+func (s *site) serveWebhook(login string) (_ *webhook, ca []byte) {
 	h, mux := &webhook{}, http.NewServeMux()
-	login := manual.Quoted(s.t, "Authorization: ")
-	answers := map[bool]string{true: manual.Quoted(s.t, `{"power": "on`), false: manual.Quoted(s.t, `{"power": "off`)}
+	answers := map[bool]string{true: manual.Quoted(s.t, manual.Examples, `{"power": "on`), false: manual.Quoted(s.t, manual.Examples, `{"power": "off`)}
 	handle := func(request string, act func(w http.ResponseWriter, node string) error) {
-		mux.HandleFunc(strings.Replace(manual.Quoted(s.t, request), "db1", "{node}", 1), func(w http.ResponseWriter, r *http.Request) {
+		mux.HandleFunc(strings.Replace(manual.Quoted(s.t, manual.Examples, request), "db1", "{node}", 1), func(w http.ResponseWriter, r *http.Request) {
 			if "Authorization: "+r.Header.Get("Authorization") != login {
 				w.WriteHeader(http.StatusUnauthorized)
 			} else if err := act(w, r.PathValue("node")); err != nil {
@@ -63,16 +80,14 @@ func (s *site) startWebhook() *webhook {
 		return s.lab.PowerOff(node)
 	})
 
-	ca := s.serveBehindGateway(mux)
-	s.run(nspawn.Client, fmt.Sprintf("echo '%s' >%s; echo '%s' >%s", ca, manual.Quoted(s.t, "power-ca"), login, manual.Quoted(s.t, "power.headers")))
-	return h
+	return h, s.serveBehindGateway(mux)
 }
 
 // serveBehindGateway serves HTTPS inside the lab's network, and returns the certificate as PEM.
 func (s *site) serveBehindGateway(handler http.Handler) []byte {
 	public, private, err := ed25519.GenerateKey(nil)
 	s.must(err)
-	template := &x509.Certificate{NotAfter: time.Now().Add(24 * time.Hour), IPAddresses: []net.IP{net.ParseIP(webhookAddress)}}
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: "power"}, NotAfter: time.Now().Add(24 * time.Hour), IPAddresses: []net.IP{net.ParseIP(webhookAddress)}}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
 	s.must(err)
 
