@@ -40,8 +40,13 @@ type Group struct {
 	Priority map[string]uint8 `mapstructure:"priority" computed:"100" range:"1-255" entry:"NODE" hint:"write a number from 1 to 254 for each node: {db1: 200, db2: 100}"`
 	// Preempt hands the group to a returning node of higher priority. A protected group moves by a
 	// switchover.
-	Preempt      bool          `mapstructure:"preempt" default:"false"`
-	PreemptDelay time.Duration `mapstructure:"preempt_delay" default:"0s" range:"0s-1000s"`
+	Preempt bool `mapstructure:"preempt" default:"false"`
+	// PreemptDelays says how long each member waits before it preempts. It is nil if none waits.
+	PreemptDelays map[string]time.Duration `mapstructure:"preempt_delay" computed:"0s" short:"*" range:"0s-1000s" entry:"NODE" json:",omitempty" hint:"write preempt_delay: 10s, or {db1: 10s, db2: 0s} where the nodes differ"`
+	// PreemptDelay is the longest of those delays.
+	//
+	// Deprecated: Use PreemptDelays.
+	PreemptDelay time.Duration `mapstructure:"-"`
 	// StartDelay is how long a node stays out of the group after it starts.
 	StartDelay time.Duration `mapstructure:"start_delay" default:"0s" range:"0s-1h"`
 	Instances  []Instance    `mapstructure:"instances" hint:"write instances: [{interface: eth0, vrid: 50, addresses: [10.0.0.100/24]}]"`
@@ -123,7 +128,7 @@ func validateGroups(rep *report.Report, c *Config) {
 		validateMembers(rep, c, g, p)
 		validatePriority(rep, c, g, p)
 		validateAccept(rep, c, g, p+".accept")
-		validatePreempt(rep, g, p)
+		validatePreempt(rep, c, g, p)
 		requireInstances(rep, g, p)
 		for j := range g.Instances {
 			validateInstance(rep, c, g, &g.Instances[j], fmt.Sprintf("%s.instances[%d]", p, j))
@@ -211,9 +216,24 @@ func validateOwner(rep *report.Report, g *Group, path string) {
 	}
 }
 
-func validatePreempt(rep *report.Report, g *Group, path string) {
+// validatePreempt fills in a delay for each member.
+func validatePreempt(rep *report.Report, c *Config, g *Group, path string) {
 	if g.Preempt && g.Reads != "" {
 		rep.Error(path+".preempt", "a read-only VIP follows the roles of "+g.Reads+", so priorities don't move it", "remove it")
+	}
+	named := maps.Clone(g.PreemptDelays)
+	delete(named, "*")
+	validateMemberKeys(rep, c, g, path+".preempt_delay", slices.Sorted(maps.Keys(named)))
+	full := map[string]time.Duration{}
+	for _, m := range g.Members {
+		d, ok := named[m]
+		if !ok {
+			d = g.PreemptDelays["*"]
+		}
+		full[m], g.PreemptDelay = d, max(g.PreemptDelay, d)
+	}
+	if g.PreemptDelays = full; g.PreemptDelay == 0 {
+		g.PreemptDelays = nil
 	}
 	if g.PreemptDelay > 0 && !g.Preempt && !rep.HasError(path+".preempt") {
 		rep.Error(path+".preempt_delay", "there is nothing to delay without preempt: true", "remove it")

@@ -308,8 +308,10 @@ func TestAdvisedDurations(t *testing.T) {
 
 // keepalived ignores the delay beside state MASTER, so only solevip's file can have it.
 func TestADelayBesideStateMaster(t *testing.T) {
-	viaYAML, viaConf := follow(t, vi("A", "eth0", "1", "192.0.2.1", "preempt_delay 10s\nstate MASTER\npriority 150"))
-	if len(viaConf) != 0 || len(viaYAML) != 1 || load(t, viaYAML[0]).Groups[0].PreemptDelay.Seconds() != 10 {
-		t.Errorf("%s\n%s", viaYAML, viaConf)
+	for _, delay := range []string{"10", "10s"} {
+		viaYAML, viaConf := follow(t, vi("A", "eth0", "1", "192.0.2.1", "preempt_delay "+delay+"\nstate MASTER\npriority 150"))
+		if len(viaConf) != 0 || len(viaYAML) != 1 || load(t, viaYAML[0]).Groups[0].PreemptDelays["x"].Seconds() != 10 {
+			t.Errorf("%s\n%s", viaYAML, viaConf)
+		}
 	}
 }

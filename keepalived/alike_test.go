@@ -16,7 +16,12 @@ func TestNodesThatDiffer(t *testing.T) {
 		not      string // and doesn't have that
 		told     string
 	}{
-		{"a delay of the second", vi("A", "eth0", "1", "192.0.2.1", ""), vi("A", "eth0", "1", "192.0.2.1", "preempt_delay 60"), "preempt_delay: 1m0s", "", "one.conf:1: changed: preempt_delay"},
+		{"a delay of the second", vi("A", "eth0", "1", "192.0.2.1", ""), vi("A", "eth0", "1", "192.0.2.1", "preempt_delay 60"), "preempt_delay: {one: 0s, two: 1m0s}", "", "mapped: preempt_delay"},
+		{"the lowest priority never preempts", vi("A", "eth0", "1", "192.0.2.1", "priority 90"), vi("A", "eth0", "1", "192.0.2.1", "preempt_delay 60"), "preempt_delay: 1m0s", "", ""},
+		{"unless a weight lowers the other", check + vi("A", "eth0", "1", "192.0.2.1", "priority 99"+tracked),
+			check + vi("A", "eth0", "1", "192.0.2.1", "preempt_delay 60"+tracked), "preempt_delay: {one: 0s, two: 1m0s}", "", ""},
+		{"the advice keeps the other's delay", vi("A", "eth0", "1", "192.0.2.1", "preempt_delay 5"), vi("A", "eth0", "1", "192.0.2.1", "preempt_delay 10s"),
+			"preempt_delay: {one: 5s, two: 0s}", "", "solevip.yaml: preempt_delay: {one: 5s, two: 10s}\n"},
 		{"what the second has alone", vi("A", "eth0", "1", "192.0.2.1", ""),
 			vi("A", "eth0", "1", "192.0.2.1", "use_vmac\nno_accept\ndont_track_primary\ngarp_master_refresh 9\nvirtual_routes {\n10.0.0.0/8 via 192.0.2.9\n}"), "", "",
 			"no_accept, use_vmac, dont_track_primary, virtual_routes, virtual_rules, garp_master_*"},

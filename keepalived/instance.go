@@ -272,21 +272,20 @@ func (in *instance) readInterval(s statement) {
 	in.mapped(s, "groups.GROUP.instances[].advert_interval")
 }
 
+// readDelay leaves it to the group to report a delay that keepalived ignores.
 func (in *instance) readDelay(s statement) {
-	d, ok := seconds(s.word(0))
-	if !ok || d > 1000*time.Second {
-		t, text := timerOf(s), fmt.Sprintf("%q is not a number of seconds up to 1000", s.word(0))
-		switch {
-		case in.nopreempt && !in.master:
-			t.most, text = 0, text+", and there is nothing to delay beside nopreempt"
-		case in.master || in.strict:
-			s.raw, text = "", text+"; keepalived ignores any delay beside state MASTER or vrrp_strict" // so it gets no line
-		}
-		in.router.adviseSeconds(s, t, Note{Fate: Dropped, Text: in.label() + text})
+	d, number := seconds(s.word(0))
+	plain := number
+	if !number {
+		d, plain = intendedDuration(s.word(0))
+	}
+	if !plain || d > 1000*time.Second {
+		in.drop(s, fmt.Sprintf("%q is not a number of seconds up to 1000", s.word(0)))
 		return
 	}
-	in.delay = d
-	in.mapped(s, "groups.GROUP.preempt_delay")
+	if in.meantDelay, in.delayLine = d, s; number {
+		in.delay = d
+	}
 }
 
 // truth reads a <BOOL>; a keyword alone is true.

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 )
 
 // cluster is what the routers are together.
@@ -36,7 +35,7 @@ type group struct {
 	checks   []placed
 	left     []string
 	preempt  bool
-	delay    time.Duration // preempt_delay
+	delay    string // the value of preempt_delay; "" if no node waits
 }
 
 // virtual is one virtual router, with the instance of each node that runs it.

@@ -85,23 +85,26 @@ type instance struct {
 
 	strict    bool // vrrp_strict, strict_mode
 	nopreempt bool
-	overruled bool // it says nopreempt, which keepalived ignores beside state MASTER
-	delay     time.Duration
-	checksum  bool // without the pseudo-header
-	pass      bool
-	auth      statement // where it stands
-	secret    string    // the password
-	deaf      bool      // no_accept
-	ways      []way
-	vmac      vmac
-	announce  announce
-	untracked bool // dont_track_primary
-	weighted  bool // sync_group_tracking_weight
-	tracks    []tracked
-	checks    []check            // made of tracks
-	scripts   map[string]program // of notify_*: by master, backup, fault, stop, notify
-	alert     *bool              // smtp_alert; nil: not said
-	left      []string           // what was dropped, for a comment beside the group
+	overruled bool          // it says nopreempt, which keepalived ignores beside state MASTER
+	delay     time.Duration // as keepalived reads preempt_delay
+	// meantDelay is what the author of delayLine meant.
+	meantDelay time.Duration
+	delayLine  statement
+	checksum   bool // without the pseudo-header
+	pass       bool
+	auth       statement // where it stands
+	secret     string    // the password
+	deaf       bool      // no_accept
+	ways       []way
+	vmac       vmac
+	announce   announce
+	untracked  bool // dont_track_primary
+	weighted   bool // sync_group_tracking_weight
+	tracks     []tracked
+	checks     []check            // made of tracks
+	scripts    map[string]program // of notify_*: by master, backup, fault, stop, notify
+	alert      *bool              // smtp_alert; nil: not said
+	left       []string           // what was dropped, for a comment beside the group
 }
 
 // syncGroup is a vrrp_sync_group.
@@ -247,19 +250,19 @@ func (r *router) instance(s statement) {
 			in.readInterface(m)
 		}
 	}
-	var timed []statement // The advice about these depends on the other statements.
+	var intervals []statement // The advice about these depends on the version.
 	for _, m := range s.body {
 		switch k := m.keyword(); {
 		case instanceRules[k] == nil:
 			r.note(m, Unknown, unknownText)
-		case k == "advert_int", k == "preempt_delay":
-			timed = append(timed, m)
+		case k == "advert_int":
+			intervals = append(intervals, m)
 		default:
 			instanceRules[k](in, m)
 		}
 	}
-	for _, m := range timed {
-		instanceRules[m.keyword()](in, m)
+	for _, m := range intervals {
+		in.readInterval(m)
 	}
 	if len(r.instances) >= maxInstances {
 		in.drop(s, fmt.Sprintf("the virtual router is left out: there are more than %d", maxInstances))
@@ -335,17 +338,15 @@ func (in *instance) settle(s statement) {
 	if in.nopreempt && in.master {
 		in.nopreempt, in.overruled = false, true // the group decides what is reported
 	}
-	if in.delay > 0 && in.master {
+	if in.master || in.nopreempt || in.strict {
 		in.delay = 0
-		in.change(s, "keepalived ignores preempt_delay beside state MASTER")
 	}
-	if in.delay > 0 && in.nopreempt {
-		in.delay = 0
-		in.change(s, "preempt_delay has nothing to delay beside nopreempt")
+	if in.delayLine.keyword() != "" && in.delay == in.meantDelay {
+		in.mapped(in.delayLine, "groups.GROUP.preempt_delay")
 	}
-	if in.strict && (in.delay > 0 || in.downTimer != 0) {
-		in.delay, in.downTimer = 0, 0
-		in.change(s, "keepalived ignores preempt_delay and down_timer_adverts under vrrp_strict")
+	if in.strict && in.downTimer != 0 {
+		in.downTimer = 0
+		in.change(s, "keepalived ignores down_timer_adverts under vrrp_strict")
 	}
 }
 

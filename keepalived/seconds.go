@@ -28,7 +28,6 @@ const (
 // timers are listed without the prefix vrrp_.
 var timers = map[string]timer{
 	"advert_int":           {"groups.GROUP.instances[].advert_interval", 255 * time.Second, false},
-	"preempt_delay":        {"groups.GROUP.preempt_delay", 1000 * time.Second, false},
 	"startup_delay":        {"groups.GROUP.start_delay", time.Hour, false},
 	"delay_after_boot":     {"groups.GROUP.start_delay", time.Hour, false},
 	"interval":             {checksKey + "[].interval", time.Hour, true},
@@ -57,6 +56,8 @@ func seconds(s string) (time.Duration, bool) {
 	}
 	return time.Duration(math.Round(f*1e6)) * time.Microsecond, true
 }
+
+func secondsText(d time.Duration) string { return strconv.FormatFloat(d.Seconds(), 'f', -1, 64) }
 
 // seconds reads a statement's timer as keepalived does, and reports a value that is no number.
 func (r *router) seconds(s statement, label string) (time.Duration, bool) {
@@ -90,7 +91,7 @@ func (r *router) adviseSeconds(s statement, t timer, n Note) {
 	words, fits := slices.Clone(s.words), true
 	for i := 1; i < len(words); i++ {
 		if d, ok := intendedDuration(words[i]); ok && d <= t.most {
-			words[i] = strconv.FormatFloat(d.Seconds(), 'f', -1, 64)
+			words[i] = secondsText(d)
 			fits = fits && (!t.whole || d%time.Second == 0)
 			if dot := strings.LastIndex(t.key, "."); dot > 0 && i == 1 && d >= 100*time.Millisecond {
 				n.SolevipLine = fmt.Sprintf("%s: %v", t.key[dot+1:], d)

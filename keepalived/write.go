@@ -130,8 +130,8 @@ func (c *cluster) writeGroup(p func(string, ...any), g *group, s style) {
 	}
 	if g.preempt {
 		p("    preempt: true")
-		if d := g.delay.Round(time.Millisecond); d > 0 {
-			p("    preempt_delay: %v", d)
+		if g.delay != "" {
+			p("    preempt_delay: %s", g.delay)
 		}
 	}
 	if d := in.router.defaults.startDelay; d > 0 {

@@ -139,7 +139,7 @@ groups:
   proxy:
     protection: vrrp
     preempt: true
-    preempt_delay: 10s
+    preempt_delay: {db1: 20s, db2: 0s, "*": 10s}
     start_delay: 20s
     priority: {db2: 255}
     checks:

@@ -37,7 +37,7 @@ func Shared(c config.Config) map[string]string {
 		key := "groups." + g.Name + "."
 		out[key+"protection"] = string(g.Protection)
 		out[key+"accept"] = strings.Join(g.Accept, " ")
-		out[key+"preempt"] = fmt.Sprintf("%t %v", g.Preempt, g.PreemptDelay)
+		out[key+"preempt"] = fmt.Sprintf("%t %s", g.Preempt, delaysText(g))
 		for _, m := range g.Members {
 			out[key+"priority."+m] = fmt.Sprint(g.Priority[m])
 		}
@@ -55,6 +55,18 @@ func Shared(c config.Config) map[string]string {
 		}
 	}
 	return out
+}
+
+// delaysText has one duration if the members' delays are equal, as in releases up to 0.4.0.
+func delaysText(g config.Group) string {
+	var delays []string
+	for _, m := range slices.Sorted(slices.Values(g.Members)) {
+		delays = append(delays, g.PreemptDelays[m].String())
+	}
+	if len(slices.Compact(slices.Clone(delays))) == 1 {
+		return delays[0]
+	}
+	return strings.Join(delays, " ")
 }
 
 // RestartOnly lists the changes from current to next that a reload must refuse. held names the

@@ -3,6 +3,7 @@ package keyrules
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/solevip/solevip/config"
 )
@@ -49,5 +50,19 @@ func TestSharedTellsWhatNodesMustHaveAlike(t *testing.T) {
 				t.Errorf("differs: %q; want %s: %t", differ, want, tt.differ)
 			}
 		})
+	}
+}
+
+// Releases up to 0.4.0 have one delay for a group, and compare this text.
+func TestEqualDelaysAreComparedAsOne(t *testing.T) {
+	for want, delays := range map[string]map[string]time.Duration{
+		"true 0s":     nil,
+		"true 10s":    {"a": 10 * time.Second, "b": 10 * time.Second},
+		"true 10s 0s": {"a": 10 * time.Second, "b": 0},
+	} {
+		g := config.Group{Name: "g", Members: []string{"b", "a"}, Preempt: true, PreemptDelays: delays}
+		if got := Shared(config.Config{Groups: []config.Group{g}})["groups.g.preempt"]; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }

@@ -63,7 +63,7 @@ func (s *Sockets) Instance(g config.Group, in config.Instance) (daemon.Instance,
 func (s *Sockets) router(g config.Group, in config.Instance, source netip.Addr) vrrp.Config {
 	r := vrrp.Config{
 		VRID: in.VRID, Priority: g.Priority[s.env.Node], Interval: in.AdvertInterval, Version: vrrp.Version(in.Version),
-		Address: source, AnyFirst: !in.LinkLocalFirst, Protected: g.Protection != config.ProtectVRRP, Preempt: g.Preempt, PreemptDelay: g.PreemptDelay,
+		Address: source, AnyFirst: !in.LinkLocalFirst, Protected: g.Protection != config.ProtectVRRP, Preempt: g.Preempt, PreemptDelay: g.PreemptDelays[s.env.Node],
 		DownTimerAdverts: in.DownTimerAdverts, Unicast: in.Unicast,
 	}
 	if in.Checksum == config.NoPseudoHeader {
