@@ -206,6 +206,8 @@ type Group struct {
 	Verdict Verdict `json:"verdict,omitzero"`
 	// Candidates has the forecast for each member, first choice first. An older daemon gives none.
 	Candidates []Candidate `json:"candidates,omitempty"`
+	// Failback is null unless a protected group is up on another member than its preferred one.
+	Failback *Failback `json:"failback,omitempty"`
 }
 
 // Same reports whether two views of a group are alike in all that people are notified of.
@@ -335,6 +337,8 @@ type SwitchoverRequest struct {
 	Force bool   `json:"force,omitempty"` // also to a node that says that it can't take the group
 	// DryRun says only where it would go, or why not.
 	DryRun bool `json:"dry_run,omitempty"`
+	// ResumeFailback moves nothing. It ends the pin, suspension and back-off of a group with preempt.
+	ResumeFailback bool `json:"resume_failback,omitempty"`
 }
 
 // SwitchoverAnswer is what came of it.
@@ -350,6 +354,8 @@ type SwitchoverAnswer struct {
 	Unclean string `json:"unclean,omitempty"`
 	// Warning is set by a dry run: why To may fail to serve the group, although it would be tried.
 	Warning Problem `json:"warning,omitzero"`
+	// Pinned says that the group stays on To despite preempt.
+	Pinned bool `json:"pinned,omitempty"`
 }
 
 // ConfirmRequest is an operator's word that a node is dead.

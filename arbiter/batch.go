@@ -70,6 +70,8 @@ func (b *Batch) concerned(c Command) []string {
 		return []string{c.Group}
 	case Move:
 		return []string{c.Group}
+	case SetPin:
+		return []string{c.Group}
 	case Intent:
 		open, _ := b.record.OpenFence(c.Suspect.Node)
 		return []string{c.Group, open.Group}

@@ -40,7 +40,7 @@ func Restored(r Record, groups ...string) Record {
 			g.Previous = g.Holder.Node
 		}
 		g.Holder, g.Next, g.Evidence, g.Protection, g.At = Boot{}, "", "", ProtectFence, 0
-		g.Unclean, g.Promise = Unclean{}, promise
+		g.Unclean, g.Promise, g.Failback.NextPin = Unclean{}, promise, Pin{}
 		if r.KnowsFaults() {
 			g.Reset = "the ledger was restored from a backup"
 		}
@@ -78,7 +78,7 @@ func succeeding(sealed Record) Record {
 	r := sealed
 	r.Seal, r.Findings, r.Nodes, r.Groups = Seal{}, nil, maps.Clone(r.Nodes), maps.Clone(r.Groups)
 	for name, n := range r.Nodes { // these reports go on to the sealed ledger, and are stale here
-		n.Watchdog, n.Down, n.Unfit, n.Probes, n.Servers, n.ServersStale = Watchdog{}, "", "", "", "", false
+		n.Watchdog, n.Down, n.Unfit, n.Ranks, n.Probes, n.Servers, n.ServersStale = Watchdog{}, "", "", "", "", "", false
 		r.Nodes[name] = n
 	}
 	var awaited []string

@@ -49,6 +49,7 @@ type Session struct {
 	silentAt   time.Duration   // when a lease is over that a former boot had until this one was registered
 	down       string          // what the ledger should know of groups that are held and not up
 	unfit      string          // what the ledger should know of groups that can't be taken here
+	ranks      string          // what the ledger should know of this node's priorities
 	servers    string          // what the ledger should know of the database servers here
 	probes     string          // what the ledger should know of services that were not seen stopped here
 	heirs      arbiter.Heirs   // those that the ledger should know
@@ -259,23 +260,40 @@ func (s *Session) TellUnfit(groups string) bool {
 	return changed
 }
 
+// TellRanks sets the priorities that the beats report, as [arbiter.Ranks] writes them, and reports
+// whether they are new.
+func (s *Session) TellRanks(ranks string) bool {
+	changed := s.ranks != ranks
+	s.ranks = ranks
+	return changed
+}
+
+// toldRanks are the priorities, as far as the ledger's version has room for them.
+func (s *Session) toldRanks() string {
+	if !s.rec.KnowsFailback() {
+		return ""
+	}
+	return s.ranks
+}
+
 // beat is the renewal with everything that it tells.
 func (s *Session) beat() arbiter.Beat {
 	b := arbiter.Beat{Boot: s.self, Seen: s.former().Beat, Down: s.down, Machine: s.untold(s.Machine, s.former().Machine), UUID: s.untold(s.UUID, s.former().UUID)}
 	if s.rec.AtLeast(2) {
 		b.Unfit, b.Servers, b.Probes = s.unfit, s.servers, s.probesFor(false)
 	}
-	b.Heirs = s.toldHeirs()
+	b.Heirs, b.Ranks = s.toldHeirs(), s.toldRanks()
 	return b
 }
 
 // news reports whether others believe that a group is down which came up, or that one can't be taken
-// here which can be, or don't know the life of a database server, the result of a probe, or the heirs.
+// here which can be, or don't know the life of a database server, the result of a probe, a priority, or the heirs.
 // Other bad news can wait for the next beat: what went down is mostly given back before.
 func (s *Session) news() bool {
 	was := s.former()
 	better := len(s.down) < len(was.Down) || strings.Count(s.unfit, "\n") < strings.Count(was.Unfit, "\n")
-	return s.registered && was.Boot == s.self && (better || s.newLife() || was.Probes != s.probesFor(false) || was.Heirs != s.toldHeirs())
+	differs := was.Probes != s.probesFor(false) || was.Heirs != s.toldHeirs() || was.Ranks != s.toldRanks()
+	return s.registered && was.Boot == s.self && (better || s.newLife() || differs)
 }
 
 // mustArm reports whether the ledger knows something else of the watchdog than it should.

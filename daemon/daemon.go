@@ -94,19 +94,21 @@ func New(o Options) (*Daemon, error) {
 		failures: failures, publisher: publisher, notifier: notifier, watchers: watching, proposer: pr,
 		stepper: s, reload: rl, file: o.File, services: history.NewServices(serviceLists(o.Groups)), otherFiles: confdiff.NewChecker(o.Shared),
 	}
+	pe := &preemptor{o: &o, log: log, mailbox: box, session: session, groups: groups, stepper: s, reload: rl, reporter: rp}
 	l := &eventLoop{
 		o: &o, log: log, nodes: nodes, former: former, mailbox: box, workers: queues, ledger: tracker,
 		fencer: fences, session: session, cycler: cycler, groups: groups, publisher: publisher,
 		notifier: notifier, watchers: watching, proposer: pr, stepper: s, loader: ld, listener: ls,
-		reload: rl, power: pc, reporter: rp, failsafe: fs,
+		reload: rl, power: pc, reporter: rp, failsafe: fs, preemptor: pe,
 	}
 
 	if err := ld.load(o.Clock()); err != nil {
 		return nil, err
 	}
+	handlers := newRequests(&o, groups, loopAccess{box, groups, s, rp}, pr.client, fences)
+	pe.moves = handlers.moves
 	return &Daemon{
-		mailbox: box, ledger: tracker, watchers: watching, loop: l, reload: rl, reporter: rp, failsafe: fs,
-		requests: newRequests(&o, groups, loopAccess{box, groups, s, rp}, pr.client, fences),
+		mailbox: box, ledger: tracker, watchers: watching, loop: l, reload: rl, reporter: rp, failsafe: fs, requests: handlers,
 	}, nil
 }
 

@@ -10,6 +10,7 @@
 // Each layer calls only those that follow it:
 //
 //   - eventLoop (loop.go) starts and stops the work, and orders each turn.
+//   - preemptor (failback.go) requests the switchovers of groups with preempt.
 //   - reporter (report.go) takes snapshots, for the status, the verdicts and the findings.
 //   - powerControl (power.go) tends power cycles, and fences that were left open.
 //   - reload (reload.go) makes way for a new process.
@@ -22,7 +23,8 @@
 //
 // Each other concern is a package below internal, and none of them imports this one:
 //
-//   - snapshot defines copies of the loop's state. fitness, status, alert and operator read those.
+//   - snapshot defines copies of the loop's state. fitness, failback, status, alert and operator read
+//     those.
 //   - runner, ledger, fencer, feeder, kernelq, announce, conflict and rundir perform its effects.
 //   - grouplog logs the stages of a takeover or a release.
 //   - history and confdiff prepare what a node publishes about itself.

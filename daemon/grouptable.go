@@ -177,8 +177,8 @@ func (t *groupTable) summaries(cl *snapshot.Cluster) iter.Seq[*snapshot.Group] {
 }
 
 // updateSession gives the session what the next beat reports: the groups that this node holds but
-// has not up, those that it is unfit for, its probes and its database servers. It returns whether
-// any of that is new.
+// has not up, those that it is unfit for, its priorities, probes and database servers. It returns
+// whether any of that is new.
 //
 // Call it before the session sees a record with a group that was just taken. Otherwise the next
 // beat would report that group as up.
@@ -193,8 +193,12 @@ func (t *groupTable) updateSession(cl *snapshot.Cluster, s *claim.Session) (news
 		}
 	}
 	unfit, served, probes := map[string]string{}, map[string]arbiter.Served{}, map[string]arbiter.Probe{}
+	ranks := map[string]arbiter.Rank{}
 	var replicas, notes strings.Builder
 	for _, g := range t.all {
+		if g.failback.reported(g.o.Weighted) {
+			ranks[g.o.Name] = g.failback.rank
+		}
 		if g.o.Member && !g.unfit.IsZero() {
 			unfit[g.o.Name] = g.unfit.What
 		}
@@ -221,6 +225,7 @@ func (t *groupTable) updateSession(cl *snapshot.Cluster, s *claim.Session) (news
 		s.ReportEvery(proof.Every)
 	}
 	news = s.TellServers(servers) || news
+	news = s.TellRanks(arbiter.Ranks(ranks)) || news
 	news = s.TellProbes(arbiter.Probes(probes)+notes.String()) || news
 	return s.TellUnfit(arbiter.Unfit(unfit)+replicas.String()) || news
 }

@@ -75,6 +75,9 @@ func (ld *loader) addGroup(now time.Duration, o Group) *group {
 		Database: o.Database != nil, Services: len(o.Services) > 0,
 		Addresses: o.unique(), Others: ld.groups.configured, Shared: ld.ledger.Shared(), Left: ld.leftovers, Asks: ld.workers.prober != nil, Jitter: conflict.Jitter(),
 	}
+	if o.Weighted {
+		c.Priority = o.Priority
+	}
 	var sv services
 	if o.Member {
 		c.Inherited, c.Abandoned = ld.o.inheritance(now, o, ld.log), ld.o.abandoned(o)

@@ -50,6 +50,7 @@ type eventLoop struct {
 	reload    *reload
 	power     *powerControl
 	reporter  *reporter
+	preemptor *preemptor
 
 	// This is its own state.
 	standby   string // why this node is on standby, by the last delivered record
@@ -289,6 +290,7 @@ func (l *eventLoop) checkOncePerSecond(now time.Duration) {
 		l.ledger.SetHealth(l.o.Ledger.Status().health(), l.log)
 	}
 	l.reporter.track(now)
+	l.preemptor.tend(now)
 	l.notifier.Poll(l.stepper.cluster(now), l.groups.eachName, &l.dangers, l.o.Ledger != nil, whyEnded(l.session))
 	l.reporter.notifyVerdicts(now)
 	l.groups.saveOutages(l.o.Boot, l.workers.files)

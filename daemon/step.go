@@ -220,7 +220,7 @@ func (s *stepper) step(now time.Duration, g *group, events ...claim.Event) {
 }
 
 // assess asks package fitness whether this node may hold a group, and withdraws from it or rejoins.
-// It also applies the checks' weights to the virtual routers' priorities.
+// It also applies the checks' weights to the node's priorities.
 func (s *stepper) assess(now time.Duration, g *group) {
 	cl, facts := s.cluster(now), g.fitnessFacts(now)
 	if g.o.Reads != "" {
@@ -234,7 +234,8 @@ func (s *stepper) assess(now time.Duration, g *group) {
 		}
 	}
 	unfit := fitness.Assess(cl, facts)
-	s.groups.changed = s.groups.changed || unfit.What != g.unfit.What
+	weighed := g.protected() && g.failback.weigh(g.o.Priority[s.o.Node], g.countedChecks(), unfit.IsZero())
+	s.groups.changed = s.groups.changed || weighed || unfit.What != g.unfit.What
 	switch {
 	case s.stopping:
 	case !unfit.IsZero() && g.unfit.What != unfit.What:

@@ -129,5 +129,20 @@ func Sum(all []Standing) Total {
 	return t
 }
 
+// Weighted counts the checks with a weight that are bad or lower the priority, and those that have
+// no result yet.
+func Weighted(all []Standing) (failing, pending int) {
+	for _, s := range all {
+		switch {
+		case s.Weight == 0:
+		case s.State == Unknown:
+			pending++
+		case s.State == Bad || s.delta() < 0:
+			failing++
+		}
+	}
+	return failing, pending
+}
+
 // Priority is a base with a delta, within what a router that doesn't own its addresses may say.
 func Priority(base uint8, delta int) uint8 { return uint8(min(max(int(base)+delta, 1), 254)) }

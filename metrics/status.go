@@ -54,6 +54,7 @@ var (
 	groupUp       = desc("solevip_group_up", "1 while the group's VIPs are up on this node.", "group")
 	groupHeld     = desc("solevip_group_held", "1 when the group's holder has the VIPs up, and this node can know it: there is a quorum, the previous holder is confirmed stopped, and the holder renews its lease; or the group is in failsafe mode. Not shown for protection vrrp on an arbiter.", "group")
 	groupFailsafe = desc("solevip_group_failsafe", "1 while the group is up in failsafe mode, without the ledger; no failover is possible.", "group")
+	groupAway     = desc("solevip_group_off_preferred", "1 while a protected group is up on another member than its preferred one.", "group")
 	groupHolder   = desc("solevip_group_holder", "1 for the node that holds the group, as this node sees it.", "group", "holder")
 	groupEpoch    = desc("solevip_group_epoch", "The group's epoch: its fencing token.", "group")
 	groupDeadline = desc("solevip_group_deadline_seconds", "Time until this node's lease of the group ends; 0 when it has none.", "group")
@@ -250,6 +251,9 @@ func (g gauges) group(x api.Group) {
 		g.truth(groupHeld, x.Held, x.Name)
 	}
 	g.truth(groupFailsafe, x.Failsafe, x.Name)
+	if x.Protection != "vrrp" {
+		g.truth(groupAway, x.Failback != nil, x.Name)
+	}
 	if x.Holder != "" {
 		g.value(groupHolder, 1, x.Name, x.Holder)
 	}

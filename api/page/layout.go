@@ -52,6 +52,11 @@ func (w *writer) details(v view) {
 	if all := ServiceTables(v.Status); len(all) > 0 {
 		w.section("services", "Services", func() { list(w, "", all, w.services, "") })
 	}
+	if len(v.Failbacks) > 0 {
+		w.section("failback", "Failback", func() {
+			list(w, "", v.Failbacks, func(line string) { w.print("<p>%s</p>\n", line) }, "")
+		})
+	}
 	if len(v.Changes) > 0 {
 		w.section("changes", "Recent changes", func() { list(w, "<ul>\n", v.Changes, w.change, "</ul>\n") })
 	}

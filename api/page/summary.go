@@ -20,6 +20,7 @@ type Summary struct {
 	Todo      []Task   // the worst first
 	Tasks     []string // the same, each on one line; it ends with the command to type, if there is one
 	Unfit     []string // which nodes can't take which groups, and why
+	Failbacks []string // which groups are not on their preferred members, and when they move there
 	Changes   []string // the newest first, each with its age
 }
 
@@ -34,7 +35,7 @@ func (a answer) headline() Headline { return Headline{a.Class, a.Sign, a.Text} }
 // Summarize returns what the page says of a status.
 func Summarize(s api.Status, now time.Time) Summary {
 	v := newView(s, now)
-	out := Summary{Human: v.Human.headline(), Quorum: v.Quorum.headline(), Fencing: v.Fencing.headline(), Todo: v.Tasks, Unfit: v.Unfit}
+	out := Summary{Human: v.Human.headline(), Quorum: v.Quorum.headline(), Fencing: v.Fencing.headline(), Todo: v.Tasks, Unfit: v.Unfit, Failbacks: v.Failbacks}
 	for _, l := range v.Lines {
 		out.Verdicts = append(out.Verdicts, l.headline())
 	}

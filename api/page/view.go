@@ -49,13 +49,14 @@ type view struct {
 	Unfit   []string
 
 	Databases []database
+	Failbacks []string
 }
 
 func newView(s api.Status, now time.Time) view {
 	s = tasks.Filled(s)
 	v := view{
 		Status: s, Now: now, Lines: lines(s, now), Tasks: tasksOf(s), Quorum: quorum(s),
-		Changes: changes(s, now), Checks: checks(s), Unfit: unfit(s), Databases: databases(s),
+		Changes: changes(s, now), Checks: checks(s), Unfit: unfit(s), Databases: databases(s), Failbacks: failbacks(s, now),
 	}
 	v.Fencing, v.Targets = fencing(s)
 	v.Human = v.human()

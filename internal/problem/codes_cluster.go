@@ -13,6 +13,7 @@ const (
 	NodeSilent           Code = "node-silent"
 	NodeFenced           Code = "node-fenced"
 	NodeBarred           Code = "node-barred"
+	FailbackSuspended    Code = "failback-suspended"
 	NodeOnStandby        Code = "node-on-standby"
 	NodeUnfit            Code = "node-unfit"
 	NotPromoted          Code = "not-promoted"

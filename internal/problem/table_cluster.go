@@ -17,6 +17,7 @@ var clusterRows = map[Code]Row{
 	Maintenance:          {Severity: NoFailover, Until: Order, Scope: PerCluster},
 	StoppedInMaintenance: {Severity: Outage, Until: Order},
 	NodeBarred:           {Severity: NoFailover, Until: Order, Scope: PerNode},
+	FailbackSuspended:    {Severity: Warning, Until: Order},
 	NodeOnStandby:        {Severity: NoFailover, Until: Order, Scope: PerNode},
 	NodeUnfit:            {Severity: NoFailover, Until: HealthCheck, Scope: PerNodeAndText},
 	NotPromoted:          {Severity: Normal, Until: HealthCheck},

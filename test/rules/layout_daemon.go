@@ -23,6 +23,10 @@ var daemonArea = area{
 			may: []string{"claim", "internal/host/sleep"},
 			why: "it batches probes, and is handed the kernel",
 		},
+		"daemon/internal/failback": {
+			may: []string{"arbiter", "daemon/internal/snapshot"},
+			why: "it decides from snapshots, and requests no move itself",
+		},
 		"daemon/internal/feeder": {
 			may: []string{"claim", "daemon/internal/mailbox", "daemon/internal/sysclock"},
 			why: "it performs what the watchdog's state machine decides",
@@ -58,7 +62,7 @@ var daemonArea = area{
 		},
 		"daemon/internal/mailbox": {why: leaf},
 		"daemon/internal/operator": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/fencer", "daemon/internal/fitness", "daemon/internal/history", "daemon/internal/ledger", "daemon/internal/mailbox", "daemon/internal/rundir", "daemon/internal/snapshot", "daemon/internal/status", "database", "fence", "internal/private", "internal/db/proof", "internal/service", "internal/status/verdict", "internal/host/sleep"},
+			may: []string{"api", "arbiter", "claim", "daemon/internal/failback", "daemon/internal/fencer", "daemon/internal/fitness", "daemon/internal/history", "daemon/internal/ledger", "daemon/internal/mailbox", "daemon/internal/rundir", "daemon/internal/snapshot", "daemon/internal/status", "database", "fence", "internal/private", "internal/db/proof", "internal/service", "internal/status/verdict", "internal/host/sleep"},
 			why: "it sees the loop's state only as snapshots",
 		},
 		"daemon/internal/runner": {
@@ -78,7 +82,7 @@ var daemonArea = area{
 			why: "it builds snapshots for tests",
 		},
 		"daemon/internal/status": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/confdiff", "daemon/internal/fitness", "daemon/internal/snapshot", "database", "fence", "internal/status/findings", "internal/status/lasterror", "internal/db/proof", "internal/service", "internal/status/tasks", "internal/status/verdict", "vrrp"},
+			may: []string{"api", "arbiter", "claim", "daemon/internal/confdiff", "daemon/internal/failback", "daemon/internal/fitness", "daemon/internal/snapshot", "database", "fence", "internal/status/findings", "internal/status/lasterror", "internal/db/proof", "internal/service", "internal/status/tasks", "internal/status/verdict", "vrrp"},
 			why: "it computes from a snapshot, and has no effects",
 		},
 		"daemon/internal/sysclock": {why: leaf},

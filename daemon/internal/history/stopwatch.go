@@ -261,6 +261,10 @@ func (s sighting) whyLeft(node string) string {
 	switch to, alsoFailed := PlannedMove(g); {
 	case node == "":
 		return "first start"
+	case s.released(node) && to != "" && g.Failback.Automatic && g.Fault:
+		why = "on " + node + ", " + g.Why + "; " + to + " has the higher priority now"
+	case s.released(node) && to != "" && g.Failback.Automatic:
+		why = "failback to " + to
 	case s.released(node) && to != "":
 		why, unclean = "switchover to "+to, cmp.Or(unclean, alsoFailed)
 	case s.released(node):

@@ -34,20 +34,22 @@ const switchoverTime = 15 * time.Second
 // Switchover requests a planned move, and waits until a node has the group up again. It is an error
 // if that node is not the target.
 func (q *Moves) Switchover(ctx context.Context, req api.SwitchoverRequest) (api.SwitchoverAnswer, error) {
+	if req.ResumeFailback {
+		return resumeFailback(ctx, q, req)
+	}
 	p, err := q.planWhenProved(ctx, req)
 	if err == nil && !req.Force {
 		err = q.checkServices(ctx, req.Group, p)
 	}
 	if err == nil && p.replaces && !req.DryRun {
-		if req.To, err = p.to, makeStandby(ctx, q.Loop, req.Group, p); err == nil {
-			p, err = q.planWhenProved(ctx, req)
-		}
+		req.To = p.to
+		p, err = q.replaceStandby(ctx, req, p)
 	}
 	if req.DryRun && err == nil {
 		err = q.rehearse(ctx, req.Group, p)
 	}
 	if req.DryRun {
-		return api.SwitchoverAnswer{Group: req.Group, From: p.from.Holder.Node, To: p.to, Epoch: p.from.Epoch, Warning: p.warning}, err
+		return api.SwitchoverAnswer{Group: req.Group, From: p.from.Holder.Node, To: p.to, Epoch: p.from.Epoch, Warning: p.warning, Pinned: p.pin.Node != ""}, err
 	}
 	if a, contested, err := q.claimContested(ctx, req); contested || err != nil {
 		return a, err
@@ -56,10 +58,24 @@ func (q *Moves) Switchover(ctx context.Context, req api.SwitchoverRequest) (api.
 		return api.SwitchoverAnswer{}, err
 	}
 	if p.to == p.from.Holder.Node {
-		return q.stays(ctx, req.Group, p.from)
+		return q.stays(ctx, req.Group, p)
 	}
+	return q.carryOut(ctx, req.Group, p)
+}
+
+// replaceStandby makes the target of a move the synchronous standby, and plans the move again.
+func (q *Moves) replaceStandby(ctx context.Context, req api.SwitchoverRequest, p move) (move, error) {
+	if err := makeStandby(ctx, q.Loop, req.Group, p); err != nil {
+		return p, err
+	}
+	req.To = p.to
+	return q.planWhenProved(ctx, req)
+}
+
+// carryOut requests a move that has been planned, and waits for its end.
+func (q *Moves) carryOut(ctx context.Context, group string, p move) (api.SwitchoverAnswer, error) {
 	began := time.Now()
-	m := arbiter.Move{Node: q.Self, Group: req.Group, Epoch: p.from.Epoch, To: p.to}
+	m := arbiter.Move{Node: q.Self, Group: group, Epoch: p.from.Epoch, To: p.to, Pin: p.pin, Failback: p.failback}
 	withdraw := func(ctx context.Context) { q.withdraw(ctx, m) } // also when the operator has gone
 	if err := q.Client.Agree(ctx, m); err != nil {
 		if arbiter.RefusedAs(err) == "" { // it may yet be agreed
@@ -67,22 +83,23 @@ func (q *Moves) Switchover(ctx context.Context, req api.SwitchoverRequest) (api.
 		}
 		return api.SwitchoverAnswer{}, ledger.Explain(err)
 	}
-	seen := progress{move: p, group: req.Group}
-	target := targetServices{loop: q.Loop, group: req.Group, move: p}
-	r, err := q.waitMoved(ctx, req.Group, p.from.Epoch, p.limit, func(r arbiter.Record) error {
-		return cmp.Or(seen.note(r), target.failure(ctx, r), refuseStopped(r, req.Group))
+	seen := progress{move: p, group: group}
+	target := targetServices{loop: q.Loop, group: group, move: p}
+	r, err := q.waitMoved(ctx, group, p.from.Epoch, p.limit, func(r arbiter.Record) error {
+		return cmp.Or(seen.note(r), target.failure(ctx, r), refuseStopped(r, group))
 	})
 	answer := seen.answer(r, time.Since(began))
 	if err == nil && answer.To == p.to {
 		target.awaitReport(ctx)
+		answer.Pinned = r.Groups[group].Failback.Pin.Node == p.to
 		return answer, nil
 	}
-	if g := r.Groups[req.Group]; g.Epoch <= p.from.Epoch {
+	if g := r.Groups[group]; g.Epoch <= p.from.Epoch {
 		q.Loop.Go(withdraw)
 	}
 	if errors.Is(err, errKept) && p.from.Data.Known() {
-		if why := q.awaitRefusal(ctx, req.Group, p.writer, proof.Fresh+proof.Every); why != "" {
-			return answer, refusedMove(req.Group, p, why)
+		if why := q.awaitRefusal(ctx, group, p.writer, proof.Fresh+proof.Every); why != "" {
+			return answer, refusedMove(group, p, why)
 		}
 	}
 	if snap, err := q.Loop.Snapshot(ctx); err == nil { // without it, the error has what the records said
@@ -102,10 +119,17 @@ type move struct {
 	writer   proof.Side  // the holder's database server, when the move was planned
 	services bool        // the group has some
 	warning  api.Problem // an obstacle that does not refuse the move
+	pin      arbiter.Pin
+	failback arbiter.FailbackRequest // zero for an operator's move
 }
 
 // planMove checks a request, and chooses its target.
 func planMove(snap *snapshot.Snapshot, g *snapshot.Group, req api.SwitchoverRequest) (move, error) {
+	return planWith(status.Forecaster(snap), snap, g, req)
+}
+
+// planWith is planMove for callers that plan the moves of many groups.
+func planWith(forecaster status.ForecastFunc, snap *snapshot.Snapshot, g *snapshot.Group, req api.SwitchoverRequest) (move, error) {
 	cl := snap.Cluster
 	if g.Config.Protection != arbiter.ProtectVRRP {
 		in := cl.Record.Groups[g.LedgerName]
@@ -113,11 +137,11 @@ func planMove(snap *snapshot.Snapshot, g *snapshot.Group, req api.SwitchoverRequ
 			return move{from: in}, err
 		}
 	}
-	forecast := status.Forecast(snap, g)
+	forecast := forecaster(g)
 	from, to, err := chooseTarget(cl, g, forecast, req.To)
 	m := move{
 		from: from, to: to, limit: switchoverTime + g.Config.PromoteTime + g.Config.HandOverTime,
-		writer: fitness.Proof(cl, g).Side(from.Holder.Node), services: len(g.Config.Services) > 0,
+		writer: fitness.Proof(cl, g).Side(from.Holder.Node), services: len(g.Config.Services) > 0, pin: pinFor(cl, g, to),
 	}
 	if err != nil || to == from.Holder.Node {
 		return m, err
@@ -200,7 +224,8 @@ func chooseTarget(cl *snapshot.Cluster, g *snapshot.Group, forecast map[string]v
 		best := -1
 		for _, n := range cl.Nodes {
 			p, member := g.Config.Priority[n.Name]
-			rank := preference(forecast[n.Name])<<8 + int(p)
+			weighted, _ := cl.Record.Nodes[n.Name].Rank(g.Name)
+			rank := preference(forecast[n.Name])<<8 + int(cmp.Or(weighted.Priority, p))
 			if n.Name == from.Data.Partner { // another member would have to replace it first
 				rank |= 0xff
 			}
@@ -320,16 +345,23 @@ func (q *Moves) claimContested(ctx context.Context, req api.SwitchoverRequest) (
 	return api.SwitchoverAnswer{Group: req.Group, To: g.Holder.Node, Epoch: g.Epoch, TookMS: time.Since(began).Milliseconds()}, true, nil
 }
 
-// stays answers a switchover to the present holder, after a fresh read has confirmed that holder.
-func (q *Moves) stays(ctx context.Context, group string, seen arbiter.Group) (api.SwitchoverAnswer, error) {
+// stays answers a switchover to the present holder, after a fresh read has confirmed that holder. It
+// pins the group as a move would.
+func (q *Moves) stays(ctx context.Context, group string, p move) (api.SwitchoverAnswer, error) {
+	seen := p.from
 	r, err := q.Client.Read(ctx)
 	switch {
 	case err != nil:
 		return api.SwitchoverAnswer{}, ledger.Explain(err)
 	case r.Groups[group] != seen:
 		return api.SwitchoverAnswer{}, &api.Error{What: fmt.Sprintf("group %s has just changed", group), Hint: "check solevip status, and try again"}
+	case p.pin != seen.Failback.Pin:
+		pin := arbiter.SetPin{Node: q.Self, Group: group, Epoch: seen.Epoch, Seen: seen.Failback.Serial, Pin: p.pin}
+		if err := q.Client.Agree(ctx, pin); err != nil {
+			return api.SwitchoverAnswer{}, ledger.Explain(err)
+		}
 	}
-	return api.SwitchoverAnswer{Group: group, From: seen.Holder.Node, To: seen.Holder.Node, Epoch: seen.Epoch}, nil
+	return api.SwitchoverAnswer{Group: group, From: p.to, To: p.to, Epoch: seen.Epoch, Pinned: p.pin.Node != ""}, nil
 }
 
 // waitMoved waits until a node has the group up at a newer epoch, and returns what the ledger said
@@ -367,7 +399,7 @@ func (q *Moves) waitMoved(ctx context.Context, group string, epoch uint64, limit
 
 // withdraw cancels a move that did not happen, so that it doesn't happen later by surprise.
 func (q *Moves) withdraw(ctx context.Context, m arbiter.Move) {
-	m.To = ""
+	m = arbiter.Move{Node: m.Node, Group: m.Group, Epoch: m.Epoch}
 	if err := q.Client.Agree(ctx, m); err != nil && arbiter.RefusedAs(err) == "" {
 		q.Log.Warn("the switchover request could not be cancelled", "group", m.Group, "error", err)
 	}

@@ -66,8 +66,13 @@ func (q *Moves) checkServices(ctx context.Context, group string, p move) error {
 	if g == nil {
 		return noSuchGroup(group)
 	}
+	return refuseForServices(snap, g, p)
+}
+
+// refuseForServices is [Moves.checkServices] for a snapshot.
+func refuseForServices(snap *snapshot.Snapshot, g *snapshot.Group, p move) error {
 	if why := status.LackedItem(snap, g, p.from.Holder.Node, p.to); !why.IsZero() {
-		return &api.Error{What: fmt.Sprintf("%s can't take over %s: %s", p.to, group, why.What), Hint: why.Advice()}
+		return &api.Error{What: fmt.Sprintf("%s can't take over %s: %s", p.to, g.Name, why.What), Hint: why.Advice()}
 	}
 	return refuseBlindStop(snap, p.from.Holder.Node, g)
 }

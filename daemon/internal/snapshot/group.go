@@ -23,6 +23,9 @@ type GroupConfig struct {
 	Member       bool
 	Priority     map[string]uint8
 	Members      []string // highest priority first
+	Preempt      bool
+	PreemptDelay map[string]time.Duration
+	Weighted     bool
 	Async        []string
 	Addresses    []string // as the operator wrote them
 	Unique       string   // see [Unique]

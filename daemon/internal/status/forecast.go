@@ -15,12 +15,23 @@ import (
 
 // Forecast returns the forecast for each member of a group, by name. The status shows the same one.
 func Forecast(snap *snapshot.Snapshot, g *snapshot.Group) map[string]verdict.Forecast {
-	_, all := newJudge(snap, snap.Cluster.Health.Quorum).group(g, nil)
-	byName := map[string]verdict.Forecast{}
-	for _, f := range all {
-		byName[f.Node] = f
+	return Forecaster(snap)(g)
+}
+
+// ForecastFunc is [Forecast] for the groups of one snapshot.
+type ForecastFunc func(*snapshot.Group) map[string]verdict.Forecast
+
+// Forecaster gathers the facts that all groups share only once.
+func Forecaster(snap *snapshot.Snapshot) ForecastFunc {
+	j := newJudge(snap, snap.Cluster.Health.Quorum)
+	return func(g *snapshot.Group) map[string]verdict.Forecast {
+		_, all := j.group(g, nil)
+		byName := map[string]verdict.Forecast{}
+		for _, f := range all {
+			byName[f.Node] = f
+		}
+		return byName
 	}
-	return byName
 }
 
 // group returns the status of one group, and the forecast for its members.

@@ -21,7 +21,7 @@ func ownProblems(snap *snapshot.Snapshot, local *snapshot.Local, d Details) []ap
 	all := slices.Concat(
 		present(promiseMissed(cl)), reported(snap, fileProblems(cl.Self, local), d.Ledger.Problems), ledgerMoving(cl), serviceProblems(snap, cl.Self), local.Alarms,
 		present(local.Ended, maintenanceProblem(snap)),
-		groupProblems(snap, obstacles, databaseProblems, failoverWarnings, conflictProblems, silentStrays),
+		groupProblems(snap, obstacles, databaseProblems, failoverWarnings, conflictProblems, silentStrays, failbackSuspended),
 		certificateProblems(cl.Self, local.Certificates),
 		unidentified(cl), barred(cl), leftOff(cl), onStandby(snap), unrecorded(cl), unreleased(snap),
 		d.OtherFiles, failureProblems(snap, cl.Self), localProblems(snap, local),

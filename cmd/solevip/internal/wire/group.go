@@ -3,6 +3,7 @@ package wire
 import (
 	"cmp"
 	"net/netip"
+	"slices"
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/checks"
@@ -41,6 +42,8 @@ func (b groupBuilder) build(g config.Group, arbiterNode bool) (daemon.Group, err
 			out.Servers[node] = netip.AddrPortFrom(address, g.Database.Port).String()
 		}
 	}
+	out.Preempt, out.PreemptDelay = g.Preempt, g.PreemptDelays
+	out.Weighted = slices.ContainsFunc(g.Checks, func(c config.Check) bool { return c.Weight != 0 })
 	for _, m := range g.Members {
 		out.Priority[m] = g.Priority[m]
 	}

@@ -1,0 +1,157 @@
+package daemon
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/failback"
+	"github.com/solevip/solevip/daemon/internal/mailbox"
+	"github.com/solevip/solevip/daemon/internal/operator"
+	"github.com/solevip/solevip/health"
+)
+
+// failbackState is what the loop remembers of a group with preempt or weights.
+type failbackState struct {
+	timer  failback.Timer
+	plan   failback.Plan
+	rank   arbiter.Rank // what the beats report; without a priority until all checks with a weight have results
+	moving bool         // this node's request is under way
+}
+
+// preemptor requests the switchovers by which this node takes groups from holders of lower priority.
+type preemptor struct {
+	o        *Options
+	log      *slog.Logger
+	mailbox  *mailbox.Mailbox
+	session  *claim.Session // nil without a ledger
+	groups   *groupTable
+	stepper  *stepper
+	reload   *reload
+	reporter *reporter
+	moves    *operator.Moves
+
+	// This is its own state.
+	underWay int
+}
+
+// mostFailbacks limits the switchovers under way, so that thousands of groups delay no renewal.
+const mostFailbacks = 64
+
+// tend steps each group's timer, and begins the moves that are due.
+func (p *preemptor) tend(now time.Duration) {
+	cl := p.stepper.cluster(now)
+	if p.session == nil || !cl.Record.KnowsFailback() {
+		return
+	}
+	var planner *operator.Failbacks // it needs a snapshot of all groups, which few turns need
+	for _, g := range p.groups.all {
+		s := &g.failback
+		if !g.protected() || !g.o.Preempt || s.moving {
+			continue
+		}
+		f := failback.FactsOf(cl, g.o.Name, g.static, time.Now())
+		if _, renews := f.Ranks[cl.Self]; renews {
+			f.Ranks[cl.Self] = s.rank // it is fresher than the ledger's
+		}
+		if !g.unfit.IsZero() || !p.session.Registered() || p.reload.ending() {
+			delete(f.Ranks, cl.Self)
+		}
+		var move operator.Failback
+		plan := s.timer.Step(now, cl.Self, f, func() (o failback.Obstacle) {
+			if planner == nil {
+				planner = operator.NewFailbacks(p.moves, p.reporter.snapshot(now))
+			}
+			move, o = planner.Plan(g.o.Name, f)
+			return o
+		})
+		p.adopt(now, g, plan)
+		if plan.Move && p.underWay < mostFailbacks {
+			p.begin(g, f, move)
+		}
+	}
+}
+
+// adopt has the next beat report a plan that has changed.
+func (p *preemptor) adopt(now time.Duration, g *group, plan failback.Plan) {
+	s := &g.failback
+	if plan.Move = false; plan == s.plan {
+		return
+	}
+	switch {
+	case !plan.Scheduled:
+		s.rank.Due = 0
+	case !s.plan.Scheduled || plan.At != s.plan.At:
+		s.rank.Due = time.Now().Add(plan.At - now).UnixMilli()
+		if plan.At > now {
+			p.log.Info("this node has a higher priority than the holder, and takes the group if it stays healthy",
+				"group", g.o.Name, "in", (plan.At - now).Round(time.Second))
+		}
+	}
+	s.plan, s.rank.Why, p.groups.changed = plan, plan.Why, true
+}
+
+// begin runs a switchover as a task.
+func (p *preemptor) begin(g *group, f failback.Facts, move operator.Failback) {
+	s := &g.failback
+	p.log.Info("failback: requesting a switchover to this node", "group", g.o.Name, "holder", f.Holder,
+		"priority", s.rank.Priority, "holder_priority", f.Ranks[f.Holder].Priority)
+	s.moving = true
+	p.underWay++
+	p.mailbox.Go(func(ctx context.Context) {
+		err := move.Run(ctx)
+		p.mailbox.Post(func(now time.Duration) {
+			s.moving = false
+			p.underWay--
+			if s.timer.Reset(); err != nil {
+				s.timer.Failed(now)
+				p.log.Warn("the failback failed; solevip tries again after a back-off", "group", g.o.Name, "error", err)
+			}
+		})
+	})
+}
+
+// weigh applies the checks' weights to this node's priority, and reports whether the result is new.
+// Any fault, and any fall of the priority, begins the delay anew.
+func (s *failbackState) weigh(configured uint8, checks []health.Standing, fit bool) (news bool) {
+	was := s.rank
+	failing, pending := health.Weighted(checks)
+	s.rank.Priority, s.rank.Failing = health.Priority(configured, health.Sum(checks).Delta), failing
+	if pending > 0 {
+		s.rank.Priority = 0
+	}
+	if !fit || s.rank.Priority < was.Priority {
+		s.timer.Reset()
+	}
+	return s.rank != was
+}
+
+// reported reports whether other nodes need the rank. Otherwise they go by the configuration.
+func (s *failbackState) reported(weighted bool) bool {
+	return s.rank.Priority > 0 && (weighted || s.plan != failback.Plan{})
+}
+
+// noteFailback completes a release of a group with preempt. A failed stop suspends failback, because
+// the next move could get another node fenced.
+func noteFailback(g *group, r arbiter.Record, release *arbiter.Release) {
+	release.Suspends = release.Dirty && g.o.Preempt && r.KnowsFailback()
+	if why := failedByWeight(g, release.MovedTo); why != "" && release.Fault {
+		release.Why = arbiter.Brief(why)
+	}
+}
+
+// failedByWeight names the failed check that has made this holder lose a group to a member that
+// would otherwise have left it here. It is "" after any other move.
+func failedByWeight(g *group, to string) string {
+	if to == "" || !g.machine.View().Group.Failback.Automatic || g.o.Priority[to] > g.o.Priority[g.config.Self.Node] {
+		return ""
+	}
+	for _, s := range g.fit.checks {
+		if s.Weight != 0 && s.State == health.Bad {
+			return checkFailed(s)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,71 @@
+package failback
+
+import "time"
+
+// Timer counts for how long this node has outranked a group's holder in good health. The zero value
+// is ready.
+type Timer struct {
+	running  bool
+	since    time.Duration
+	failed   int // recent requests in a row that did not bring the group here
+	failedAt time.Duration
+	resumed  uint64 // see [arbiter.Failback.Resumed]
+}
+
+// Obstacle is why a switchover to this node would be refused, or would put clients at risk.
+type Obstacle struct {
+	Why string
+	// Passing says that only a fresh proof is missing, as happens under load. The delay goes on.
+	Passing bool
+}
+
+// Plan is what this node intends to do about a group. It is zero if there is nothing to do.
+type Plan struct {
+	Scheduled bool
+	At        time.Duration // when the wait ends, if Scheduled
+	Why       string        // the obstacle
+	Move      bool          // request the switchover now
+}
+
+// noticeTime is how long a better member needs to report that it will take the group.
+const noticeTime = 2 * time.Second
+
+// Step takes the facts about a node that is eligible for the group. It calls obstacle only if that
+// can change the plan.
+func (t *Timer) Step(now time.Duration, self string, f Facts, obstacle func() Obstacle) Plan {
+	if now-t.failedAt > memory || f.Holder == self || f.State.Resumed != t.resumed {
+		t.failed, t.resumed = 0, f.State.Resumed
+	}
+	if !f.Outranks(self, f.Holder) || f.Pinned() || f.Suspended() {
+		t.Reset()
+		return Plan{}
+	}
+	o := obstacle()
+	if o.Why != "" && !o.Passing {
+		t.Reset()
+		return Plan{Why: o.Why}
+	}
+	if !t.running {
+		t.running, t.since = true, now
+	}
+	wait, yields := f.wait(self, t.failed), false
+	for member, rank := range f.Ranks {
+		if f.Outranks(member, self) { // one move is enough, unless the holder is failing
+			wait, yields = max(wait, noticeTime), yields || rank.Due != 0 && rank.Why == "" && !f.Healthier(self)
+		}
+	}
+	p := Plan{Scheduled: true, At: t.since + wait}
+	if now >= p.At {
+		p.Why, p.Move = o.Why, o.Why == "" && !yields && !f.Maintenance
+	}
+	return p
+}
+
+// Reset begins the wait anew, as after any fault of this node.
+func (t *Timer) Reset() { t.running = false }
+
+// Failed notes that a request did not bring the group here.
+func (t *Timer) Failed(now time.Duration) {
+	t.failed, t.failedAt = t.failed+1, now
+	t.Reset()
+}

@@ -1,0 +1,118 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/failback"
+	"github.com/solevip/solevip/daemon/internal/ledger"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/daemon/internal/status"
+)
+
+// Failbacks plans automatic switchovers to this node, from one snapshot.
+type Failbacks struct {
+	moves    *Moves
+	snap     *snapshot.Snapshot
+	forecast status.ForecastFunc
+}
+
+// NewFailbacks returns a planner whose moves q carries out.
+func NewFailbacks(q *Moves, snap *snapshot.Snapshot) *Failbacks {
+	return &Failbacks{moves: q, snap: snap, forecast: status.Forecaster(snap)}
+}
+
+// Failback is a switchover to this node that may be requested.
+type Failback struct {
+	moves *Moves
+	group string
+	move  move
+}
+
+// Plan makes the checks of an operator's switchover. Nobody reads a warning here, so whatever would
+// be a warning there is an obstacle too.
+func (fb *Failbacks) Plan(group string, f failback.Facts) (Failback, failback.Obstacle) {
+	snap, self := fb.snap, fb.moves.Self
+	g := snap.Group(group)
+	p, err := planWith(fb.forecast, snap, g, api.SwitchoverRequest{Group: group, To: self})
+	if err == nil {
+		err = refuseForServices(snap, g, p)
+	}
+	if refusal, is := errors.AsType[*api.Error](err); is {
+		return Failback{}, failback.Obstacle{Why: refusal.What, Passing: p.unproved}
+	}
+	heard, missed := status.HearsHolder(g)
+	switch failure := snap.Failures[f.Holder][group].Stop; {
+	case err != nil:
+		return Failback{}, failback.Obstacle{Why: err.Error()}
+	case p.from.Next != "":
+		return Failback{}, failback.Obstacle{Why: "a switchover is in progress", Passing: true}
+	case !failure.IsZero():
+		return Failback{}, failback.Obstacle{Why: failure.On(group, f.Holder).What}
+	case !p.warning.IsZero() || p.writer.LeavesBehind != "":
+		return Failback{}, failback.Obstacle{Why: cmp.Or(p.warning.What, p.writer.LeavesBehind)}
+	case !heard && !f.Healthier(self): // this node may be the one that clients can't reach
+		why := fmt.Sprintf("the VRRP adverts of %s don't reach %s", f.Holder, self)
+		return Failback{}, failback.Obstacle{Why: why, Passing: !missed}
+	}
+	p.failback, p.pin = f.Request(self), arbiter.Pin{}
+	return Failback{moves: fb.moves, group: group, move: p}, failback.Obstacle{}
+}
+
+// Run requests the switchover, and waits for its end.
+func (f Failback) Run(ctx context.Context) (err error) {
+	q, p := f.moves, f.move
+	if p.replaces {
+		if p, err = q.replaceStandby(ctx, api.SwitchoverRequest{Group: f.group}, p); err != nil {
+			return err
+		}
+		if p.from.Epoch != f.move.from.Epoch || !p.warning.IsZero() {
+			return errors.New(cmp.Or(p.warning.What, "the group has moved meanwhile"))
+		}
+		p.failback, p.pin = f.move.failback, arbiter.Pin{}
+	}
+	_, err = q.carryOut(ctx, f.group, p)
+	return err
+}
+
+// pinFor is the pin of an operator's switchover of a group.
+func pinFor(cl *snapshot.Cluster, g *snapshot.Group, to string) arbiter.Pin {
+	if !cl.Record.KnowsFailback() {
+		return arbiter.Pin{}
+	}
+	return failback.FactsOf(cl, g.Name, g.Config, time.Now()).PinFor(to)
+}
+
+// resumeFailback ends a group's pin, suspension and back-off. It moves nothing itself.
+func resumeFailback(ctx context.Context, q *Moves, req api.SwitchoverRequest) (api.SwitchoverAnswer, error) {
+	cl, g, err := q.Loop.Group(ctx, req.Group)
+	switch {
+	case err != nil:
+		return api.SwitchoverAnswer{}, err
+	case g == nil:
+		return api.SwitchoverAnswer{}, noSuchGroup(req.Group)
+	case req.To != "" || req.Force:
+		return api.SwitchoverAnswer{}, &api.Error{What: "resuming failback takes no target, and can't be forced", Hint: "run the switchover separately"}
+	case g.Config.Protection == arbiter.ProtectVRRP:
+		return api.SwitchoverAnswer{}, &api.Error{What: fmt.Sprintf("group %s has protection: vrrp, so nothing pins or suspends its failback", g.Name), Hint: "see solevip status"}
+	case !g.Config.Preempt:
+		return api.SwitchoverAnswer{}, &api.Error{What: fmt.Sprintf("group %s has no failback to resume", g.Name), Hint: "add preempt: true to the group on every node, and reload"}
+	}
+	r, err := q.Client.Read(ctx)
+	if err != nil {
+		return api.SwitchoverAnswer{}, ledger.Explain(err)
+	}
+	in := r.Groups[g.LedgerName]
+	if in.Failback != (arbiter.Failback{}) && cl.Record.KnowsFailback() && !req.DryRun {
+		resume := arbiter.SetPin{Node: q.Self, Group: g.LedgerName, Epoch: in.Epoch, Seen: in.Failback.Serial, Resume: true}
+		if err := q.Client.Agree(ctx, resume); err != nil {
+			return api.SwitchoverAnswer{}, ledger.Explain(err)
+		}
+	}
+	return api.SwitchoverAnswer{Group: req.Group, From: in.Holder.Node, To: in.Holder.Node, Epoch: in.Epoch}, nil
+}

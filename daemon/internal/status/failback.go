@@ -1,0 +1,76 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/failback"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/vrrp"
+)
+
+// failbackStatus says why a group that is up is not on its preferred member, and when it moves
+// there. It is nil if the group is on that member. s must have its candidates.
+func failbackStatus(cl *snapshot.Cluster, g *snapshot.Group, s *api.Group) *api.Failback {
+	if g.Config.Protection == arbiter.ProtectVRRP || g.Config.Reads != "" || s.Verdict.UpOn == "" || s.KeptFor != "" || s.Failsafe {
+		return nil
+	}
+	f := failback.FactsOf(cl, g.LedgerName, g.Config, time.Now())
+	to := f.Preferred()
+	if f.Holder == "" || to == "" {
+		return nil
+	}
+	rank, ranked := f.Ranks[to]
+	out := &api.Failback{Preferred: to, State: api.FailbackWaiting, DelayMS: g.Config.PreemptDelay[to].Milliseconds()}
+	var obstacle string
+	if i := slices.IndexFunc(s.Candidates, func(c api.Candidate) bool { return c.Node == to }); i >= 0 {
+		obstacle = s.Candidates[i].HandoverObstacle.What
+	}
+	// What lasts longest comes first.
+	switch {
+	case !g.Config.Preempt:
+		out.State, out.DelayMS = api.FailbackOff, 0
+	case !cl.Record.KnowsFailback():
+		out.Why = "solevip is not upgraded on every node yet"
+	case f.Suspended():
+		out.State = api.FailbackSuspended
+	case f.Pinned():
+		out.State = api.FailbackPinned
+	case f.Maintenance:
+		out.State = api.FailbackInMaintenance
+	case ranked && rank.Why != "":
+		out.Why = rank.Why
+	case ranked && rank.Due != 0 && f.Outranks(to, f.Holder):
+		out.State, out.At, out.BackOff = api.FailbackScheduled, wallTime(rank.Due), f.BacksOff(to)
+	case ranked && f.Ranks[f.Holder].Priority >= rank.Priority:
+		out.Why = fmt.Sprintf("the checks' weights give %s priority %d, and %s priority %d", to, rank.Priority, f.Holder, f.Ranks[f.Holder].Priority)
+	default:
+		out.Why = cmp.Or(obstacle, to+" has not reported that it is ready")
+	}
+	return out
+}
+
+// failbackSuspended is the problem of a group that no longer moves by priority.
+func failbackSuspended(cl *snapshot.Cluster, g *snapshot.Group) []api.Problem {
+	failed := cl.Record.Groups[g.LedgerName].Failback.Suspended
+	if !g.Config.Preempt || failed.Node == "" || g.Config.Protection == arbiter.ProtectVRRP {
+		return nil
+	}
+	return []api.Problem{{
+		Code: problem.FailbackSuspended, Group: g.Name,
+		What:   fmt.Sprintf("group %s: priorities and weights no longer move the group, because %s could not stop it: %s", g.Name, failed.Node, failed.Why),
+		Remedy: "fix that on " + failed.Node + ", then", Command: problem.Solevip("switchover", g.Name, "--resume-failback"),
+	}}
+}
+
+// HearsHolder reports whether each virtual router of a backup hears an active one. missed says that
+// one has waited for adverts in vain.
+func HearsHolder(g *snapshot.Group) (heard, missed bool) {
+	missed = slices.ContainsFunc(g.Routers, func(r snapshot.Router) bool { return r.State == vrrp.Waiting })
+	return !missed && activeElsewhere(g), missed
+}
