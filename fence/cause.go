@@ -58,6 +58,9 @@ func causeOf(level int, device string, err error) Cause {
 		return Cause{Level: level, Device: device, Code: problem.FenceOtherMachine, What: err.Error()}
 	}
 	if c, marked := problem.FenceCauseOf(level, device, err); marked {
+		if refusal, is := errors.AsType[*refusedLogin](err); is && c.Code == problem.FenceLoginRefused {
+			c.What += "; " + refusal.nextAttempt()
+		}
 		return c
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -75,6 +78,22 @@ func (h Health) Cause() Cause {
 		return causeOf(h.Level, h.Device, errUnclear)
 	}
 	return causeOf(h.Level, h.Device, h.Err)
+}
+
+// LockCause names a lock if some level is ready, but every such level has a locked device. It is
+// zero otherwise.
+func LockCause(checks []Health) (first Cause) {
+	unusable := slices.Clone(checks)
+	for i, h := range slices.Backward(checks) {
+		if h.Locked != "" {
+			first = problem.NewFenceCause(h.Level, h.Device, problem.FenceLocked, h.Locked)
+			unusable[i].Err = errors.New(h.Locked)
+		}
+	}
+	if first.Code == "" || Fault(checks) != nil || Fault(unusable) == nil {
+		return Cause{}
+	}
+	return first
 }
 
 // FaultCauses is [Fault] with codes: for each level, the first device that isn't ready. It is empty

@@ -15,6 +15,8 @@ type Health struct {
 	Power  PowerState
 	// Unexpected quotes a reading that is not off, and may mean on. The device can be used.
 	Unexpected string
+	// Locked is why the device would refuse to switch off for now. A fence tries it all the same.
+	Locked string
 	// Identity is whose power it says it cuts; "" when it doesn't know.
 	Identity string
 	// Untestable is a device with trust_ack: only a shot would show whether it works.
@@ -66,6 +68,9 @@ func Check(ctx context.Context, p *Plan, s Shot) []Health {
 					if h.Unexpected = d.unexpected(h.Power); h.Unexpected != "" {
 						h.Power = PowerUnknown
 					}
+					if lockable, is := d.Device.(interface{ Locked() string }); is && h.Power == PowerOn {
+						h.Locked = lockable.Locked()
+					}
 				}
 				h.Took = time.Since(began)
 			}
@@ -93,7 +98,7 @@ func Warning(ctx context.Context, p *Plan, h Health) (text string) {
 	defer done()
 	for _, d := range p.levels[h.Level-1].devices {
 		if w, is := d.Device.(Warner); is && d.Name() == h.Device && h.Ready() {
-			_ = d.call(ctx, func(ctx context.Context) error { text = w.Warning(ctx); return nil })
+			_ = d.call(ctx, Shot{}, func(ctx context.Context) error { text = w.Warning(ctx); return nil })
 		}
 	}
 	return text

@@ -72,8 +72,11 @@ type Shot struct {
 	Node   string // the fencer
 	Epoch  uint64 // in whose name
 	Group  string // for which group
+	Test   bool   // an operator's fence test, for which a device may take longer to find a [Warning]
 
 	guard       func() error
+	switches    bool // it is for a power command, and not for a check
+	failover    failover
 	identities  map[string]string
 	trials      map[string]string
 	machines    Machines
@@ -84,7 +87,7 @@ type Shot struct {
 
 // WithGuard returns the shot with what [Shot.Allowed] asks.
 func (s Shot) WithGuard(guard func() error) Shot {
-	s.guard = guard
+	s.guard, s.switches = guard, true
 	return s
 }
 
@@ -240,6 +243,7 @@ type lane struct {
 	limit  time.Duration // of one call
 	outlet uint32        // see [Plan.SetOutlet]
 	turn   chan struct{} // holds one token while the device is idle
+	logins loginLimiter
 }
 
 // NewPlan checks the levels and budgets.
@@ -334,20 +338,22 @@ func limited(ctx context.Context, of string, d time.Duration) (context.Context, 
 }
 
 // call does one thing with a device in its turn, within the budget of a call.
-func (d *lane) call(ctx context.Context, do func(context.Context) error) error {
+func (d *lane) call(ctx context.Context, s Shot, do func(context.Context) error) error {
 	ctx, cancel := limited(ctx, "one command", d.limit)
 	defer cancel()
 	if err := d.take(ctx); err != nil {
 		return err
 	}
 	defer d.give()
-	return do(ctx)
+	return d.logins.try(d.Device, s, func() error { return do(ctx) })
 }
 
 // status reads one device.
 func (d *lane) status(ctx context.Context, s Shot) (power PowerState, err error) {
-	err = d.call(ctx, func(ctx context.Context) error {
-		power, err = d.Status(ctx, s)
+	err = d.call(ctx, s, func(ctx context.Context) error {
+		if power, err = d.Status(ctx, s); err == nil {
+			d.logins.accepted()
+		}
 		return err
 	})
 	if err != nil {
@@ -359,10 +365,14 @@ func (d *lane) status(ctx context.Context, s Shot) (power PowerState, err error)
 // order commands one device. The guard is asked when it is the device's turn, so that no waiting
 // lies between the answer and the command.
 func (d *lane) order(ctx context.Context, s Shot, do func(context.Context, Shot) error) error {
-	return d.call(ctx, func(ctx context.Context) error {
+	return d.call(ctx, s, func(ctx context.Context) error {
 		if err := s.Allowed(); err != nil {
 			return err
 		}
-		return do(ctx, s)
+		err := do(ctx, s)
+		if err == nil {
+			d.logins.accepted()
+		}
+		return err
 	})
 }

@@ -28,7 +28,7 @@ func (d *lane) identity(ctx context.Context, s Shot) (says string, err error) {
 	if !ok {
 		return "", nil
 	}
-	err = d.call(ctx, func(ctx context.Context) error {
+	err = d.call(ctx, s, func(ctx context.Context) error {
 		says, err = id.Identity(ctx)
 		return err
 	})

@@ -129,6 +129,9 @@ func excuse(v api.Verdict) problem.Excuse {
 
 // grace is how long a new verdict must last before it is an event.
 func grace(g Judged, open Incident) problem.Grace {
+	if g.Verdict.State == api.StateNoFailover && g.Verdict.Cause.Code == problem.FenceLocked {
+		return problem.Grace{Routine: problem.NotifyLocked}
+	}
 	grace := problem.Outage.NotifyAfter()
 	switch g.Verdict.State {
 	case open.State:

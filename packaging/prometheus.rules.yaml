@@ -18,7 +18,7 @@ groups:
       - alert: SolevipNoFailover
         expr: >-
           max by (cluster, group) (
-            solevip_group_verdict_cause{verdict="no-failover", code!~"node-on-standby|maintenance|database-detached|only-member"}
+            solevip_group_verdict_cause{verdict="no-failover", code!~"node-on-standby|maintenance|database-detached|only-member|fence-machine-locked"}
             unless on (cluster, node) solevip_node_standby == 1
           )
         for: 2m
@@ -27,6 +27,15 @@ groups:
           summary: "{{ $labels.group }} is up, but no failover is possible"
           description: "The group would not survive the failure of its holder. solevip status {{ $labels.group }} on any node shows the cause and the next step."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#no-failover-is-possible
+      # A nightly backup locks a virtual machine against fencing. That is routine, unless it lasts.
+      - alert: SolevipNoFailover
+        expr: max by (cluster, group) (solevip_group_verdict_cause{verdict="no-failover", code="fence-machine-locked"})
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.group }} has had no failover for an hour, because its holder's machine is locked"
+          description: "The holder can't be fenced while a backup or another task locks its machine. solevip status {{ $labels.group }} names the lock."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/fencing.md#proxmox-and-vsphere
       # One failover is a ticket, and three in an hour are a page. Planned moves don't count.
       - alert: SolevipFailedOver
         expr: max by (cluster, group) (solevip_group_recent_failovers) > 0

@@ -15,7 +15,7 @@ type target struct {
 	mark
 	Failed bool   // the last fence did, and a group waits for it
 	Cause  string // of that failure
-	// Unchecked is why nothing is said of its devices.
+	// Unchecked is why nothing is said of its devices, or why their check doesn't count.
 	Unchecked string
 	// Works and Broken name the other nodes whose last check of its devices succeeded, or failed.
 	Works, Broken string
@@ -37,6 +37,8 @@ func newTarget(s api.Status, n api.Machine) target {
 	switch t.mark {
 	case none:
 		t.Unchecked, t.FencePaths, t.Works = n.State(), nil, ""
+	case todo:
+		t.Unchecked = "the machine is locked, so a fence would be refused"
 	case unknown:
 		t.Unchecked = "no running member has checked its fence devices"
 	}
@@ -67,6 +69,8 @@ func fencing(s api.Status) (answer, []target) {
 		return answer{mark: todo, Text: "Maintenance mode: fencing is paused for another " + left, More: "Maintenance is on. If a holder crashes now, its groups stay down."}, all
 	case len(of[no]) > 0:
 		return answer{mark: no, Text: listed(of[no]) + " can't be fenced"}, all
+	case len(of[todo]) > 0:
+		return answer{mark: todo, Text: listed(of[todo]) + " can't be fenced while locked"}, all
 	case s.Failsafe():
 		return answer{mark: todo, Text: "No node is fenced while failsafe mode keeps the VIP up without a quorum"}, all
 	case len(of[none]) == len(all):
@@ -97,11 +101,14 @@ func FencePath(s api.Status, n api.Machine) *bool {
 // reach is whether some level of a node's devices would work, or else its watchdog.
 func reach(s api.Status, n api.Machine) mark {
 	noDevice := func(p api.Problem) bool { return p.Code == problem.NoFenceDevice && p.Node == n.Name }
+	locked := func(p api.Problem) bool { return p.Code == problem.FenceLocked && p.Node == n.Name }
 	switch ok := FencePath(s, n); {
 	case ok != nil && !*ok || slices.ContainsFunc(s.Problems, noDevice):
 		return no
 	case !tasks.Running(n):
 		return none
+	case slices.ContainsFunc(s.Problems, locked):
+		return todo
 	case ok != nil || n.Watchdog != nil && n.Watchdog.Armed && n.Watchdog.Evidence:
 		return yes
 	}

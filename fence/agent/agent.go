@@ -281,9 +281,15 @@ func (d *Device) lastLine(res proc.Result) string {
 	return res.LastLine()
 }
 
+// refusesLogin is how agents pass on a service's refusal. Their own "Unable to connect/login" also
+// stands for a device that is unreachable, which must be retried at once.
+var refusesLogin = regexp.MustCompile(`(?i)\bunauthorized\b|\(HTTP 401\)|\binvalid_(client|grant)\b`)
+
 // failed is an exit status with the agent's last word.
 func (d *Device) failed(res proc.Result) error {
-	if last := d.lastLine(res); last != "" {
+	if last := d.lastLine(res); refusesLogin.MatchString(last) {
+		return problem.Mark(problem.FenceLoginRefused, fmt.Errorf("exit status %d: %s", res.Code, last))
+	} else if last != "" {
 		return problem.Mark(problem.FenceProgramFailed, fmt.Errorf("exit status %d: %s", res.Code, last))
 	}
 	return problem.Mark(problem.FenceProgramFailed, fmt.Errorf("exit status %d", res.Code))

@@ -20,6 +20,7 @@ import (
 
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/tier"
 )
@@ -300,6 +301,8 @@ func TestCloudsStopAMachine(t *testing.T) {
 			g.refused = true
 			if r := fenced(); r.Outcome != fence.Unknown {
 				t.Errorf("a service that refuses the login, and whose machine is off: %+v", r)
+			} else if tells := row.agent == "fence_gce" || row.agent == "fence_openstack"; tells && r.Causes.First().Code != problem.FenceLoginRefused {
+				t.Errorf("the refusal is not recognized: %v", r.Causes)
 			}
 
 			g.refused, o.Values["plug"] = false, "i-102"

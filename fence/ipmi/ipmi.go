@@ -71,6 +71,8 @@ type Device struct {
 	// first is the suite to begin with; negative: as in suites. It opened the last session, or follows one that
 	// the BMC left unanswered. Most sessions then begin without a refusal.
 	first atomic.Int32
+	// opened says that some suite has opened a session.
+	opened atomic.Bool
 }
 
 // New checks the options. It doesn't speak to the BMC.

@@ -61,6 +61,7 @@ func (d *Device) login(ctx context.Context, do func(*client.Client) error) (open
 		opened, err := d.try(ctx, suite, do)
 		if opened {
 			d.first.Store(int32(suite))
+			d.opened.Store(true)
 			return true, err
 		}
 		ignored := says(err, opening) && (timedOut(err) || errors.Is(context.Cause(ctx), context.DeadlineExceeded))
@@ -72,6 +73,14 @@ func (d *Device) login(ctx context.Context, do func(*client.Client) error) (open
 			return false, err
 		}
 		refusals.add(suite, err)
+		if says(err, passwordRefusals) || errors.Is(err, verify.ErrLoginCode) {
+			// The next suite would cost the account another attempt. If none has worked yet, the fault may
+			// be this suite's, so the next call begins with another one.
+			if !d.opened.Load() {
+				d.first.Store(int32(order[(i+1)%len(order)]))
+			}
+			break
+		}
 	}
 	if mute == len(order) {
 		return false, fmt.Errorf("%w at %s to a login, though it answers otherwise", ErrUnreachable, d.address)
@@ -215,14 +224,18 @@ func unreachable(err error) bool {
 // below, because Connect keeps no causes; the tests see to it that they match.
 var opening = []string{"connect20 failed"}
 
-// loginRefusals are the library's texts for a name, password, K_g or privilege that the BMC doesn't take.
-var loginRefusals = []string{
+// passwordRefusals are the library's texts for a name, password or K_g that the BMC doesn't take.
+var passwordRefusals = []string{
 	types.NewRmcpStatusError(types.RmcpStatusCodeUnauthorizedName).Error(),
 	types.NewRmcpStatusError(types.RmcpStatusCodeInvalidIntegrityCheckValue).Error(),
+}
+
+// loginRefusals adds those for a privilege, which another cipher suite may allow.
+var loginRefusals = append([]string{
 	types.NewRmcpStatusError(types.RmcpStatusCodeUnauthorizedRoleOfPriLevel).Error(),
 	types.NewRmcpStatusError(types.RmcpStatusCodeInvalidRole).Error(),
 	"SetSessionPrivilegeLevel",
-}
+}, passwordRefusals...)
 
 // fullRefusals are its texts for a BMC without a free session.
 var fullRefusals = []string{

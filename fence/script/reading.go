@@ -110,7 +110,7 @@ func (d *Device) Doubt() string {
 func (d *Device) Remark() string {
 	d.last.mu.Lock()
 	defer d.last.mu.Unlock()
-	if d.last.printed == "" {
+	if d.last.printed == "" || strings.HasPrefix(d.last.printed, reportPrefix) {
 		return ""
 	}
 	return fmt.Sprintf("status printed %.80q, and its exit status 0 means on", d.last.printed)

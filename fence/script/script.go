@@ -5,6 +5,7 @@
 // for status, on; 2 from status means off; anything else is unknown. Shells and Python end with 2, too, when they
 // can't run a program: what they then say last gives them away, and is unknown. Its whole process group is
 // killed when time is up, and what it left behind when it ends: no command may arrive late.
+// It may also print the reports that reports.go lists.
 package script
 
 import (
@@ -15,6 +16,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/solevip/solevip/fence"
@@ -47,6 +49,8 @@ type Options struct {
 type Device struct {
 	o    Options
 	last reading
+	// lock and warning are strings that status has reported.
+	lock, warning atomic.Value
 }
 
 // New checks the options; [Device.Check] looks at the program itself.
@@ -78,9 +82,14 @@ func (d *Device) Status(ctx context.Context, s fence.Shot) (fence.PowerState, er
 		return fence.PowerUnknown, err
 	}
 	res = d.noteStatus(ctx, s, res)
+	d.lock.Store(report(res, locked))
+	if s.Test {
+		d.warning.Store(report(res, warning))
+	}
 	switch {
 	case res.Code == 0:
 		return fence.PowerOn, nil
+	case report(res, loginRefused) != "": // then it can't know that the power is off
 	case res.Code == statusOff && isBroken(res.LastLine()):
 		return fence.PowerUnknown, fmt.Errorf("%w; the program is broken, so its exit status doesn't mean off", failed(res))
 	case res.Code == statusOff:
@@ -115,28 +124,18 @@ func (d *Device) order(ctx context.Context, s fence.Shot, action string) error {
 
 func (d *Device) run(ctx context.Context, s fence.Shot, action string, stdout io.Writer) (proc.Result, error) {
 	args := append(append([]string{}, d.o.Args...), action)
-	res, err := proc.Run(ctx, proc.Command{
-		Path: d.o.Path,
-		Args: args,
-		Env: proc.Env(
-			"SOLEVIP_TARGET="+s.Target,
-			"SOLEVIP_NODE="+s.Node,
-			"SOLEVIP_EPOCH="+strconv.FormatUint(s.Epoch, 10),
-			"SOLEVIP_GROUP="+s.Group,
-		),
-		Timeout: d.o.Timeout,
-		Stdout:  stdout,
-	})
+	env := proc.Env(
+		"SOLEVIP_TARGET="+s.Target,
+		"SOLEVIP_NODE="+s.Node,
+		"SOLEVIP_EPOCH="+strconv.FormatUint(s.Epoch, 10),
+		"SOLEVIP_GROUP="+s.Group,
+	)
+	if s.Test {
+		env = append(env, "SOLEVIP_FENCE_TEST=1")
+	}
+	res, err := proc.Run(ctx, proc.Command{Path: d.o.Path, Args: args, Env: env, Timeout: d.o.Timeout, Stdout: stdout})
 	if ctx.Err() == nil && !errors.Is(err, context.DeadlineExceeded) {
 		err = problem.Mark(problem.FenceProgramFailed, err)
 	}
 	return res, err
-}
-
-// failed is an exit status with the program's last word.
-func failed(res proc.Result) error {
-	if last := res.LastLine(); last != "" {
-		return problem.Mark(problem.FenceProgramFailed, fmt.Errorf("exit status %d: %s", res.Code, last))
-	}
-	return problem.Mark(problem.FenceProgramFailed, fmt.Errorf("exit status %d", res.Code))
 }

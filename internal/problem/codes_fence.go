@@ -12,6 +12,7 @@ const (
 	FenceMayGuess       Code = "fence-may-guess"
 	FenceStarting       Code = "fence-device-starting"
 	FenceUnusable       Code = "fence-device-unusable"
+	FenceLocked         Code = "fence-machine-locked"
 	FenceProgramFailed  Code = "fence-program-failed"
 	FenceRequestRefused Code = "fence-request-refused"
 	FenceStillOn        Code = "fence-still-on"

@@ -21,6 +21,7 @@ var fenceCodes = []fenceCode{
 	{FenceMayGuess, "the device reports power off, but that reading is unreliable", "check by hand whether the machine has power"},
 	{FenceStarting, "the device is still starting", "wait until the fence device has started, or restart it"},
 	{FenceUnusable, "", "repair the fence device's program or files"},
+	{FenceLocked, "", "wait until the lock is gone, or end the task that has locked NODE"},
 	{FenceProgramFailed, "", "fix the fence program or its options"},
 	{FenceRequestRefused, "", "check the fence device's settings, and fencing.NODE in the configuration"},
 	{FenceStillOn, "the power is still on", "find out why the fence device does not cut the power, or raise fencing.NODE.verify_timeout if it is slow"},

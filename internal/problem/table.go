@@ -154,10 +154,12 @@ func (s Severity) NotifyAfter() Grace {
 	return Grace{Routine: 10 * time.Second, Longest: 2 * time.Minute}
 }
 
-// These replace [Severity.NotifyAfter] in two situations.
+// These replace [Severity.NotifyAfter] in three situations.
 const (
 	// NotifyOtherCause is for a verdict that people know of, if only its cause is new.
 	NotifyOtherCause = time.Minute
+	// NotifyLocked is for a holder that can't be fenced because it is locked, as in every nightly backup.
+	NotifyLocked = time.Hour
 	// NotifyAtStart is the time that a group has to become ready after the daemon's start.
 	NotifyAtStart = 45 * time.Second
 )

@@ -42,6 +42,7 @@ var clusterRows = map[Code]Row{
 
 	NoFenceDevice:      {Severity: BarsTakeover, Until: Reload, Scope: PerNode},
 	FencePathBroken:    {Severity: BarsTakeover, Until: DeviceCheck, Scope: PerNode},
+	FenceLocked:        {Severity: NoFailover, Until: DeviceCheck, Scope: PerNode},
 	FencePathUnchecked: {Severity: Normal, Until: DeviceCheck},
 	FenceUnverified:    {Severity: Advice, Until: Order},
 

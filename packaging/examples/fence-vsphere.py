@@ -47,7 +47,10 @@ class VCenter:
         for element in answer.iter():
             element.tag = element.tag.rpartition("}")[2]
         if response.status != 200:
-            raise RuntimeError(f"{method}: {answer.findtext('.//faultstring') or response.status}")
+            failure = f"{method}: {answer.findtext('.//faultstring') or response.status}"
+            if any(fault.tag.startswith("InvalidLogin") for fault in answer.iterfind(".//detail/*")):
+                failure = "solevip: login-refused: " + failure  # solevip then pauses, so the account isn't locked.
+            raise RuntimeError(failure)
         return answer.findall(".//returnval")
 
     def retrieve(self, kind, name, start, traversal=""):

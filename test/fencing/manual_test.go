@@ -83,7 +83,7 @@ func (e etc) devices(t *testing.T, section string) (all []config.Device) {
 }
 
 // hypervisor installs the script of a kind, and returns the manual's device with another address.
-func (e etc) hypervisor(t *testing.T, kind, address string) fence.Device {
+func (e etc) hypervisor(t *testing.T, kind, address string, options ...string) fence.Device {
 	t.Helper()
 	need.Programs(t, "/usr/bin/python3")
 	name := "fence-" + kind + ".py"
@@ -91,6 +91,7 @@ func (e etc) hypervisor(t *testing.T, kind, address string) fence.Device {
 	entry := hypervisorEntry(t, kind)
 	s := e.devices(t, "fencing:\n  db1:"+entry+"  db2:"+entry)[0].Script
 	s.Args[0] = address
+	s.Args = append(s.Args, options...)
 	return scriptDevice(s)
 }
 
@@ -139,13 +140,14 @@ func (s *server) ca() string {
 }
 
 // expectFence fences with a device. It must prove off, or else fail with a text if one is given.
-func expectFence(t *testing.T, d fence.Device, failure string) {
+func expectFence(t *testing.T, d fence.Device, failure string) fence.Result {
 	t.Helper()
 	plan := must(fence.NewPlan([]fence.Level{{d}}, fence.Budgets{Total: time.Hour, Proof: time.Minute, Call: time.Minute, Confirm: time.Millisecond}))
 	r := fence.Run(t.Context(), plan, fence.Shot{Target: "db1"}, nil, slog.New(slog.DiscardHandler))
 	if (r.Outcome == fence.Off) != (failure == "") || !strings.Contains(r.Detail, failure) || strings.Contains(r.Detail, "s3cret") {
 		t.Errorf("%v: %s; want the failure %q", r.Outcome, r.Detail, failure)
 	}
+	return r
 }
 
 func expectPowerOn(t *testing.T, d fence.Device) {

@@ -8,25 +8,36 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/tier"
 )
 
+type object = map[string]any
+
 const proxmoxToken = "fence@pve!solevip=s3cret"
 
-// proxmox imitates a host of a cluster with the machine 101, after PVE::API2::Qemu and
-// PVE::API2::Cluster.
+// proxmox imitates a host of a cluster with the machine 101, after Qemu, Cluster, Tasks, Backup and
+// AccessControl in PVE::API2.
 type proxmox struct {
 	status, qmp, lock, node              string
 	saved, unreachable, noQuorum, single bool
 	taskResult                           string
+	ha                                   bool // Proxmox's HA manages the machine
+	old                                  bool // a release before 8.2
+	modify                               bool // the token has Sys.Modify
+	tasks                                []activeTask
+	jobs                                 []backupJob
+	unlockIn                             int // readings of the status until an aborted backup has cleaned up
+	stops                                int
 }
 
 func (p *proxmox) serve(w http.ResponseWriter, r *http.Request) {
-	type object = map[string]any
 	const task = "UPID:pve:0001:0002:0003:qmstop:101:fence@pve!solevip:"
 	reply := func(data any) { _ = json.NewEncoder(w).Encode(object{"data": data}) }
 	node := cmp.Or(p.node, "pve1")
 	state, settings := object{"status": p.status, "qmpstatus": cmp.Or(p.qmp, p.status)}, object{"name": "db1"}
+	state["ha"] = object{"managed": map[bool]int{true: 1}[p.ha]}
+	overrule := r.FormValue("overrule-shutdown") == "1"
 	if p.lock != "" {
 		state["lock"], settings["lock"] = p.lock, p.lock
 	}
@@ -46,21 +57,27 @@ func (p *proxmox) serve(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(595)
 	case call == "GET NODE/qemu/101/status/current":
 		reply(state)
+		if p.unlockIn--; p.unlockIn == 0 {
+			p.lock = ""
+		}
 	case call == "GET NODE/qemu/101/config":
 		reply(settings)
-	case call == "POST NODE/qemu/101/status/stop" && p.lock != "":
-		p.taskResult = "VM is locked (" + p.lock + ")"
-		reply(task)
+	case overrule && (p.ha || p.old):
+		w.WriteHeader(http.StatusBadRequest)
 	case call == "POST NODE/qemu/101/status/stop":
-		p.status, p.qmp, p.taskResult = "stopped", "", "OK"
+		p.stop(overrule)
 		reply(task)
 	case call == "POST NODE/qemu/101/status/start":
 		p.status, p.taskResult = "running", "OK"
 		reply(task)
+	case call == "GET NODE/tasks/"+task+"/status" && p.taskResult == "":
+		reply(object{"status": "running"})
 	case call == "GET NODE/tasks/"+task+"/status":
 		reply(object{"status": "stopped", "exitstatus": p.taskResult})
 	default:
-		w.WriteHeader(http.StatusInternalServerError)
+		data, status := p.serveTasks(call, r)
+		w.WriteHeader(status)
+		reply(data)
 	}
 }
 
@@ -124,7 +141,9 @@ func TestProxmoxNamesMistakes(t *testing.T) {
 	expectFence(t, dir.hypervisor(t, "proxmox", strings.Replace(host.address(), "127.0.0.1", "localhost", 1)), "CERTIFICATE_VERIFY_FAILED")
 	d := dir.hypervisor(t, "proxmox", host.address())
 	dir.write("proxmox.token", proxmoxToken+"2")
-	expectFence(t, d, "401")
+	if r := expectFence(t, d, "401"); r.Causes.First().Code != problem.FenceLoginRefused {
+		t.Errorf("a wrong token: %v", r.Causes)
+	}
 	dir.write("proxmox.token", "\xff\xfe"+strings.Join(strings.Split(proxmoxToken+"\r\n", ""), "\x00")+"\x00")
 	expectFence(t, d, "")
 	for _, secret := range []string{"s\x003\x00", "s3cr\xe9t"} {

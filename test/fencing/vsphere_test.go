@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/tier"
 )
 
@@ -67,7 +68,9 @@ func TestVSphereStates(t *testing.T) {
 				t.Error("a task that failed counts as done")
 			}
 			dir.write("vsphere.pass", "s3cret")
-			expectFence(t, d, "Login")
+			if r := expectFence(t, d, "Login"); r.Causes.First().Code != problem.FenceLoginRefused {
+				t.Errorf("a wrong password: %v", r.Causes)
+			}
 		})
 	}
 }

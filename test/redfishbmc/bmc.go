@@ -20,6 +20,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/bmc/lockout"
 )
 
 // Who may log in.
@@ -48,6 +50,7 @@ type BMC struct {
 	mu       sync.Mutex
 	machines map[string]*Machine
 	requests []string
+	account  *lockout.Account
 	cuts     map[string]time.Time // when power goes, by machine
 	// answer comes first; true: it answered.
 	answer func(w http.ResponseWriter, r *http.Request) bool
@@ -72,10 +75,12 @@ func (m *BMC) serve(w http.ResponseWriter, r *http.Request) {
 	if m.answer != nil && m.answer(w, r) {
 		return
 	}
-	if user, pass, _ := r.BasicAuth(); user != Username || pass != Password {
+	if user, pass, _ := r.BasicAuth(); user != Username || pass != Password || m.account.Locked() {
+		m.account.Fail()
 		Refuse(w, http.StatusUnauthorized, "the password of "+user+" isn't "+pass+", nor "+r.Header.Get("Authorization"))
 		return
 	}
+	m.account.Succeed()
 	rest, below := strings.CutPrefix(r.URL.Path, Systems)
 	id, action, _ := strings.Cut(strings.TrimPrefix(rest, "/"), "/")
 	switch one := m.machines[id]; {
@@ -156,6 +161,13 @@ func (m *BMC) Will(answer func(w http.ResponseWriter, r *http.Request) bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.answer = answer
+}
+
+// Guard has the BMC lock the account after wrong passwords.
+func (m *BMC) Guard(a *lockout.Account) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.account = a
 }
 
 // Change changes a machine.

@@ -40,10 +40,32 @@ func (d *Devices) VerifyTimeout() (longest time.Duration) {
 }
 
 // Request completes a fence request with the identities that the ledger has recorded, so that a
-// device of the wrong node is noticed.
+// device of the wrong node is noticed, and with the logins that were refused in a pending failover.
 func (d *Devices) Request(s fence.Shot, r arbiter.Record) fence.Shot {
 	recorded := r.Identities(s.Target)
-	return s.WithIdentities(recorded).WithTrials(recorded).WithMachines(d.Machines(r))
+	return s.WithIdentities(recorded).WithTrials(recorded).WithMachines(d.Machines(r)).WithFailover(failoverFrom(s.Target, r))
+}
+
+// failoverFrom returns the boot of a node that a group waits for, or "", and the devices that have
+// refused a login in that failover.
+func failoverFrom(node string, r arbiter.Record) (suspect string, refused []string) {
+	for _, g := range r.Groups {
+		if g.Suspect.Node == node {
+			suspect = max(suspect, g.Suspect.String()) // the same one at each call
+		}
+	}
+	for _, f := range r.Fences {
+		// After an older epoch, the suspect may have returned and held the group again.
+		if g := r.Groups[f.Group]; f.Target.Node != node || f.Target != g.Suspect || f.Epoch+1 < g.Epoch {
+			continue
+		}
+		for _, c := range f.Why().All() {
+			if c.Code == problem.FenceLoginRefused {
+				refused = append(refused, c.Device)
+			}
+		}
+	}
+	return suspect, refused
 }
 
 // Machines returns the nodes' hardware UUIDs. This node knows its own before the ledger does.
@@ -65,7 +87,8 @@ func (d *Devices) Machines(r arbiter.Record) fence.Machines {
 const checkPause = time.Minute
 
 // recheckPause is when a device that has just begun to fail is checked again, so that one lost answer
-// pages nobody and replaces no standby. BMCs lock out repeated logins, so only [mayRepeat] allows more.
+// pages nobody and replaces no standby. A script or agent may not report a refused login as such, so
+// only [mayRepeat] allows more.
 const recheckPause = 10 * time.Second
 
 // pauseOf is a node's own pause, up to a fifth shorter than [checkPause]. It keeps nodes that

@@ -302,11 +302,15 @@ func (f *Fencer) setPath(node string, is snapshot.FencePath) {
 		f.log.Error("can't fence a node: none of its fence devices works", "target", node, "reason", is.Fault)
 	case is.Fault == nil && was.Fault != nil:
 		f.log.Info("a fence device works again", "target", node)
+	case is.Lock.Code != "" && is.Lock != was.Lock:
+		f.log.Info("can't fence a node while its machine is locked", "target", node, "reason", is.Lock.String())
+	case is.Lock.Code == "" && was.Lock.Code != "" && is.Fault == nil:
+		f.log.Info("a node's machine is no longer locked", "target", node)
 	}
 }
 
 func newPath(now time.Duration, checks []fence.Health) snapshot.FencePath {
-	p := snapshot.FencePath{Fault: fence.Fault(checks), Causes: fence.FaultCauses(checks)}
+	p := snapshot.FencePath{Fault: fence.Fault(checks), Causes: fence.FaultCauses(checks), Lock: fence.LockCause(checks)}
 	for _, h := range checks {
 		p.Checks = append(p.Checks, snapshot.DeviceCheck{Health: h, At: now})
 	}

@@ -80,3 +80,24 @@ func TestOnlyADeviceThatRefusedNoLoginIsCheckedOften(t *testing.T) {
 		}
 	})
 }
+
+func TestAnotherNodesRefusedLoginCountsOnlyInTheSameFailover(t *testing.T) {
+	db1, earlier := snapshottest.Boot("db1"), arbiter.Boot{Node: "db1", Kernel: "earlier"}
+	failed := func(target arbiter.Boot, group string, epoch uint64, device string, code problem.Code) arbiter.Fence {
+		causes := problem.ListFenceCauses(problem.NewFenceCause(1, device, code, ""))
+		return arbiter.Fence{Target: target, Group: group, Epoch: epoch, State: arbiter.FenceFailed, Causes: string(causes)}
+	}
+	r := arbiter.Record{Groups: map[string]arbiter.Group{"a": {}, "b": {Suspect: db1, Epoch: 7}}, Fences: []arbiter.Fence{
+		failed(earlier, "b", 6, "of another boot", problem.FenceLoginRefused),
+		failed(db1, "", 0, "of an operator", problem.FenceLoginRefused),
+		failed(db1, "b", 5, "of an earlier failover", problem.FenceLoginRefused),
+		failed(db1, "b", 6, "silent", problem.FenceNoAnswer),
+		failed(db1, "b", 6, "bmc", problem.FenceLoginRefused),
+	}}
+	if suspect, refused := failoverFrom("db1", r); suspect != db1.String() || len(refused) != 1 || refused[0] != "bmc" {
+		t.Errorf("db1: %q, %q", suspect, refused)
+	}
+	if suspect, refused := failoverFrom("db2", r); suspect != "" || refused != nil {
+		t.Errorf("db2: %q, %q", suspect, refused)
+	}
+}

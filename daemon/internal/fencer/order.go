@@ -92,6 +92,7 @@ func (f *Fencer) carryOut(ctx, operator context.Context, plan *fence.Plan, o arb
 	if isTest && running { // the result is verified, so a device that has failed may try again
 		req = req.WithTrials(nil)
 	}
+	plan.RetryLogins()
 	began := time.Now()
 	trial := orderTrial{fence.Try(ctx, plan, req, asked.Level, authorize, f.deviceLog), o, f.devices, f.log}
 	c.off = trial.Result

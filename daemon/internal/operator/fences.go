@@ -292,7 +292,8 @@ func (q *Fences) Test(ctx context.Context, req api.FenceTestRequest) ([]api.Devi
 	}
 	record := q.Client.Latest(ctx)
 	recorded := record.Identities(req.Node)
-	probe := q.Fencer.Devices().Request(fence.Shot{Target: req.Node, Node: q.Self}, record)
+	probe := q.Fencer.Devices().Request(fence.Shot{Target: req.Node, Node: q.Self, Test: true}, record)
+	plan.RetryLogins()
 	if req.Replaced {
 		probe = probe.WithIdentities(nil)
 	}
@@ -315,6 +316,9 @@ func (q *Fences) Test(ctx context.Context, req api.FenceTestRequest) ([]api.Devi
 		c := api.DeviceCheck{
 			Target: req.Node, Level: h.Level, Device: h.Device, Power: h.Power.String(), TookMS: h.Took.Milliseconds(), Identity: h.Identity,
 			Warning: fence.Warning(ctx, plan, h),
+		}
+		if h.Locked != "" {
+			c.Warning = strings.TrimSuffix(req.Node+" can't be powered off now: "+h.Locked+"; "+c.Warning, "; ")
 		}
 		if h.Err != nil {
 			c.Error, c.NeedsShoot = h.Err.Error(), errors.Is(h.Err, fence.ErrFailedTrial)

@@ -181,6 +181,7 @@ func (h Health) WhyNoQuorum() string {
 type FencePath struct {
 	Fault  error        // why no level works; nil if one does
 	Causes fence.Causes // the same, with codes and in a few words
+	Lock   fence.Cause  // why the levels that work would refuse a fence for now
 	Checks []DeviceCheck
 }
 

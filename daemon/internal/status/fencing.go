@@ -67,11 +67,8 @@ func unfenceableNodes(snap *snapshot.Snapshot) (out []api.Problem) {
 // UnprotectedFrom says why a group could not be taken over from a node; it is zero if it could.
 // With standby-detached it says why that would happen without a power-off; see [NeedsFence].
 func UnprotectedFrom(cl *snapshot.Cluster, g *snapshot.Group, node string) api.Problem {
-	_, member := g.Config.Priority[node]
 	switch causes := cl.Paths[node].Causes; {
-	case g.Config.Protection != arbiter.ProtectFence && !NeedsFence(cl, g) || !g.Config.Member || !member || node == cl.Self:
-	case g.Config.Protection == arbiter.ProtectLease && !agreed(cl, g).Suspect.IsZero(): // as after a restore; see [Blocked]
-	case watchdogCovers(cl, g, cl.Node(node)), cl.Passive(g, node), cl.Passive(g, cl.Self):
+	case !usesDevices(cl, g, node):
 	case !cl.Node(node).Fenceable && g.Config.Protection == arbiter.ProtectLease:
 		return api.Problem{
 			Code: problem.NoFenceDevice, Node: node, What: fmt.Sprintf("protection: lease is not in force yet, and %s has no fence device for %s", cl.Self, node),
@@ -90,6 +87,36 @@ func UnprotectedFrom(cl *snapshot.Cluster, g *snapshot.Group, node string) api.P
 		}
 	}
 	return api.Problem{}
+}
+
+// usesDevices reports whether this node would use a node's fence devices to take a group from it.
+func usesDevices(cl *snapshot.Cluster, g *snapshot.Group, node string) bool {
+	switch _, member := g.Config.Priority[node]; {
+	case g.Config.Protection != arbiter.ProtectFence && !NeedsFence(cl, g) || !g.Config.Member || !member || node == cl.Self:
+		return false
+	case g.Config.Protection == arbiter.ProtectLease && !agreed(cl, g).Suspect.IsZero(): // as after a restore; see [Blocked]
+		return false
+	}
+	return !watchdogCovers(cl, g, cl.Node(node)) && !cl.Passive(g, node) && !cl.Passive(g, cl.Self)
+}
+
+// lockedNodes names the nodes that can't be fenced for now, as during a backup. Unlike a broken
+// device, a lock is routine and the same for every member, so it is no reason to replace a standby.
+func lockedNodes(snap *snapshot.Snapshot) (out []api.Problem) {
+	cl := snap.Cluster
+	for _, n := range cl.Nodes {
+		lock := cl.Paths[n.Name].Lock
+		matters := func(g *snapshot.Group) bool { // for a suspect, the fence's own result says more
+			return usesDevices(cl, g, n.Name) && agreed(cl, g).Suspect.Node != n.Name
+		}
+		if lock.Code != "" && slices.ContainsFunc(snap.Groups, matters) {
+			out = append(out, api.Problem{
+				Code: lock.Code, Node: n.Name, Device: lock.Device,
+				What: fmt.Sprintf("%s can't be fenced now (%s)", n.Name, lock.What), Remedy: lock.Remedy(n.Name),
+			})
+		}
+	}
+	return out
 }
 
 // NeedsFence reports whether this node could take a group from a silent holder only after a fence.

@@ -23,7 +23,7 @@ func ownProblems(snap *snapshot.Snapshot, local *snapshot.Local, d Details) []ap
 		present(local.Ended, maintenanceProblem(snap)),
 		groupProblems(snap, obstacles, databaseProblems, failoverWarnings, conflictProblems, silentStrays, failbackSuspended),
 		certificateProblems(cl.Self, local.Certificates),
-		unidentified(cl), barred(cl), leftOff(cl), onStandby(snap), unrecorded(cl), unreleased(snap),
+		lockedNodes(snap), unidentified(cl), barred(cl), leftOff(cl), onStandby(snap), unrecorded(cl), unreleased(snap),
 		d.OtherFiles, failureProblems(snap, cl.Self), localProblems(snap, local),
 	)
 	own := make([]api.Problem, len(all)) // never null in JSON
@@ -41,7 +41,7 @@ func Findings(snap *snapshot.Snapshot, local *snapshot.Local) api.Findings {
 	f.Problems = slices.Concat(reported(snap, ownLedger), promisedHolders(snap), certificateProblems(cl.Self, local.Certificates),
 		groupProblems(snap, databaseProblems, conflictProblems, lackedAddresses),
 		unreleased(snap), local.Alarms, localProblems(snap, local), reported(snap, fileProblems(cl.Self, local)),
-		unfenceableNodes(snap), unidentified(cl))
+		unfenceableNodes(snap), lockedNodes(snap), unidentified(cl))
 	return f
 }
 

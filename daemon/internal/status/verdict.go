@@ -62,6 +62,7 @@ func (j *judge) addNode(n snapshot.Node) {
 		out.FencedFor, out.PoweredOn = fencedFor(j.cl, in.Boot), poweredOn(j.cl, n.Name)
 	case n.Name == j.cl.Self:
 		out.CanFence, out.NoQuorumWithout, out.Unfit = canFence(j.cl), noQuorumWithout(j.cl), map[string]string{}
+		out.Locks = locks(lockedNodes(j.snap))
 		j.noteProblems(n.Name, slices.Concat(j.snap.Own, outOfReach(j.snap), groupProblems(j.snap, lackedAddresses, conflictProblems)))
 		out.Managers, out.NoVote = map[string]string{}, fullDisk(n.Name, j.cl.Health.Problems)
 		for _, g := range j.snap.Groups {
@@ -71,6 +72,7 @@ func (j *judge) addNode(n snapshot.Node) {
 		}
 	case f != nil:
 		out.CanFence, out.NoQuorumWithout, out.NoVote = f.CanFence, f.NoQuorumWithout, fullDisk(n.Name, f.Problems)
+		out.Locks = locks(f.Problems)
 		j.noteProblems(n.Name, f.Problems)
 		fallthrough
 	default:
@@ -105,6 +107,17 @@ func worse(first, second api.Problem) api.Problem {
 		return second
 	}
 	return cmp.Or(first, second)
+}
+
+// locks finds the problems of [lockedNodes], by node.
+func locks(all []api.Problem) map[string]api.Problem {
+	out := map[string]api.Problem{}
+	for _, p := range all {
+		if p.ReportedBy = ""; p.Code == problem.FenceLocked {
+			out[p.Node] = p
+		}
+	}
+	return out
 }
 
 // fullDisk finds the problem of a voter whose disk has no room left. Only then does it name the

@@ -46,6 +46,8 @@ type Node struct {
 	Managers map[string]string
 	// CanFence is its last check of each other member's fence devices. One that it has not checked is missing.
 	CanFence map[string]bool
+	// Locks has the members whose devices work, but would refuse a fence for now.
+	Locks map[string]problem.Problem
 	// NoQuorumWithout are the nodes whose loss would leave it without a quorum.
 	NoQuorumWithout []string
 	// NoVote is why its vote doesn't count although it is alive: its state disk is full.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
@@ -54,6 +55,10 @@ func Plans(ctx context.Context, env *startup.Env, agents *Agents) (map[string]*f
 				plan.SetOutlet(made, outlet(f.Levels[i][j]))
 			}
 		}
+		fencers := slices.DeleteFunc(slices.Clone(env.Conf.Cluster.Nodes), func(n config.Node) bool {
+			return n.Name == f.Node || n.Role == config.Arbiter
+		})
+		plan.ShareLogins(slices.IndexFunc(fencers, func(n config.Node) bool { return n.Name == env.Node }), len(fencers))
 		out[f.Node] = plan
 	}
 	return out, nil
