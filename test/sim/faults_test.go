@@ -161,7 +161,10 @@ func (w *World) freeze(n *Node, long time.Duration) {
 func (w *World) check(n *Node, group string, fit bool) {
 	n.unfit[group] = !fit
 	if p := n.process; p != nil && !n.votesOnly() {
-		p.hand(func() { p.checks[group].tells <- !n.unfit[group] })
+		p.hand(func() {
+			p.checks[group].tells <- !n.unfit[group]
+			p.noteHealth(group, !n.unfit[group])
+		})
 	}
 }
 
@@ -225,6 +228,7 @@ func (w *World) heal() {
 		w.after(at*time.Second, func() {
 			w.tend()
 			w.finishAdding()
+			w.tendFailback()
 			if w.plan.Edits > 0 {
 				w.finishEdits()
 			}

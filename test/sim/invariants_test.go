@@ -37,7 +37,8 @@ type Audit struct {
 	owed       map[string]bool      // nodes whose power the ledger said was owed, and that no daemon switched on since
 	heard      map[*Process]bool    // daemons that read that they were declared dead
 
-	tenancies map[arbiter.Boot]*tenancy
+	tenancies  map[arbiter.Boot]*tenancy
+	stopFailed map[string]bool // groups with a failed stop, until an operator resumes their failback
 
 	met       map[situation]int
 	stopped   map[string]*stoppedItem // by group
@@ -53,7 +54,7 @@ type Audit struct {
 type Count struct {
 	Writes, Paired, TakenOver, Binds, Shots, Orders, Takes, Failed, Expired, Assumed, Resets, Revived, Lies, Unfenced, Maintained, Witnessed, Cycled int
 
-	Detached, Attached, Moved int
+	Detached, Attached, Moved, Failbacks int
 
 	Replaced, MovedToThird int // standbys, and switchovers that had to replace one
 
@@ -79,7 +80,8 @@ type lease struct {
 
 func newAudit(w *World) *Audit {
 	return &Audit{
-		w: w, holders: map[epochOf]arbiter.Boot{}, owned: map[epochOf]time.Duration{}, unproved: map[string]map[arbiter.Boot]bool{}, copied: map[string]bool{},
+		stopFailed: map[string]bool{},
+		w:          w, holders: map[epochOf]arbiter.Boot{}, owned: map[epochOf]time.Duration{}, unproved: map[string]map[arbiter.Boot]bool{}, copied: map[string]bool{},
 		granted: map[arbiter.Boot]time.Duration{}, leases: map[lease]time.Duration{}, settled: map[string]arbiter.Group{},
 		stirred: map[string]time.Duration{}, intents: map[string]*intent{}, words: map[string]bool{}, barred: map[string]bool{}, fired: map[powerOff]bool{},
 		cycled: map[arbiter.Boot]int{}, owed: map[string]bool{}, met: map[situation]int{}, stopped: map[string]*stoppedItem{}, tenancies: map[arbiter.Boot]*tenancy{},
@@ -139,6 +141,7 @@ func (a *Audit) agreed(from *Process, c arbiter.Command, sent time.Duration, bef
 		return
 	}
 	a.pauses(c)
+	a.failsBack(c, before)
 	a.epochs(before, after)
 	a.suffices(c, before, after)
 	a.intends(c, before, after)
@@ -459,6 +462,9 @@ func (a *Audit) unwell() string {
 			return "new connections to " + name + " still wait"
 		}
 		if why := a.itemsUnwell(name, a.w.machine(g.Holder)); why != "" {
+			return why
+		}
+		if why := a.offPreferred(name); why != "" {
 			return why
 		}
 	}

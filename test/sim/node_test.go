@@ -49,6 +49,7 @@ type Node struct {
 	moods    map[string]itemMood // by the name of the item
 	replica  arbiter.Record      // the ledger as this node has it
 	unfit    map[string]bool     // its health checks fail
+	degraded map[string]bool     // its checks with a weight fail
 
 	cutIn, cutOut bool           // from, and to, the ledger
 	cutForGood    bool           // no command slips through
@@ -69,7 +70,7 @@ type Node struct {
 func newNode(w *World, index int) *Node {
 	n := &Node{
 		w: w, ledger: w.ledger, index: index, name: string(rune('a' + index)), address: netip.AddrFrom4([4]byte{10, 0, 0, byte(index + 1)}),
-		unfit: map[string]bool{}, unreached: map[string]int{}, lives: 1, made: 1, manual: w.plan.Manual, strict: index >= w.plan.Members-w.plan.Strict,
+		unfit: map[string]bool{}, degraded: map[string]bool{}, unreached: map[string]int{}, lives: 1, made: 1, manual: w.plan.Manual, strict: index >= w.plan.Members-w.plan.Strict,
 		old: w.plan.Upgrades || w.plan.Releases && w.chance(70), stacks: map[string]*Stack{}, moods: map[string]itemMood{},
 	}
 	n.runDir = filepath.Join(w.dir, n.name)
@@ -330,11 +331,14 @@ func (n *Node) noteQuorum() { n.quorum.Store(!n.ledger.down && !n.cutIn && !n.cu
 
 // check is the health check of a group.
 type check struct {
-	p     *Process
-	tells chan bool
+	p      *Process
+	weight int
+	tells  chan bool
 }
 
-func (c *check) Options() health.Options { return health.Options{Name: "service", Rise: 1, Fall: 1} }
+func (c *check) Options() health.Options {
+	return health.Options{Name: "service", Rise: 1, Fall: 1, Weight: c.weight}
+}
 
 func (c *check) Run(ctx context.Context, tell func(health.Standing)) {
 	for {

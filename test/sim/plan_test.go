@@ -98,6 +98,9 @@ type Plan struct {
 	Newcomer bool // the last member is in no file at first; it is added, and may be removed again
 
 	RebuildsOnMissingLog bool
+
+	Preempt      bool // groups return to their preferred members, and have a check with a weight
+	PreemptDelay time.Duration
 }
 
 // PlanOf is the plan of a seed.

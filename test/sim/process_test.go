@@ -40,6 +40,9 @@ type Process struct {
 	links  []*Link
 	checks map[string]*check
 
+	weighted map[string]*check // see [Plan.Preempt]
+	health   map[string]memberHealth
+
 	// The world's.
 	paused   bool
 	began    time.Duration
@@ -98,7 +101,7 @@ func newProcess(n *Node) *Process {
 		began: n.w.now,
 		n:     n, boot: n.bootID(), file: n.file, old: n.old, gone: make(chan struct{}), pushes: make(chan arbiter.Record, 1),
 		checks: map[string]*check{}, permits: map[string]claim.Permit{}, failedToPromote: map[string]bool{},
-		unproved: map[string]bool{},
+		unproved: map[string]bool{}, weighted: map[string]*check{}, health: map[string]memberHealth{},
 	}
 	p.life, p.stop = context.WithCancelCause(context.Background())
 	return p
@@ -223,13 +226,15 @@ func (p *Process) group(i int, name string) daemon.Group {
 			g.Database.Peers = append(g.Database.Peers, database.Peer{Node: m.name, Address: netip.AddrPortFrom(m.address, port)})
 		}
 	}
+	p.configureFailback(&g, name)
 	if n.votesOnly() {
 		return g
 	}
 	c := &check{p: p, tells: make(chan bool, 16)}
 	c.tells <- !n.unfit[name]
 	p.checks[name] = c
-	g.Checks = []daemon.Check{c}
+	p.noteHealth(name, !n.unfit[name])
+	g.Checks = append(g.Checks, c)
 	l := w.segment(name).link(p)
 	p.links = append(p.links, l)
 	g.Instances = []daemon.Instance{{Link: l, Router: vrrp.Config{

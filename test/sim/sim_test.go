@@ -89,6 +89,16 @@ var kinds = []kind{
 	{"databases and standby-detached", arbiter.ProtectFence, withDeposals},
 	{"a rollout of lease", arbiter.ProtectLease, withRollout},
 	{"a rollout of standby-detached", arbiter.ProtectFence, withRollout},
+	{"failback under fence", arbiter.ProtectFence, withFailback},
+	{"failback under lease", arbiter.ProtectLease, withFailback},
+	{"failback of databases", arbiter.ProtectFence, func(p *Plan) {
+		withDatabases(p)
+		withFailback(p)
+	}},
+	{"failback of services", arbiter.ProtectFence, func(p *Plan) {
+		withServices(p)
+		withFailback(p)
+	}},
 }
 
 // changes is a world in which files, releases and run directories are not the same everywhere.
@@ -129,6 +139,8 @@ func (k kind) plan(seed uint64) Plan {
 // idle reports whether the histories of a kind were too kind to tell anything.
 func (k kind) idle(c Count) bool {
 	switch {
+	case k.plan(0).Preempt:
+		return c.Failbacks == 0
 	case k.plan(0).Unfenced:
 		return c.Deposed == 0
 	case k.plan(0).Absences > 0 && c.Held == 0:
@@ -151,7 +163,7 @@ func (k kind) idle(c Count) bool {
 
 // So many kinds must meet every [situation] of their sort between them.
 const (
-	kindsWithServices = 5
+	kindsWithServices = 6
 	kindsWithAbsences = 4
 	kindsUnfenced     = 4
 )
@@ -264,6 +276,6 @@ func (c *Count) add(o Count) {
 	c.Refused, c.Replaced, c.MovedToThird = c.Refused+o.Refused, c.Replaced+o.Replaced, c.MovedToThird+o.MovedToThird
 	c.Promised, c.Blunders, c.Excused = c.Promised+o.Promised, c.Blunders+o.Blunders, c.Excused+o.Excused
 	c.Rebuilt, c.Rewound, c.Entrusted = c.Rebuilt+o.Rebuilt, c.Rewound+o.Rewound, c.Entrusted+o.Entrusted
-	c.Deposed += o.Deposed
+	c.Deposed, c.Failbacks = c.Deposed+o.Deposed, c.Failbacks+o.Failbacks
 	c.Unfenced, c.Maintained, c.Moved = c.Unfenced+o.Unfenced, c.Maintained+o.Maintained, c.Moved+o.Moved
 }

@@ -69,6 +69,7 @@ func (a *Audit) proposes(p *Process, c arbiter.Command) {
 	a.keepsPartner(p, c)
 	a.keepsPromise(p, c)
 	a.staysAsynchronous(p, c)
+	a.requestsFailback(p, c)
 	take, takes := plainCommand(c).(arbiter.Take)
 	if !takes || !a.w.plan.Stops {
 		return

@@ -120,6 +120,7 @@ func (w *World) storm() {
 	w.sowPaths()
 	w.sowItemFaults()
 	w.sowAbsences()
+	w.sowWeights()
 	if w.plan.Moves {
 		w.sowMove()
 	}
@@ -132,6 +133,7 @@ func (w *World) storm() {
 		}
 	}
 	w.finishEditsAfterRest()
+	w.failBackAfterRest()
 	w.audit.recovered()
 	resets, calls := w.audit.Resets, w.audit.itemCalls
 	w.runTo(w.now + quiet)

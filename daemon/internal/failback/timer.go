@@ -50,9 +50,12 @@ func (t *Timer) Step(now time.Duration, self string, f Facts, obstacle func() Ob
 	}
 	wait, yields := f.wait(self, t.failed), false
 	for member, rank := range f.Ranks {
-		if f.Outranks(member, self) { // one move is enough, unless the holder is failing
-			wait, yields = max(wait, noticeTime), yields || rank.Due != 0 && rank.Why == "" && !f.Healthier(self)
+		if !f.Outranks(member, self) {
+			continue
 		}
+		// One move is enough. But a failing holder is not left to a member that has long to wait.
+		soon := rank.Due-f.Wall < firstBackOff.Milliseconds()
+		wait, yields = max(wait, noticeTime), yields || rank.Due != 0 && rank.Why == "" && (soon || !f.Healthier(self))
 	}
 	p := Plan{Scheduled: true, At: t.since + wait}
 	if now >= p.At {

@@ -1,0 +1,157 @@
+package failback
+
+import (
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
+)
+
+const wall = 1_800_000_000_000
+
+// facts has a group on b, whose members a, b and c have falling priorities and a delay of 5 s.
+func facts(change ...func(*Facts)) Facts {
+	delay := 5 * time.Second
+	f := Facts{
+		Config: &snapshot.GroupConfig{
+			Preempt: true, Members: []string{"a", "b", "c"}, Priority: map[string]uint8{"a": 200, "b": 150, "c": 100},
+			PreemptDelay: map[string]time.Duration{"a": delay, "b": delay, "c": delay},
+		},
+		Holder: "b", Wall: wall, Ranks: map[string]arbiter.Rank{"a": {Priority: 200}, "b": {Priority: 150}, "c": {Priority: 100}},
+	}
+	for _, c := range change {
+		c(&f)
+	}
+	return f
+}
+
+func returned(times int, ago time.Duration) func(*Facts) {
+	return func(f *Facts) { f.State.Returns, f.State.At = times, wall-ago.Milliseconds() }
+}
+
+func holderFails(f *Facts) { f.Ranks["b"] = arbiter.Rank{Priority: 50, Failing: 1} }
+
+func TestWait(t *testing.T) {
+	longDelay := func(f *Facts) { f.Config.PreemptDelay["a"] = 5 * time.Minute }
+	for _, tt := range []struct {
+		name, member string
+		facts        Facts
+		failed       int
+		want         time.Duration
+	}{
+		{"the first return waits for the delay", "a", facts(), 0, 5 * time.Second},
+		{"the second waits at least 10 s", "a", facts(returned(1, time.Minute)), 0, 10 * time.Second},
+		{"the third waits three times as long", "a", facts(returned(2, time.Minute)), 0, 30 * time.Second},
+		{"a long delay backs off too", "a", facts(longDelay, returned(2, time.Minute)), 0, 15 * time.Minute},
+		{"an hour is the most", "a", facts(returned(1<<30, time.Minute)), 0, time.Hour},
+		{"old returns are forgotten", "a", facts(returned(9, 121*time.Minute)), 0, 5 * time.Second},
+		{"a clock that went back forgets nothing", "a", facts(returned(2, -24*time.Hour)), 0, 30 * time.Second},
+		{"a failing holder is left within a minute", "a", facts(returned(9, 0), holderFails), 0, time.Minute},
+		{"but not before the delay", "a", facts(longDelay, returned(9, 0), holderFails), 0, 5 * time.Minute},
+		{"a move away doesn't back off", "c", facts(returned(9, 0), holderFails), 0, 5 * time.Second},
+		{"unless attempts have failed", "c", facts(holderFails), 2, 30 * time.Second},
+	} {
+		if got := tt.facts.wait(tt.member, tt.failed); got != tt.want {
+			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestOnlyReturnsAreCounted(t *testing.T) {
+	f := facts(returned(2, time.Minute), holderFails)
+	if got, want := f.Request("a"), (arbiter.FailbackRequest{Serial: 1, Returns: 3, At: wall}); got != want {
+		t.Errorf("a return: %+v, want %+v", got, want)
+	}
+	if got, want := f.Request("c"), (arbiter.FailbackRequest{Serial: 1, Returns: 2, At: f.State.At}); got != want {
+		t.Errorf("a move away: %+v, want %+v", got, want)
+	}
+}
+
+func TestPinFor(t *testing.T) {
+	for _, tt := range []struct {
+		name, to string
+		facts    Facts
+		want     arbiter.Pin
+	}{
+		{"a member of lower priority", "c", facts(), arbiter.Pin{Node: "c"}},
+		{"also while the preferred one is down", "b", facts(func(f *Facts) { delete(f.Ranks, "a") }), arbiter.Pin{Node: "b"}},
+		{"the preferred member", "a", facts(), arbiter.Pin{}},
+		{"unless its check fails", "a", facts(func(f *Facts) { f.Ranks["a"] = arbiter.Rank{Priority: 1, Failing: 1} }), arbiter.Pin{Node: "a", Failing: 1}},
+		{"a group without preempt", "c", facts(func(f *Facts) { f.Config.Preempt = false }), arbiter.Pin{}},
+	} {
+		if got := tt.facts.PinFor(tt.to); got != tt.want {
+			t.Errorf("%s: %+v, want %+v", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestPreferred(t *testing.T) {
+	for _, tt := range []struct {
+		name, want string
+		facts      Facts
+	}{
+		{"the highest priority", "a", facts()},
+		{"also while it is down", "a", facts(func(f *Facts) { delete(f.Ranks, "a") })},
+		{"the holder itself", "", facts(func(f *Facts) { f.Holder = "a" })},
+		{"an asynchronous member never is", "", facts(func(f *Facts) { f.Config.Async = []string{"a"} })},
+		{"a member that a weight prefers", "c", facts(holderFails, func(f *Facts) { delete(f.Ranks, "a") })},
+		{"the one that will take the group", "c", facts(holderFails, func(f *Facts) { f.Ranks["c"] = arbiter.Rank{Priority: 100, Due: wall} })},
+	} {
+		if got := tt.facts.Preferred(); got != tt.want {
+			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
+// A holder that has just reloaded reports no priority. A positive weight would be missing from it.
+func TestAnUnreportedWeightMovesNothing(t *testing.T) {
+	snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2")})
+	cl, c := snap.Cluster, snap.Group("db").Config
+	c.Weighted = true
+	report := func(node string, priority uint8) bool {
+		n := cl.Record.Nodes[node]
+		n.Ranks = arbiter.Ranks(map[string]arbiter.Rank{"db": {Priority: priority}})
+		cl.Record.Nodes[node] = n
+		f := FactsOf(cl, "db", c, time.Time{})
+		return f.Outranks("db1", f.Holder)
+	}
+	if report("db1", 102) || report("db2", 102) || !report("db2", 100) {
+		t.Error("db1 should outrank db2 only once db2 has reported a lower priority")
+	}
+}
+
+func TestOnlyALastingObstacleBeginsTheDelayAnew(t *testing.T) {
+	var timer Timer
+	for _, step := range []struct {
+		second   time.Duration
+		obstacle Obstacle
+		move     bool
+	}{
+		{0, Obstacle{}, false},
+		{3, Obstacle{Why: "lag"}, false},
+		{4, Obstacle{}, false},
+		{6, Obstacle{Why: "no fresh proof", Passing: true}, false},
+		{8, Obstacle{}, false},
+		{9, Obstacle{Why: "no fresh proof", Passing: true}, false},
+		{10, Obstacle{}, true},
+	} {
+		if p := timer.Step(step.second*time.Second, "a", facts(), func() Obstacle { return step.obstacle }); p.Move != step.move {
+			t.Errorf("at %d s: %+v", step.second, p)
+		}
+	}
+}
+
+func TestResumingEndsTheBackOffOfFailedAttempts(t *testing.T) {
+	var timer Timer
+	none := func() Obstacle { return Obstacle{} }
+	timer.Failed(0)
+	timer.Failed(0)
+	if p := timer.Step(0, "a", facts(), none); p.At != 30*time.Second {
+		t.Errorf("after two failures: %+v", p)
+	}
+	if p := timer.Step(0, "a", facts(func(f *Facts) { f.State.Resumed = 3 }), none); p.At != 5*time.Second {
+		t.Errorf("resumed: %+v", p)
+	}
+}
