@@ -67,6 +67,7 @@ func (c *Check) Options() Options { return c.o }
 // something. Questions never overlap: an answer that takes longer than the interval delays the next.
 func (c *Check) Run(ctx context.Context, tell func(Standing)) {
 	t := NewTracker(c.o)
+	_, t.counts = c.probe.(Counter)
 	every := time.NewTicker(c.o.Interval)
 	defer every.Stop()
 	defer c.markStale(nil)

@@ -22,9 +22,11 @@ type Standing struct {
 	Name   string
 	State  State
 	Weight int
-	Count  int    // how often the weight counts while the check is good; 1 for most
-	Why    string // the last bad answer; "" while good
-	Fatal  bool   // it is a fault, whatever the weight
+	Count  int // how often the weight counts while the check is good; 1 for most
+	// Counted says that a [Counter] found Count, so that a negative weight counts at 1, too.
+	Counted bool
+	Why     string // the last bad answer; "" while good
+	Fatal   bool   // it is a fault, whatever the weight
 	// Manager is set while the check is bad only because the server is a healthy replica. It names
 	// the program that could promote the server, such as Patroni.
 	Manager string
@@ -38,7 +40,7 @@ func (s Standing) Fault() bool { return (s.Weight == 0 || s.Fatal) && s.State ==
 // bad, as in keepalived. A counted one counts by its number while it can be read.
 func (s Standing) delta() int {
 	switch {
-	case s.Count != 1 && s.State == Good:
+	case (s.Counted || s.Count != 1) && s.State == Good:
 		return s.Weight * s.Count
 	case s.Weight > 0 && s.State == Good, s.Weight < 0 && s.State == Bad:
 		return s.Weight
@@ -58,9 +60,10 @@ func Begin(o Options) Standing {
 // Tracker counts answers: the first decides at once, where nothing is known; after that it takes Rise good ones in a row to become good, and Fall
 // bad ones to become bad. It reads no clock.
 type Tracker struct {
-	o   Options
-	now Standing
-	run int // answers in a row that speak against the state
+	counts bool // its probe is a [Counter]
+	o      Options
+	now    Standing
+	run    int // answers in a row that speak against the state
 
 	failures int // answers in a row that are neither good nor a healthy replica's
 }
@@ -77,7 +80,7 @@ func (t *Tracker) Answer(count int, err error) (Standing, bool) {
 	if err != nil {
 		answer, needed = Bad, t.o.Fall
 	} else if t.o.Weight != 0 {
-		t.now.Count = count
+		t.now.Count, t.now.Counted = count, t.counts
 	}
 	switch {
 	case t.now.State == answer:

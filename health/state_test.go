@@ -1,9 +1,14 @@
 package health
 
 import (
+	"context"
 	"errors"
+	"os"
+	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 )
@@ -82,6 +87,28 @@ func TestPriorityStaysWithinWhatMayBeSaid(t *testing.T) {
 	}{{200, -150, 50}, {100, -150, 1}, {200, 100, 254}, {100, 0, 100}} {
 		if got := Priority(x.base, x.delta); got != x.want {
 			t.Errorf("%d %+d is %d, want %d", x.base, x.delta, got, x.want)
+		}
+	}
+}
+
+func TestAFileCountsItsWeightByItsNumber(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "penalty")
+	for _, x := range []struct{ number, weight, want int }{{0, -50, 0}, {1, -50, -50}, {2, -50, -100}, {1, 50, 50}, {-1, 50, -50}} {
+		if err := os.WriteFile(path, []byte(strconv.Itoa(x.number)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for _, probe := range []Probe{File{path}, TrackFile{path, x.weight}} {
+			c, err := New(Options{Interval: time.Hour, Timeout: time.Hour, Rise: 1, Fall: 1, Weight: x.weight}, probe)
+			if err != nil {
+				t.Fatal(err)
+			}
+			ctx, cancel := context.WithCancel(t.Context())
+			c.Run(ctx, func(s Standing) {
+				cancel()
+				if got := Sum([]Standing{s}).Delta; got != x.want {
+					t.Errorf("%T with %d and the weight %d: %d, want %d", probe, x.number, x.weight, got, x.want)
+				}
+			})
 		}
 	}
 }
