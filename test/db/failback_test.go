@@ -54,5 +54,5 @@ func returnsAfterCrash(b *bed, primary, standby string) {
 	b.must(b.PowerOn(primary))
 	b.takenBy(primary)
 	b.must(b.by.paired(b))
-	b.tells(standby, "failback to "+primary)
+	b.tells(standby, "automatic switchover to "+primary)
 }

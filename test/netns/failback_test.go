@@ -46,7 +46,7 @@ func TestFailbackOnEachLedger(t *testing.T) {
 			c.prints("failback is resumed", "switchover", lab.GroupOf(c.status("db1")).Name, "--resume-failback")
 			c.answers("db1")
 			c.says("db2", func(s api.Status) bool {
-				return lab.GroupOf(s).Failback == nil && len(s.History) > 0 && s.History[0].Why == "failback to db1"
+				return lab.GroupOf(s).Failback == nil && len(s.History) > 0 && strings.HasPrefix(s.History[0].Why, "automatic switchover to db1")
 			})
 		})
 	}

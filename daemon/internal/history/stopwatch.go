@@ -264,7 +264,7 @@ func (s sighting) whyLeft(node string) string {
 	case s.released(node) && to != "" && g.Failback.Automatic && g.Fault:
 		why = "on " + node + ", " + g.Why + "; " + to + " has the higher priority now"
 	case s.released(node) && to != "" && g.Failback.Automatic:
-		why = "failback to " + to
+		why = "automatic switchover to " + to + ", which has the higher priority"
 	case s.released(node) && to != "":
 		why, unclean = "switchover to "+to, cmp.Or(unclean, alsoFailed)
 	case s.released(node):
