@@ -315,3 +315,22 @@ func TestADelayBesideStateMaster(t *testing.T) {
 		}
 	}
 }
+
+// The other advice names keys. With those, check must accept the file.
+func TestAdvisedKeysAreAccepted(t *testing.T) {
+	instance := func(line string) string { return vi("A", "eth0", "1", "192.0.2.1", line) }
+	for _, row := range []struct{ conf, advice, before, entry string }{
+		{instance("debug 1"), `write (log: .*)`, "groups:", "%s\n"},
+		{"vrrp_strict\n" + instance(""), `write (accept_mode: \w+)`, "        vrid:", "        %s\n"},
+		{instance("virtual_routes {\n10.9.0.0/16 dev 10\n}"), `add the check (.*)`, "    instances:", "    checks: [%s]\n"},
+		{instance("notify_master /x\nnotify_master_rx_lower_pri /y"), `script and (events: \S+)`, "  - keepalived:", "  - {script: /y, %s}\n"},
+		{vi("A", "eth0", "1", "192.0.2.1\n2001:db8::1", ""), `write it under (\w+)`, "        vrid:", "        %s: [\"2001:db8::1\"]\n"},
+	} {
+		res := importText(t, row.conf)
+		m := regexp.MustCompile(row.advice).FindStringSubmatch(report(res))
+		if m == nil || !strings.Contains(string(res.File), "\n"+row.before) {
+			t.Fatalf("no %q in\n%sor no %q in\n%s", row.advice, report(res), row.before, res.File)
+		}
+		sound(t, strings.Replace(string(res.File), "\n"+row.before, "\n"+fmt.Sprintf(row.entry, m[1])+row.before, 1))
+	}
+}
