@@ -19,6 +19,14 @@ func (r *router) advise(s statement, n Note) {
 	r.log.put(n)
 }
 
+// setKey adds the line that gives a value to a key of solevip's file. The key is a whole path.
+func (n *Note) setKey(key string, value any) {
+	if dot := strings.LastIndex(key, "."); dot > 0 {
+		n.Text += "; solevip's key is under " + key[:dot]
+		n.SolevipLine = fmt.Sprintf("%s: %v", key[dot+1:], value)
+	}
+}
+
 var (
 	quotedCommand = regexp.MustCompile(`^(?:"([^\s"]*)"|"(.*)"|'(.*)'|(\S+))(\s.*)?$`)
 	userAndGroup  = regexp.MustCompile(`^(\s+\w[\w.-]*(\s+:?\w[\w.-]*)?)?$`)
@@ -138,9 +146,7 @@ func (r *router) reportCommand(s statement, label, key string, more pairs) bool 
 	n := Note{Fate: Changed, Text: label + why}
 	if path, args, unusable := (command{words: words}).program(); unusable == "" {
 		n.KeepalivedLine = keepalivedLine(s, words)
-		if key != "" {
-			n.SolevipLine = fmt.Sprintf("%s: %v", key, append(programKeys(path, args), more...))
-		}
+		n.setKey(key, append(programKeys(path, args), more...))
 	}
 	r.advise(s, n)
 	return true

@@ -161,7 +161,7 @@ func (b *block) program(keyword, key, user string, more ...string) (p pairs) {
 		var others pairs
 		others.text("user", user)
 		others = append(others, more...)
-		if !b.r.reportCommand(s, "", key[strings.LastIndex(key, ".")+1:], others) {
+		if !b.r.reportCommand(s, "", lvsKey+"."+key, others) {
 			b.r.note(s, Mapped, lvsKey+"."+key)
 		}
 		p = append(programKeys(path, args), others...)

@@ -58,7 +58,7 @@ func (in *instance) readNotify(s statement) {
 		in.scripts = map[string]program{}
 	}
 	in.scripts[of] = p
-	if !in.router.reportCommand(s, in.label(), of, nil) {
+	if !in.router.reportCommand(s, in.label(), notifyKey+"."+of, nil) {
 		in.mapped(s, notifyKey)
 	}
 }
@@ -179,7 +179,7 @@ func (r *router) fifoReader(s statement) {
 		f.reader.user = r.user(statement{words: append([]string{s.keyword()}, c.user...), at: s.at}, "notify[].fifo.user")
 	}
 	r.note(s, Changed, readerRestarts)
-	r.reportCommand(s, "", "reader", nil)
+	r.reportCommand(s, "", "notify[].fifo.reader", nil)
 }
 
 func (r *router) fifoOf(keyword string) *fifo {

@@ -72,7 +72,7 @@ func (in *instance) adviseDelay(effective bool, meant string) {
 		n.KeepalivedLine = "preempt_delay " + secondsText(in.meantDelay)
 	}
 	if n.Text = in.label() + n.Text; effective && meant != "" {
-		n.SolevipLine = "preempt_delay: " + meant
+		n.setKey("groups.GROUP.preempt_delay", meant)
 	}
 	in.router.advise(s, n)
 }

@@ -93,9 +93,8 @@ func (r *router) adviseSeconds(s statement, t timer, n Note) {
 		if d, ok := intendedDuration(words[i]); ok && d <= t.most {
 			words[i] = secondsText(d)
 			fits = fits && (!t.whole || d%time.Second == 0)
-			if dot := strings.LastIndex(t.key, "."); dot > 0 && i == 1 && d >= 100*time.Millisecond {
-				n.SolevipLine = fmt.Sprintf("%s: %v", t.key[dot+1:], d)
-				n.Text += "; solevip's key is under " + t.key[:dot]
+			if i == 1 && d >= 100*time.Millisecond {
+				n.setKey(t.key, d)
 			}
 		}
 	}

@@ -263,7 +263,7 @@ func (r *router) script(s statement, user string) (string, bool) {
 		r.reportCommand(s, "", "", nil)
 		return "", false
 	}
-	doubtful := r.reportCommand(s, "", "script", more)
+	doubtful := r.reportCommand(s, "", checksKey+"[].script", more)
 	if !r.adviseProcess(s) && !doubtful {
 		r.note(s, Mapped, checksKey+"[].script")
 	}
@@ -287,7 +287,7 @@ func (r *router) opens(s statement, c command, more pairs) (string, bool) {
 		r.note(s, Dropped, "the command has a control character, which solevip's configuration can't hold")
 		return "", false
 	}
-	if !r.reportCommand(s, "", "script", more) {
+	if !r.reportCommand(s, "", checksKey+"[].script", more) {
 		r.note(s, Mapped, checksKey+"[].script")
 	}
 	return fmt.Sprint("script: ", append(pairs{fmt.Sprintf("path: /bin/sh, args: [-c, %q]", c.said())}, more...)), true
