@@ -1,8 +1,8 @@
 package sim
 
 import (
-	"fmt"
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -84,7 +84,8 @@ func (w *World) tendFailback() {
 		if f := w.ledger.record.Groups[group].Failback; f.Returns > 0 || f.Pin.Node != "" || f.Suspended.Node != "" {
 			w.resumeFailback(group)
 		}
-		if n := w.preferred(group); n.process != nil && w.now > w.plan.Storm+5*time.Second && n.startIsUnproved() {
+		n := w.preferred(group)
+		if rank, _ := w.ledger.record.Nodes[n.name].Rank(group); rank.Why != "" && n.startIsUnproved() && w.now > n.process.began+10*time.Second {
 			n.reload()
 		}
 	}
@@ -92,13 +93,11 @@ func (w *World) tendFailback() {
 
 // failBackAfterRest grants more time to a preferred member that rests after a service's failure.
 func (w *World) failBackAfterRest() {
-	rests := func(group string) bool {
-		return w.audit.offPreferred(group) != "" && w.ledger.record.Nodes[w.preferred(group).name].WhyUnfit(group) != ""
-	}
-	if !w.plan.hasServices() || !slices.ContainsFunc(w.groups, rests) {
+	away := func(group string) bool { return w.audit.offPreferred(group) != "" }
+	if !w.plan.hasServices() || !slices.ContainsFunc(w.groups, away) {
 		return
 	}
-	for end := w.now + restTime; w.Found == "" && w.now < end; w.runTo(w.now + time.Second) {
+	for end := w.plan.Storm + restTime + 30*time.Second; w.Found == "" && w.now < end; w.runTo(w.now + time.Second) {
 		w.tendFailback()
 	}
 }
