@@ -39,6 +39,7 @@ func NewMigration(c *cobra.Command) *Migration {
 			m.flags = append(m.flags, f)
 		}
 	})
+	c.Flags().Lookup("members").Usage = "the routers, as HOSTNAME=IP,HOSTNAME=IP, in the order of their files"
 	return m
 }
 
@@ -71,6 +72,8 @@ func (m *Migration) Write(c *cobra.Command, res keepalived.Result, json bool) er
 
 // replacementSteps says how solevip replaces keepalived. keepalived ignores leases, and preempts a
 // holder that never yields. So the cluster must have no quorum until the last keepalived has stopped.
+// The built-in ledger ensures that, because it forms only when all nodes run. Any other has a
+// quorum from the start, so no member may start before then.
 func (s *setup) replacementSteps(b *strings.Builder, dir string) {
 	b.WriteString("Install solevip on each node, and copy its files:\n\n")
 	for _, n := range s.Nodes() {
@@ -84,15 +87,14 @@ func (s *setup) replacementSteps(b *strings.Builder, dir string) {
 %s
 
 Then replace keepalived. Keep this order, and stop at a command that fails. The VIPs are down for
-a few seconds after the last keepalived stops. Never start keepalived while solevip runs on any
-router: both would hold the VIPs. See docs/keepalived.md.
+a few seconds after the last keepalived stops. Never start keepalived again while solevip runs on
+any router: both would hold the VIPs. For a second attempt and the way back, see docs/keepalived.md.
 
 `, s.ledger.needs(true))
-	early := len(s.Nodes()) / 2 // so many nodes are no majority
-	if s.ledger.elsewhere() {
-		early = 0
-	}
 	const start = "systemctl enable --now solevip"
+	for _, n := range s.Arbiters {
+		fmt.Fprintf(b, "  ssh root@%s %s-arbiter\n", n.Name, start)
+	}
 	var late strings.Builder
 	for i, n := range slices.Backward(s.Members) {
 		node := "$(hostname -s)" // the daemon would not start if that is not the member's name
@@ -100,18 +102,14 @@ router: both would hold the VIPs. See docs/keepalived.md.
 			node = n.Name
 		}
 		fmt.Fprintf(b, "  ssh root@%s 'solevip check --node %s && systemctl disable --now keepalived", n.Name, node)
-		if early--; early >= 0 || i == 0 {
-			b.WriteString(" && " + start)
-		} else {
+		if i > 0 && s.ledger.elsewhere() {
 			fmt.Fprintf(&late, "  ssh root@%s %s\n", n.Name, start)
+		} else {
+			b.WriteString(" && " + start)
 		}
 		b.WriteString("'\n")
 	}
-	b.WriteString(late.String())
-	for _, n := range s.Arbiters {
-		fmt.Fprintf(b, "  ssh root@%s %s-arbiter\n", n.Name, start)
-	}
-	b.WriteString("\n")
+	b.WriteString(late.String() + "\n")
 }
 
 // evacuation returns the commands that move a member's groups away before its power is cut.
