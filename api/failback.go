@@ -5,7 +5,7 @@ type Failback struct {
 	// Preferred is the member that outranks the holder, or else the configuration's first choice.
 	Preferred string        `json:"preferred"`
 	State     FailbackState `json:"state"`
-	// Why is what a waiting failback waits for. DelayMS is the preempt_delay that follows.
+	// Why is what a waiting failback waits for. DelayMS is the delay that follows, with any back-off.
 	Why     string `json:"why,omitempty"`
 	DelayMS int64  `json:"delay_ms,omitempty"`
 	// At is when a scheduled one begins: RFC 3339, by the preferred member's clock. BackOff says that

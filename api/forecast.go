@@ -16,6 +16,8 @@ type Candidate struct {
 	Handover Handover `json:"handover"`
 	// HandoverObstacle is the reason, unless Handover is [HandoverPossible].
 	HandoverObstacle Problem `json:"handover_obstacle,omitzero"`
+	// Priority is the member's present one in a protected group with weights, and otherwise 0.
+	Priority uint8 `json:"priority,omitempty"`
 }
 
 // CanTakeOver reports whether the forecast is that a member would take over if the holder failed.

@@ -206,6 +206,8 @@ type Group struct {
 	Verdict Verdict `json:"verdict,omitzero"`
 	// Candidates has the forecast for each member, first choice first. An older daemon gives none.
 	Candidates []Candidate `json:"candidates,omitempty"`
+	// Preempt says that it is protected, and moves to the member of the highest priority.
+	Preempt bool `json:"preempt,omitempty"`
 	// Failback is null unless a protected group is up on another member than its preferred one.
 	Failback *Failback `json:"failback,omitempty"`
 }
@@ -337,6 +339,8 @@ type SwitchoverRequest struct {
 	Force bool   `json:"force,omitempty"` // also to a node that says that it can't take the group
 	// DryRun says only where it would go, or why not.
 	DryRun bool `json:"dry_run,omitempty"`
+	// NoPin says that a stop asks, and no operator. Only a group with [Group.Preempt] needs it.
+	NoPin bool `json:"no_pin,omitempty"`
 	// ResumeFailback moves nothing. It ends the pin, suspension and back-off of a group with preempt.
 	ResumeFailback bool `json:"resume_failback,omitempty"`
 }

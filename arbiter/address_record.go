@@ -124,6 +124,7 @@ func (r Record) continued(group, addresses string) Record {
 	g, last := r.Groups[group], r.LastHeld(group, addresses)
 	if g.Idle() {
 		g.Previous, g.Evidence, g.Why, g.MovedTo, g.Fault = last.Previous, last.Evidence, last.Why, last.MovedTo, last.Fault
+		g.Failback = last.Failback
 	}
 	if g.Epoch == 0 {
 		g.Epoch = r.unplaced()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -153,13 +154,31 @@ func Ranks(byGroup map[string]Rank) string {
 // Rank is the node's report for a group, as of its last beat. A member reports only if the group
 // has weights and all its checks have results, or if it outranks the holder.
 func (n Node) Rank(group string) (rank Rank, reported bool) {
-	numbers, why, found := strings.Cut(lookUp(n.Ranks, group), "\t")
-	if !found {
+	// The lines are in order, and are searched for each of thousands of groups.
+	for list := n.Ranks; list != ""; {
+		begin := strings.LastIndexByte(list[:len(list)/2], '\n') + 1
+		line, after, _ := strings.Cut(list[begin:], "\n")
+		switch name, value, _ := strings.Cut(line, "\t"); {
+		case name == group:
+			return parseRank(value)
+		case name < group:
+			list = after
+		default:
+			list = list[:begin]
+		}
+	}
+	return Rank{}, false
+}
+
+func parseRank(text string) (Rank, bool) {
+	numbers, why, _ := strings.Cut(text, "\t")
+	first, rest, _ := strings.Cut(numbers, " ")
+	second, third, _ := strings.Cut(rest, " ")
+	priority, err1 := strconv.ParseUint(first, 10, 8)
+	failing, err2 := strconv.Atoi(second)
+	due, err3 := strconv.ParseInt(third, 10, 64)
+	if err1 != nil || err2 != nil || err3 != nil {
 		return Rank{}, false
 	}
-	if _, err := fmt.Sscan(numbers, &rank.Priority, &rank.Failing, &rank.Due); err != nil {
-		return Rank{}, false
-	}
-	rank.Why = why
-	return rank, true
+	return Rank{uint8(priority), failing, due, why}, true
 }

@@ -73,7 +73,7 @@ func FuzzRanks(f *testing.F) {
 	f.Fuzz(func(t *testing.T, priority uint8, failing int, due int64, why string) {
 		Node{Ranks: "web\t" + why}.Rank("web") // any text must be harmless
 		want := Rank{Priority: priority, Failing: failing, Due: due, Why: Brief(why)}
-		n := Node{Ranks: Ranks(map[string]Rank{"we": {Priority: 9}, "web": {priority, failing, due, why}})}
+		n := Node{Ranks: Ranks(map[string]Rank{"a": {Priority: 1}, "we": {Priority: 9}, "web-2": {Priority: 3}, "web": {priority, failing, due, why}})}
 		if got, reported := n.Rank("web"); !reported || got != want || !utf8.ValidString(n.Ranks) {
 			t.Errorf("%q is read as %+v, want %+v", n.Ranks, got, want)
 		}

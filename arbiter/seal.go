@@ -49,7 +49,7 @@ func (c Seal) apply(r Record) (Record, error) {
 	withdrawn := map[string]Group{} // or the holder would hand over when that node is back
 	for name, g := range r.Groups {
 		if g.Next != "" {
-			g.Next = ""
+			g.Next, g.Failback.NextPin = "", Pin{}
 			withdrawn[name] = g
 		}
 	}

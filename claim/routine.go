@@ -13,13 +13,13 @@ import (
 // by an older record, and [Shared] knows when the skipped beats were seen.
 
 // Routine reports whether a record differs from the one before only in beats, in groups, in which
-// groups are down, and in the numbers that nodes report of their database servers.
+// groups are down, in priorities, and in the numbers that nodes report of their database servers.
 func Routine(was, is arbiter.Record) bool {
 	sameNodes := maps.EqualFunc(was.Nodes, is.Nodes, func(a, b arbiter.Node) bool {
 		if arbiter.SameLives(a.Servers, b.Servers) {
 			a.Servers = b.Servers
 		}
-		a.Beat, a.Down, a.ServersStale = b.Beat, b.Down, b.ServersStale
+		a.Beat, a.Down, a.Ranks, a.ServersStale = b.Beat, b.Down, b.Ranks, b.ServersStale
 		return a == b
 	})
 	was.Index, was.Nodes, was.Groups = is.Index, is.Nodes, is.Groups

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -11,14 +12,18 @@ import (
 	"github.com/solevip/solevip/daemon/internal/mailbox"
 	"github.com/solevip/solevip/daemon/internal/operator"
 	"github.com/solevip/solevip/health"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // failbackState is what the loop remembers of a group with preempt or weights.
 type failbackState struct {
-	timer  failback.Timer
-	plan   failback.Plan
-	rank   arbiter.Rank // what the beats report; without a priority until all checks with a weight have results
-	moving bool         // this node's request is under way
+	timer failback.Timer
+	plan  failback.Plan
+	rank  arbiter.Rank // what the beats report; without a priority until all checks with a weight have results
+	// settledAt is when no check with a weight still has its initial state without cause. A reload
+	// must not move the group by that state.
+	settledAt time.Duration
+	moving    bool // this node's request is under way
 }
 
 // preemptor requests the switchovers by which this node takes groups from holders of lower priority.
@@ -49,6 +54,9 @@ func (p *preemptor) tend(now time.Duration) {
 	var planner *operator.Failbacks // it needs a snapshot of all groups, which few turns need
 	for _, g := range p.groups.all {
 		s := &g.failback
+		if g.protected() && g.o.Weighted { // a check's initial state ends without an event
+			p.groups.changed = s.weigh(now, g, g.unfit.IsZero()) || p.groups.changed
+		}
 		if !g.protected() || !g.o.Preempt || s.moving {
 			continue
 		}
@@ -67,9 +75,20 @@ func (p *preemptor) tend(now time.Duration) {
 			move, o = planner.Plan(g.o.Name, f)
 			return o
 		})
+		p.noteUnserved(now, g)
 		p.adopt(now, g, plan)
 		if plan.Move && p.underWay < mostFailbacks {
 			p.begin(g, f, move)
+		}
+	}
+}
+
+// noteUnserved passes the failure of a holder's check to the group's timer.
+func (p *preemptor) noteUnserved(now time.Duration, g *group) {
+	for i, check := range g.countedChecks() {
+		if _, holderOnly := g.o.Checks[i].(holderCheck); holderOnly && check.State == health.Bad {
+			g.failback.timer.Unserved(now, fmt.Sprintf("the health check '%s' failed on %s soon after the last failback; fix that, then run %s",
+				check.Name, p.o.Node, problem.Solevip("switchover", g.o.Name, "--resume-failback")))
 		}
 	}
 }
@@ -105,27 +124,41 @@ func (p *preemptor) begin(g *group, f failback.Facts, move operator.Failback) {
 		p.mailbox.Post(func(now time.Duration) {
 			s.moving = false
 			p.underWay--
-			if s.timer.Reset(); err != nil {
-				s.timer.Failed(now)
-				p.log.Warn("the failback failed; solevip tries again after a back-off", "group", g.o.Name, "error", err)
+			if err == nil {
+				s.timer.Arrived(now)
+				return
 			}
+			s.timer.Failed(now)
+			p.log.Warn("the failback failed; solevip tries again after a back-off", "group", g.o.Name, "error", err)
 		})
 	})
 }
 
 // weigh applies the checks' weights to this node's priority, and reports whether the result is new.
 // Any fault, and any fall of the priority, begins the delay anew.
-func (s *failbackState) weigh(configured uint8, checks []health.Standing, fit bool) (news bool) {
-	was := s.rank
+func (s *failbackState) weigh(now time.Duration, g *group, fit bool) (news bool) {
+	was, checks := s.rank, g.countedChecks()
 	failing, pending := health.Weighted(checks)
-	s.rank.Priority, s.rank.Failing = health.Priority(configured, health.Sum(checks).Delta), failing
-	if pending > 0 {
+	s.rank.Priority, s.rank.Failing = health.Priority(g.o.Priority[g.config.Self.Node], health.Sum(checks).Delta), failing
+	if pending > 0 || now < s.settledAt {
 		s.rank.Priority = 0
 	}
 	if !fit || s.rank.Priority < was.Priority {
 		s.timer.Reset()
 	}
 	return s.rank != was
+}
+
+// settleTime is how long the first results of the checks with a weight may take to replace their
+// initial state.
+func settleTime(checks []Check) (longest time.Duration) {
+	for _, c := range checks {
+		_, holderOnly := c.(holderCheck)
+		if o := c.Options(); o.Weight != 0 && o.Initial != health.Unknown && !holderOnly {
+			longest = max(longest, time.Duration(max(o.Rise, o.Fall))*max(o.Interval, o.Timeout))
+		}
+	}
+	return longest
 }
 
 // reported reports whether other nodes need the rank. Otherwise they go by the configuration.

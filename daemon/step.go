@@ -234,7 +234,7 @@ func (s *stepper) assess(now time.Duration, g *group) {
 		}
 	}
 	unfit := fitness.Assess(cl, facts)
-	weighed := g.protected() && g.failback.weigh(g.o.Priority[s.o.Node], g.countedChecks(), unfit.IsZero())
+	weighed := g.protected() && g.failback.weigh(now, g, unfit.IsZero())
 	s.groups.changed = s.groups.changed || weighed || unfit.What != g.unfit.What
 	switch {
 	case s.stopping:

@@ -25,9 +25,13 @@ func (m withPreempt) options(lo *lab.Options, e engine, o options) {
 func TestFailback(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	playOn(t, onAll, onAll, withPreempt{}, scenario{name: "after a crash and after a pin", befall: func(b *bed, primary, standby string) {
+	playOn(t, onAll, onAll, withPreempt{}, scenario{name: "after a crash and a stop and a pin", befall: func(b *bed, primary, standby string) {
 		defer b.easeOff(0)()
 		returnsAfterCrash(b, primary, standby)
+		b.stopServer(primary) // that is a switchover too, but pins nothing
+		b.takenBy(standby)
+		b.takenBy(primary)
+		b.must(b.by.paired(b))
 		if out := b.mustAsk(primary, "switchover", group, "--to", standby); !strings.Contains(out, "is pinned to "+standby) {
 			b.t.Errorf("the switchover does not mention its pin:\n%s", out)
 		}

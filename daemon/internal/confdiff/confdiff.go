@@ -111,6 +111,23 @@ func Agrees(settings map[string]string, theirs, key string) bool {
 	return here[key] == there[key] && here[group] == there[group] && here["groups"] == there["groups"]
 }
 
+// SamePriorities reports whether two nodes' summaries agree on a group's priorities and preempt.
+// Folded summaries must agree in everything that those keys are folded with.
+func SamePriorities(ours, theirs, group string) bool {
+	if ours == theirs {
+		return true
+	}
+	group = "groups." + group
+	relevant := func(text string) Summary {
+		s := Decode(text)
+		maps.DeleteFunc(s, func(key, _ string) bool {
+			return key != "groups" && key != group && key != group+".preempt" && !strings.HasPrefix(key, group+".priority.")
+		})
+		return s
+	}
+	return maps.Equal(relevant(ours), relevant(theirs))
+}
+
 // differences lists the keys in which another node's summary differs from this node's settings.
 func differences(settings map[string]string, self, node, theirs string) []string {
 	first, rest, _ := strings.Cut(theirs, "\n")

@@ -95,6 +95,17 @@ func TestALargeFileIsToldInLessDetail(t *testing.T) {
 	}
 }
 
+func TestSamePriorities(t *testing.T) {
+	other := settings()
+	other["groups.nfs.priority.db1"], other["groups.mysql.protection"] = "100", "lease"
+	if ours, theirs := Encode(settings()), Encode(other); SamePriorities(ours, theirs, "nfs") || !SamePriorities(ours, theirs, "mysql") {
+		t.Error("only the priorities of nfs differ")
+	}
+	if SamePriorities(encodeAt(settings(), "sum"), encodeAt(other, "sum"), "mysql") {
+		t.Error("folded summaries that differ may differ in any priority")
+	}
+}
+
 func TestATextThatIsNotUnderstoodSaysNothing(t *testing.T) {
 	for _, text := range []string{"", "detail none\n", "detail newer\nx y\n", "nonsense"} {
 		if got := differences(settings(), "db1", "db2", text); got != nil {

@@ -19,6 +19,8 @@ type Facts struct {
 	State  arbiter.Failback
 	// Holder has the group up, and renews its lease. It is "" if no node does.
 	Holder string
+	// HandedOver is the previous holder, if a switchover that was no failback took the group from it.
+	HandedOver string
 	// Ranks has the members whose priority is known: they renew their leases, and have reported
 	// their weights.
 	Ranks       map[string]arbiter.Rank
@@ -44,6 +46,9 @@ func FactsOf(cl *snapshot.Cluster, group string, c *snapshot.GroupConfig, wall t
 	}
 	if cl.Record.Up(group) && cl.Renews(entry.Holder.Node) {
 		f.Holder = entry.Holder.Node
+	}
+	if entry.MovedTo != "" && !entry.Failback.Automatic {
+		f.HandedOver = entry.Previous
 	}
 	return f
 }
@@ -99,6 +104,9 @@ const (
 	memory = 2 * time.Hour
 )
 
+// probation is for how long after a failback a failed check counts as a failed start.
+const probation = 10 * time.Minute
+
 // recentReturns is how many returns the next one repeats. A wrong clock only changes a back-off.
 func (f Facts) recentReturns() int {
 	if f.Wall-f.State.At > memory.Milliseconds() {
@@ -110,6 +118,9 @@ func (f Facts) recentReturns() int {
 // wait is how long a member must outrank the holder in good health, after its failed attempts.
 func (f Facts) wait(member string, failed int) time.Duration {
 	delay, repeats, longest := f.Config.PreemptDelay[member], failed, longestBackOff
+	if f.Config.Database && f.HandedOver == member { // its server may be about to stop
+		delay = max(delay, firstBackOff)
+	}
 	if f.isReturn(member) {
 		repeats = max(repeats, f.recentReturns())
 	}
@@ -126,8 +137,13 @@ func (f Facts) wait(member string, failed int) time.Duration {
 	return max(delay, min(wait, longest))
 }
 
+// Wait is the delay of a member that has not failed, with any back-off.
+func (f Facts) Wait(member string) time.Duration { return f.wait(member, 0) }
+
 // BacksOff reports whether earlier returns make a member wait for longer than its delay.
-func (f Facts) BacksOff(member string) bool { return f.wait(member, 0) > f.Config.PreemptDelay[member] }
+func (f Facts) BacksOff(member string) bool {
+	return f.isReturn(member) && f.recentReturns() > 0 && f.Wait(member) > f.Config.PreemptDelay[member]
+}
 
 // Request is what a member's [arbiter.Move] says of a failback to it.
 func (f Facts) Request(member string) arbiter.FailbackRequest {

@@ -50,6 +50,7 @@ func TestWait(t *testing.T) {
 		{"a clock that went back forgets nothing", "a", facts(returned(2, -24*time.Hour)), 0, 30 * time.Second},
 		{"a failing holder is left within a minute", "a", facts(returned(9, 0), holderFails), 0, time.Minute},
 		{"but not before the delay", "a", facts(longDelay, returned(9, 0), holderFails), 0, 5 * time.Minute},
+		{"a database that has just been handed over may be stopping", "a", facts(func(f *Facts) { f.Config.Database, f.HandedOver = true, "a" }), 0, 10 * time.Second},
 		{"a move away doesn't back off", "c", facts(returned(9, 0), holderFails), 0, 5 * time.Second},
 		{"unless attempts have failed", "c", facts(holderFails), 2, 30 * time.Second},
 	} {

@@ -10,6 +10,9 @@ type Timer struct {
 	failed   int // recent requests in a row that did not bring the group here
 	failedAt time.Duration
 	resumed  uint64 // see [arbiter.Failback.Resumed]
+
+	trialEnds time.Duration // see [Timer.Unserved]
+	unserved  string
 }
 
 // Obstacle is why a switchover to this node would be refused, or would put clients at risk.
@@ -33,14 +36,22 @@ const noticeTime = 2 * time.Second
 // Step takes the facts about a node that is eligible for the group. It calls obstacle only if that
 // can change the plan.
 func (t *Timer) Step(now time.Duration, self string, f Facts, obstacle func() Obstacle) Plan {
-	if now-t.failedAt > memory || f.Holder == self || f.State.Resumed != t.resumed {
-		t.failed, t.resumed = 0, f.State.Resumed
+	switch {
+	case f.State.Resumed != t.resumed:
+		*t = Timer{running: t.running, since: t.since, resumed: f.State.Resumed}
+	case f.Holder == self:
+		t.failed, t.unserved = 0, ""
+	case now-t.failedAt > memory:
+		t.failed = 0
 	}
 	if !f.Outranks(self, f.Holder) || f.Pinned() || f.Suspended() {
 		t.Reset()
 		return Plan{}
 	}
-	o := obstacle()
+	o := Obstacle{Why: t.unserved}
+	if o.Why == "" {
+		o = obstacle()
+	}
 	if o.Why != "" && !o.Passing {
 		t.Reset()
 		return Plan{Why: o.Why}
@@ -66,6 +77,18 @@ func (t *Timer) Step(now time.Duration, self string, f Facts, obstacle func() Ob
 
 // Reset begins the wait anew, as after any fault of this node.
 func (t *Timer) Reset() { t.running = false }
+
+// Arrived notes that a request has brought the group here.
+func (t *Timer) Arrived(now time.Duration) { t.trialEnds, t.running = now+probation, false }
+
+// Unserved notes that a check has failed which runs only on the holder. Nothing but another outage
+// could show that it passes again. So soon after a failback, it ends all further ones to this node,
+// until an operator resumes them.
+func (t *Timer) Unserved(now time.Duration, why string) {
+	if now < t.trialEnds {
+		t.unserved = why
+	}
+}
 
 // Failed notes that a request did not bring the group here.
 func (t *Timer) Failed(now time.Duration) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/confdiff"
 	"github.com/solevip/solevip/daemon/internal/failback"
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
@@ -39,7 +40,7 @@ type Failback struct {
 func (fb *Failbacks) Plan(group string, f failback.Facts) (Failback, failback.Obstacle) {
 	snap, self := fb.snap, fb.moves.Self
 	g := snap.Group(group)
-	p, err := planWith(fb.forecast, snap, g, api.SwitchoverRequest{Group: group, To: self})
+	p, err := planWith(fb.forecast, snap, g, api.SwitchoverRequest{Group: group, To: self, NoPin: true})
 	if err == nil {
 		err = refuseForServices(snap, g, p)
 	}
@@ -47,34 +48,50 @@ func (fb *Failbacks) Plan(group string, f failback.Facts) (Failback, failback.Ob
 		return Failback{}, failback.Obstacle{Why: refusal.What, Passing: p.unproved}
 	}
 	heard, missed := status.HearsHolder(g)
-	switch failure := snap.Failures[f.Holder][group].Stop; {
+	doubt := cmp.Or(p.warning, ownDoubt(snap, group), snap.Failures[f.Holder][group].Stop.On(group, f.Holder))
+	switch nodes := snap.Cluster.Record.Nodes; {
 	case err != nil:
 		return Failback{}, failback.Obstacle{Why: err.Error()}
 	case p.from.Next != "":
 		return Failback{}, failback.Obstacle{Why: "a switchover is in progress", Passing: true}
-	case !failure.IsZero():
-		return Failback{}, failback.Obstacle{Why: failure.On(group, f.Holder).What}
-	case !p.warning.IsZero() || p.writer.LeavesBehind != "":
-		return Failback{}, failback.Obstacle{Why: cmp.Or(p.warning.What, p.writer.LeavesBehind)}
+	case !doubt.IsZero(): // its code leads to the warning, which has the remedy
+		return Failback{}, failback.Obstacle{Why: doubt.What + doubt.Code.Tag()}
+	case p.writer.LeavesBehind != "":
+		return Failback{}, failback.Obstacle{Why: p.writer.LeavesBehind}
+	case !f.Healthier(self) && !confdiff.SamePriorities(nodes[self].Shared, nodes[f.Holder].Shared, group):
+		// By its own file, the holder might take the group back.
+		return Failback{}, failback.Obstacle{Why: fmt.Sprintf("the configurations of %s and %s differ", self, f.Holder)}
 	case !heard && !f.Healthier(self): // this node may be the one that clients can't reach
 		why := fmt.Sprintf("the VRRP adverts of %s don't reach %s", f.Holder, self)
 		return Failback{}, failback.Obstacle{Why: why, Passing: !missed}
 	}
-	p.failback, p.pin = f.Request(self), arbiter.Pin{}
+	p.failback = f.Request(self)
 	return Failback{moves: fb.moves, group: group, move: p}, failback.Obstacle{}
+}
+
+// ownDoubt is why this node may fail to start a group. The forecast for a replica that is not the
+// standby doesn't get that far, and the replica must not replace a healthy standby in vain.
+func ownDoubt(snap *snapshot.Snapshot, group string) api.Problem {
+	self := snap.Cluster.Self
+	for _, p := range snap.Own {
+		if p.BarsTakeoverBy(self) && (p.Group == "" || p.Group == group) {
+			return p
+		}
+	}
+	return snap.Failures[self][group].First().On(group, self)
 }
 
 // Run requests the switchover, and waits for its end.
 func (f Failback) Run(ctx context.Context) (err error) {
 	q, p := f.moves, f.move
 	if p.replaces {
-		if p, err = q.replaceStandby(ctx, api.SwitchoverRequest{Group: f.group}, p); err != nil {
+		if p, err = q.replaceStandby(ctx, api.SwitchoverRequest{Group: f.group, NoPin: true}, p); err != nil {
 			return err
 		}
 		if p.from.Epoch != f.move.from.Epoch || !p.warning.IsZero() {
 			return errors.New(cmp.Or(p.warning.What, "the group has moved meanwhile"))
 		}
-		p.failback, p.pin = f.move.failback, arbiter.Pin{}
+		p.failback = f.move.failback
 	}
 	_, err = q.carryOut(ctx, f.group, p)
 	return err

@@ -141,7 +141,10 @@ func planWith(forecaster status.ForecastFunc, snap *snapshot.Snapshot, g *snapsh
 	from, to, err := chooseTarget(cl, g, forecast, req.To)
 	m := move{
 		from: from, to: to, limit: switchoverTime + g.Config.PromoteTime + g.Config.HandOverTime,
-		writer: fitness.Proof(cl, g).Side(from.Holder.Node), services: len(g.Config.Services) > 0, pin: pinFor(cl, g, to),
+		writer: fitness.Proof(cl, g).Side(from.Holder.Node), services: len(g.Config.Services) > 0,
+	}
+	if !req.NoPin {
+		m.pin = pinFor(cl, g, to)
 	}
 	if err != nil || to == from.Holder.Node {
 		return m, err

@@ -14,10 +14,23 @@ import (
 	"github.com/solevip/solevip/vrrp"
 )
 
+// describeFailback adds what preempt and weights mean for a protected group.
+func describeFailback(cl *snapshot.Cluster, g *snapshot.Group, s *api.Group) {
+	if g.Config.Protection == arbiter.ProtectVRRP || g.Config.Reads != "" {
+		return
+	}
+	s.Preempt, s.Failback = g.Config.Preempt, failbackStatus(cl, g, s)
+	for i := 0; g.Config.Weighted && i < len(s.Candidates); i++ {
+		c := &s.Candidates[i]
+		rank, _ := cl.Record.Nodes[c.Node].Rank(g.LedgerName)
+		c.Priority = cmp.Or(rank.Priority, g.Config.Priority[c.Node])
+	}
+}
+
 // failbackStatus says why a group that is up is not on its preferred member, and when it moves
 // there. It is nil if the group is on that member. s must have its candidates.
 func failbackStatus(cl *snapshot.Cluster, g *snapshot.Group, s *api.Group) *api.Failback {
-	if g.Config.Protection == arbiter.ProtectVRRP || g.Config.Reads != "" || s.Verdict.UpOn == "" || s.KeptFor != "" || s.Failsafe {
+	if s.Verdict.UpOn == "" || s.KeptFor != "" || s.Failsafe {
 		return nil
 	}
 	f := failback.FactsOf(cl, g.LedgerName, g.Config, time.Now())
@@ -26,7 +39,7 @@ func failbackStatus(cl *snapshot.Cluster, g *snapshot.Group, s *api.Group) *api.
 		return nil
 	}
 	rank, ranked := f.Ranks[to]
-	out := &api.Failback{Preferred: to, State: api.FailbackWaiting, DelayMS: g.Config.PreemptDelay[to].Milliseconds()}
+	out := &api.Failback{Preferred: to, State: api.FailbackWaiting, DelayMS: f.Wait(to).Milliseconds()}
 	var obstacle string
 	if i := slices.IndexFunc(s.Candidates, func(c api.Candidate) bool { return c.Node == to }); i >= 0 {
 		obstacle = s.Candidates[i].HandoverObstacle.What

@@ -45,7 +45,7 @@ func Build(snap *snapshot.Snapshot, local *snapshot.Local, d Details) api.Status
 	}
 	for g, one := range Groups(snap, s.Quorum, d.Drift) {
 		one.Services = serviceStatus(snap, g, s.Quorum)
-		one.Failback = failbackStatus(cl, g, &one)
+		describeFailback(cl, g, &one)
 		s.Groups = append(s.Groups, one)
 	}
 	s.Problems = ownProblems(snap, local, d)

@@ -146,7 +146,7 @@ func (p planner) move(g api.Group) Move {
 	if p.Sealed && g.Protection != vrrp {
 		return Move{Group: g, Why: "the ledger is sealed for a migration"}
 	}
-	m, members := Move{Group: g}, p.members(g)
+	m, members := Move{Group: g}, byWeights(g, p.members(g))
 	if file := p.change.File; file != nil {
 		if members = file.members(g); len(members) == 0 {
 			return Move{Group: g, Why: "the new configuration has no group with these VIPs"}
@@ -173,6 +173,15 @@ func (p planner) move(g api.Group) Move {
 		m.Why = cmp.Or(strings.Join(slices.Compact(reasons), "; "), "the group has no other member")
 	}
 	return m
+}
+
+// byWeights orders a group's members by the priorities that their checks give them now.
+func byWeights(g api.Group, members []string) []string {
+	priority := map[string]uint8{}
+	for _, c := range g.Candidates {
+		priority[c.Node] = c.Priority
+	}
+	return slices.SortedStableFunc(slices.Values(members), func(a, b string) int { return cmp.Compare(priority[b], priority[a]) })
 }
 
 // candidate returns the daemon's forecast for a member. It adds only what the daemon can't know: the

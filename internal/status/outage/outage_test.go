@@ -165,6 +165,17 @@ func TestANodeThatHoldsWithoutTheLedgerTakesNothing(t *testing.T) {
 	}
 }
 
+func TestWeightsChooseTheSuccessor(t *testing.T) {
+	c := newCluster()
+	c.db.Members = append(c.db.Members, "arb")
+	c.db.Candidates = []api.Candidate{
+		{Node: "db1", Priority: 200}, {Node: "db2", Priority: 50, Handover: api.HandoverPossible}, {Node: "arb", Priority: 100, Handover: api.HandoverPossible},
+	}
+	if m := Plan(*c.Status, c.change, 0)[0]; m.To != "arb" {
+		t.Errorf("%+v", m)
+	}
+}
+
 func TestThePublishedForecastDecides(t *testing.T) {
 	failed := api.Problem{Code: "promote-failed", What: "the promote hook fails on db2"}
 	c := newCluster()
