@@ -14,6 +14,8 @@ import (
 const (
 	shortLoginPause = 11 * time.Minute
 	longLoginPause  = 66 * time.Minute
+	// spareDelay keeps a failover's last quick attempt for when a device's brief fault has passed.
+	spareDelay = 10 * time.Second
 )
 
 // failover is what the ledger has of the failover that needs a shot's target off.
@@ -69,11 +71,12 @@ type loginLimiter struct {
 	mu      sync.Mutex
 	refusal error     // nil while logins work
 	next    time.Time // the end of the pause
-	// spare allows a fence one more attempt. A single refusal may be a fault of the device, and must
-	// not delay a failover.
+	// spare allows a fence one more attempt. A first refusal may be a fault of the device, and must
+	// not block a failover for the whole pause.
 	spare   bool
-	suspect string // the failover that has had its attempt
-	stamp   string // of the device's files at the refusal
+	spareAt time.Time // a failover makes no attempt before
+	suspect string    // the failover that has had its attempt
+	stamp   string    // of the device's files at the refusal
 }
 
 // stampOf changes when a device that reads its password at each call may have a new one.
@@ -105,6 +108,7 @@ func (l *loginLimiter) admit(s Shot, stamp string, recorded bool) error {
 	if s.failover.suspect == "" {
 		l.suspect = ""
 	}
+	next := l.next
 	switch isNew := s.failover.suspect != l.suspect; {
 	case l.refusal == nil || stamp != l.stamp:
 		l.refusal = nil
@@ -113,10 +117,13 @@ func (l *loginLimiter) admit(s Shot, stamp string, recorded bool) error {
 		return nil
 	case isNew && recorded: // another node has made this failover's attempt
 		l.suspect, l.spare, l.next = s.failover.suspect, false, time.Now().Add(l.shortPause())
+		next = l.next
+	case s.switches && (isNew || l.spare) && s.failover.suspect != "" && time.Now().Before(l.spareAt):
+		l.suspect, l.spare, next = s.failover.suspect, true, l.spareAt
 	case s.switches && (isNew || l.spare), !time.Now().Before(l.next):
 		return nil
 	}
-	e := &refusedLogin{next: l.next}
+	e := &refusedLogin{next: next}
 	e.error = fmt.Errorf("%w; %s, so that the account isn't locked", l.refusal, e.nextAttempt())
 	return e
 }
@@ -129,6 +136,9 @@ func (l *loginLimiter) refuse(s Shot, stamp string, recorded bool, err error) er
 	begins := s.failover.suspect != l.suspect && (s.switches || recorded)
 	if first || begins || l.spare {
 		pause = l.shortPause()
+	}
+	if first {
+		l.spareAt = time.Now().Add(spareDelay)
 	}
 	if begins {
 		l.suspect = s.failover.suspect

@@ -102,6 +102,7 @@ func TestOnlyARefusedLoginIsPaused(t *testing.T) {
 		p := plan(t, fence.Budgets{}, fence.Level{refusing}, fence.Level{silent})
 		for range 10 {
 			fence.Run(t.Context(), p, takeover, allow, discard)
+			time.Sleep(2 * time.Second)
 		}
 		silent.err = nil
 		if r := fence.Run(t.Context(), p, takeover, allow, discard); r.Outcome != fence.Off || refusing.calls != 2 || silent.calls < 11 {
@@ -110,14 +111,38 @@ func TestOnlyARefusedLoginIsPaused(t *testing.T) {
 	})
 }
 
-func TestAStrayRefusalDelaysNoFence(t *testing.T) {
+func TestAStrayRefusalDelaysAFenceOnlyBriefly(t *testing.T) {
 	for call := range 4 { // on, the command, and off twice
 		synctest.Test(t, func(t *testing.T) {
 			g := &guarded{queue: append(make([]error, call), errPassword)}
 			p := plan(t, fence.Budgets{}, fence.Level{g})
 			fence.Run(t.Context(), p, takeover, allow, discard)
+			time.Sleep(10 * time.Second)
 			if r := fence.Run(t.Context(), p, takeover, allow, discard); r.Outcome != fence.Off {
 				t.Errorf("after call %d was refused: %v", call+1, r.Err)
+			}
+		})
+	}
+}
+
+// A device refuses every login for some seconds, as while it restarts. The fence is retried each
+// second, and its failures are in the ledger.
+func TestABriefRefusalDoesNotUseUpAFailoversAttempts(t *testing.T) {
+	for _, readsAhead := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			g := &guarded{err: errPassword, account: lockout.Supermicro()}
+			p := plan(t, fence.Budgets{}, fence.Level{g})
+			if readsAhead {
+				fence.ReadAhead(t.Context(), p, fence.Shot{})
+			}
+			began := time.Now()
+			for s := takeover; fence.Run(t.Context(), p, s, allow, discard).Outcome != fence.Off; time.Sleep(time.Second) {
+				if s = takeover.WithFailover("db1/a", []string{"bmc"}); time.Since(began) > 5*time.Second {
+					g.err = nil
+				}
+				if time.Since(began) > time.Minute {
+					t.Fatalf("the fence still fails; read ahead: %v", readsAhead)
+				}
 			}
 		})
 	}
