@@ -57,7 +57,7 @@ func TestWhatIsSaidOfScripts(t *testing.T) {
 		"a script stops keepalived":     {program: "{path: DIR/stops}", warning: "line 3 of"},
 		"behind env":                    {program: "{path: /usr/bin/env, args: [stops]}", warning: "line 3 of"},
 		"behind a shell":                {program: "{path: /bin/sh, args: [-e, DIR/stops]}", warning: "line 3 of"},
-		"a command line stops it":       {program: "{path: /bin/sh, args: [-c, 'pidof web || pkill keepalived']}", warning: "exit status 1 instead"},
+		"a command line stops it":       {program: "{path: /bin/sh, args: [-c, 'pidof web || pkill keepalived']}", warning: "write exit 1 instead"},
 		"no #!":                         {program: "{path: DIR/bare}", warning: "/bin/sh runs it"},
 		"no #!, and Windows line ends ": {program: "{path: DIR/crlf}", mistake: "Windows line endings"},
 	} {

@@ -2,7 +2,7 @@
 // checks, notifications and fence devices.
 //
 // It reports a program that is missing, cannot start, can be changed by other users, has the wrong
-// shell, or stops keepalived. It runs no program, and does not know which of them a node needs.
+// shell, or controls keepalived. It runs no program, and does not know which of them a node needs.
 package program
 
 import (
@@ -102,7 +102,7 @@ func (in *Inspector) Inspect(p Invocation) {
 	}
 	p = in.followEnv(p, severity)
 	in.inspectStart(p, severity)
-	in.warnIfStopsKeepalived(p)
+	in.warnOfKeepalived(p)
 	in.warnOfShell(p)
 }
 
@@ -165,17 +165,16 @@ func lookUp(name, path string) string {
 	return ""
 }
 
-// warnIfStopsKeepalived warns of a program that tries to hand over by stopping keepalived, as many
-// tutorials advise.
-func (in *Inspector) warnIfStopsKeepalived(p Invocation) {
-	const remedy = "let a check of the group, without a weight, end with exit status 1 instead: the group then fails over"
-	if shell.StopsKeepalived(append([]string{p.Path}, p.Args...)) {
-		in.rep.Warn(p.Key, "the command stops keepalived, which moves no VIP of solevip", remedy)
-		return
-	}
+// warnOfKeepalived warns of a program that stops or starts keepalived.
+func (in *Inspector) warnOfKeepalived(p Invocation) {
 	file := p.script()
-	if line := shell.LineThatStopsKeepalived(scriptText(file)); line > 0 {
-		in.rep.Warn(p.Key, fmt.Sprintf("line %d of %s stops keepalived, which moves no VIP of solevip", line, file), remedy)
+	text := scriptText(file)
+	for _, k := range shell.Controls {
+		if k.By(append([]string{p.Path}, p.Args...)) {
+			in.rep.Warn(p.Key, "the command "+k.Effect, k.Remedy)
+		} else if line := k.Line(text); line > 0 {
+			in.rep.Warn(p.Key, fmt.Sprintf("line %d of %s %s", line, file, k.Effect), k.Remedy)
+		}
 	}
 }
 

@@ -44,6 +44,7 @@ func TestInspect(t *testing.T) {
 		{"env finds nothing", Invocation{Path: env, Args: []string{"A=b", "none"}}, Options{CanStart: starts}, "", `"none" is no program`},
 		{"systemd has another PATH", Invocation{Path: env, Args: []string{"good-script"}}, Options{CanStart: starts, MustStart: true, Systemd: true}, "", "write its whole path"},
 		{"stops keepalived", Invocation{Path: write("stops", "\nkillall keepalived\n", 0o700)}, Options{CanStart: starts}, "", "line 2 of"},
+		{"restarts keepalived", Invocation{Path: write("starts", "service keepalived restart", 0o700)}, Options{CanStart: starts}, "", "starts keepalived, which can then hold"},
 	} {
 		var rep report.Report
 		NewInspector(&rep, row.o).Inspect(row.p)

@@ -11,7 +11,7 @@ import (
 type command struct {
 	line  int // from 1
 	words []string
-	piped bool // it reads what the command before it writes
+	after string // the operator before it, such as | or &&
 }
 
 var hereDocument = regexp.MustCompile(`^<<-?[ \t]*\\?['"]?([A-Za-z_]\w*)`)
@@ -33,7 +33,7 @@ func commandsOf(text string) []command {
 		s.line += strings.Count(text[:n], "\n")
 		text = text[n:]
 	}
-	s.endCommand(false)
+	s.endCommand("")
 	return s.all
 }
 
@@ -64,15 +64,16 @@ func (s *scanner) next(text string) int {
 		s.endWord()
 		return 2
 	case c == '\n':
-		s.endCommand(s.now.piped && len(s.now.words) == 0 && !s.inWord)
+		s.endCommand("")
 		return 1 + s.skipHereDocument(text[1:])
-	case strings.HasPrefix(text, "||"), strings.HasPrefix(text, ">&"), strings.HasPrefix(text, "&>"):
-		if s.endWord(); c == '|' {
-			s.endCommand(false)
-		}
+	case strings.HasPrefix(text, ">&"), strings.HasPrefix(text, "&>"):
+		s.endWord()
+		return 2
+	case strings.HasPrefix(text, "||"), strings.HasPrefix(text, "&&"), strings.HasPrefix(text, "|&"):
+		s.endCommand(strings.Replace(text[:2], "|&", "|", 1))
 		return 2
 	case strings.IndexByte(";&|()", c) >= 0:
-		s.endCommand(c == '|')
+		s.endCommand(strings.Trim(text[:1], "()"))
 	case strings.IndexByte(" \t\r<>", c) >= 0:
 		s.endWord()
 	default:
@@ -98,11 +99,14 @@ func (s *scanner) endWord() {
 	s.inWord = false
 }
 
-func (s *scanner) endCommand(pipe bool) {
+// endCommand takes "" for a line's end or a parenthesis, across which an operator still applies.
+func (s *scanner) endCommand(operator string) {
 	if s.endWord(); len(s.now.words) > 0 {
 		s.all = append(s.all, s.now)
+	} else if operator == "" {
+		return
 	}
-	s.now = command{piped: pipe}
+	s.now = command{after: operator}
 }
 
 // skipHereDocument returns the length of the one that the text begins with, if one was announced.

@@ -19,11 +19,14 @@ var (
 	keepalivedName = regexp.MustCompile("(^|[\\s/('\"`^])(\\[k]|k)eepalived(\\.pid|/vrrp\\.pid|(@[\\w-]+)?(\\.service)?)($|[\\s)'\"`$|;])")
 	// mildSignal ends nothing: keepalived reloads or writes statistics.
 	mildSignal = regexp.MustCompile(`^(?i)(--signal=|--kill-signal=|-s|-)?(SIG)?(0|1|HUP|10|USR1|12|USR2|CONT)$`)
+	// startsDaemon needs a path or an option, because the bare name may be a pattern of case.
+	startsDaemon = regexp.MustCompile(`^(\S*bin/keepalived|keepalived -)`)
+	// With these options keepalived exits at once.
+	queries = strings.Fields("-t --config-test -v --version -h --help -T --genhash --signum")
 
 	// These stand before the command proper.
 	prefixes = strings.Fields("if then else elif do while until { ! time exec command nohup setsid sudo env nice timeout xargs export local readonly")
 	managers = strings.Fields("systemctl service rc-service invoke-rc.d supervisorctl monit sv docker podman")
-	stops    = strings.Fields("stop restart try-restart force-stop condrestart kill down")
 	killers  = strings.Fields("kill killall pkill killproc")
 	shells   = strings.Fields("sh bash dash ash ksh zsh")
 )
@@ -31,14 +34,33 @@ var (
 // IsShell reports whether a program is a shell.
 func IsShell(program string) bool { return slices.Contains(shells, path.Base(program)) }
 
-// LineThatStopsKeepalived is the number of the first line of a script that stops, restarts or kills
-// keepalived, or 0.
-func LineThatStopsKeepalived(script string) int { return lineThatStops(script, 0) }
+// Control is something that a command may do to keepalived.
+type Control struct {
+	Effect, Remedy string
+	verbs          []string // of a service manager
+	verbsNow       []string // these count only with --now
+}
 
-// StopsKeepalived reports the same of a program with its arguments.
-func StopsKeepalived(words []string) bool { return stopsKeepalived(words, nil, 0) }
+var (
+	// Stop is how many tutorials cause a failover.
+	Stop = &Control{"stops keepalived, which moves no VIP of solevip",
+		"write exit 1 instead, in a check without a weight: the group then fails over",
+		strings.Fields("stop try-restart force-stop condrestart kill down"), []string{"disable", "mask"}}
+	// Start includes a restart, which starts a service that is stopped or disabled.
+	Start = &Control{"starts keepalived, which can then hold the VIPs at the same time as solevip",
+		"remove that command; for a failover, write exit 1 in a check without a weight",
+		strings.Fields("start restart reload-or-restart up"), []string{"enable"}}
+	// Controls lists them all.
+	Controls = []*Control{Stop, Start}
+)
 
-func lineThatStops(script string, depth int) int {
+// Line returns the number of the first line of a script that does this, or 0.
+func (k *Control) Line(script string) int { return k.line(script, 0) }
+
+// By reports whether a program with its arguments does this.
+func (k *Control) By(words []string) bool { return k.by(words, nil, 0) }
+
+func (k *Control) line(script string, depth int) int {
 	values := map[string]string{}
 	var input []string // the words of the commands before this one in its pipeline
 	for _, c := range commandsOf(script) {
@@ -51,10 +73,10 @@ func lineThatStops(script string, depth int) int {
 		if i := slices.Index(c.words, "for"); i >= 0 && len(c.words) > i+3 {
 			values[c.words[i+1]] = strings.Join(c.words[i+3:], " ")
 		}
-		if !c.piped {
+		if c.after != "|" {
 			input = nil
 		}
-		if stopsKeepalived(c.words, input, depth) {
+		if k.by(c.words, input, depth) {
 			return c.line
 		}
 		input = append(input, c.words...)
@@ -71,26 +93,26 @@ func fillIn(word string, values map[string]string) string {
 	})
 }
 
-func stopsKeepalived(words, input []string, depth int) bool {
+func (k *Control) by(words, input []string, depth int) bool {
 	words = withoutPrefixes(words)
 	if len(words) == 0 || depth > deepest {
 		return false
 	}
 	program, args := path.Base(words[0]), words[1:]
 	has := func(some ...string) bool {
-		return slices.ContainsFunc(args, func(w string) bool { return slices.Contains(some, w) })
+		return slices.ContainsFunc(args, func(w string) bool { return slices.Contains(some, w[:lengthUpTo(w, "=")]) })
 	}
 	named := slices.ContainsFunc(args, keepalivedName.MatchString)
 	switch {
 	case strings.Contains(words[0], " "): // a variable that holds a command, or system("...") in another language
-		return lineThatStops(strings.Join(words, " "), depth+1) > 0
+		return k.line(strings.Join(words, " "), depth+1) > 0
 	case IsShell(program) || program == "su" || program == "eval":
-		return stopsKeepalived(args[min(1+slices.Index(args, "-c"), len(args)):], nil, depth+1)
-	case program == "keepalived": // as in /etc/init.d
-		return has(stops...)
+		return k.by(args[min(1+slices.Index(args, "-c"), len(args)):], nil, depth+1)
+	case program == "keepalived": // the daemon itself, or its script in /etc/init.d
+		return has(k.verbs...) || k == Start && startsDaemon.MatchString(strings.Join(words, " ")) && !has(queries...)
 	case slices.Contains(managers, program):
-		return named && (has(stops...) || has("disable", "mask") && has("--now")) && !sendsMildSignal(args)
-	case slices.Contains(killers, program):
+		return named && (has(k.verbs...) || has(k.verbsNow...) && has("--now")) && !sendsMildSignal(args)
+	case k == Stop && slices.Contains(killers, program):
 		return (named || slices.ContainsFunc(input, keepalivedName.MatchString)) && !sendsMildSignal(args)
 	}
 	return false

@@ -9,7 +9,7 @@ func TestScriptsThatStopKeepalived(t *testing.T) {
 	for _, line := range []string{
 		"systemctl stop keepalived",
 		"/usr/bin/systemctl stop keepalived.service >/dev/null 2>&1",
-		"sudo -n systemctl --no-block restart 'keepalived'",
+		"sudo -n systemctl --no-block try-restart 'keepalived'",
 		"systemctl disable --now keepalived",
 		"systemctl kill keepalived@lan",
 		"systemctl stop \\\n keepalived",
@@ -38,8 +38,25 @@ func TestScriptsThatStopKeepalived(t *testing.T) {
 		`os.system("systemctl stop keepalived")`,
 	} {
 		script := "#!/bin/sh\n# Don't mind this.\ncat <<'END'\nit's a text\nEND\n" + line + "\nexit 0\n"
-		if got := LineThatStopsKeepalived(script); got != 6 {
+		if got := Stop.Line(script); got != 6 {
 			t.Errorf("%s: line %d, want 6", line, got)
+		}
+	}
+}
+
+func TestScriptsThatStartKeepalived(t *testing.T) {
+	for _, line := range []string{
+		"systemctl start keepalived",
+		"sudo -n systemctl --no-block restart 'keepalived'",
+		"systemctl reload-or-restart keepalived.service",
+		"systemctl enable --now keepalived",
+		"pidof nginx && service keepalived start",
+		"/etc/init.d/keepalived restart",
+		"/usr/sbin/keepalived",
+		"nohup keepalived -D &",
+	} {
+		if start, stop := Start.Line("\n"+line), Stop.Line(line); start != 2 || stop != 0 {
+			t.Errorf("%s: starts in line %d, stops in line %d", line, start, stop)
 		}
 	}
 }
@@ -65,8 +82,13 @@ func TestScriptsThatLeaveKeepalivedAlone(t *testing.T) {
 		"pkill -f /etc/keepalived/worker.sh",
 		"pgrep keepalived | wc -l; kill $worker",
 		"pgrep keepalived || kill $worker",
+		"systemctl enable keepalived",
+		"systemctl start nginx",
+		"/usr/sbin/keepalived --config-test=/tmp/log",
+		"keepalived -v",
+		"case $1 in keepalived) echo;; esac",
 	} {
-		if got := LineThatStopsKeepalived(script); got != 0 {
+		if got := Stop.Line(script) + Start.Line(script); got != 0 {
 			t.Errorf("%s: an alarm about line %d", script, got)
 		}
 	}
@@ -75,7 +97,7 @@ func TestScriptsThatLeaveKeepalivedAlone(t *testing.T) {
 func FuzzScript(f *testing.F) {
 	f.Add("a=$a$a; cat <<E\nE\nsh -c \"kill $(cat `x`)\" | \\\n xargs 'y")
 	f.Fuzz(func(t *testing.T, script string) {
-		if line := LineThatStopsKeepalived(script); line < 0 || line > 1+strings.Count(script, "\n") {
+		if line := Stop.Line(script); line < 0 || line > 1+strings.Count(script, "\n") {
 			t.Errorf("line %d", line)
 		}
 	})

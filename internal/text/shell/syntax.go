@@ -17,6 +17,10 @@ var (
 		commandStart + `(?:(\[\[|\(\(|source|function|declare|let|shopt|echo -e)\s|(?:\[|test)\s[^\n;&|]*\s(==)\s)`)
 	// anySyntax matches what only a shell understands.
 	anySyntax = regexp.MustCompile("[|&;<>`]" + `|\$[({'?\w]|\s(~/|/\S*\*)|^(\(|\w+=|(!|\[\[|\.|source|exit|command)\s)`)
+	// findsBash matches where a script runs itself with bash, or tests which shell runs it.
+	findsBash = regexp.MustCompile(`\bbash\s[^\n;&|]*\$\{?0|\$\{?BASH(_VERSION)?\b`)
+	// triesPipefail matches the ways to try that option without ending a shell that lacks it.
+	triesPipefail = regexp.MustCompile(`(\(\s*set|\bcommand +set|\bgrep) [^\n;&|()]*pipefail[^\n;&|()]*(\)|2>|&&|\|\||;)`)
 
 	// quotedPart matches one character in double quotes, or an expansion that works there.
 	quotedPart  = regexp.MustCompile(`(?s)\\.|\$\([^()]*\)|\$\{[^{}]*\}|\$\w+|.`)
@@ -40,9 +44,15 @@ func Inline(words []string) (program, script int, ok bool) {
 }
 
 // BashSyntax returns the first construct of a script that needs bash, and its line. It returns 0
-// for the line if there is none.
+// for the line if there is none, or if the script has made sure of its shell before.
 func BashSyntax(script string) (construct string, line int) {
 	code := MaskQuoted(script)
+	if m := findsBash.FindStringIndex(code); m != nil {
+		code = code[:m[0]]
+	}
+	if m := triesPipefail.FindStringIndex(code); m != nil {
+		code = code[:m[0]] + strings.ReplaceAll(code[m[0]:], "pipefail", "%%%%%%%%")
+	}
 	for _, m := range bashSyntax.FindAllStringSubmatchIndex(code, -1) {
 		group := 2 + slices.IndexFunc(m[2:], func(i int) bool { return i >= 0 })
 		construct = code[m[group]:m[group+1]]
