@@ -38,8 +38,13 @@ var (
 	// These searches would find their own shell, whose arguments have the pattern too.
 	psAndGrep = regexp.MustCompile(`\bps [^|;&]*\|( *e?grep )`)
 	pgrepFull = regexp.MustCompile(`(\bpgrep -f +['"]?)([\w/])`)
-	// endsInFilter matches a pipeline whose exit status is 0 whatever its output is.
-	endsInFilter  = regexp.MustCompile(`[^|]\| *(wc|head|tail|cut|tee|sort|tr)\b[^|;&)` + "`" + `]*$`)
+	search    = regexp.MustCompile(`\bp(?:grep|kill) [^|;&<>)]*`)
+	fullFlag  = regexp.MustCompile(` (-[a-z]*f[a-z]*|--full)\b`)
+	psInPipe  = regexp.MustCompile(`\bps [^|;&]*\|[^|]`)
+	// inWord matches syntax that may as well be part of a password. An operator between two letters
+	// is plain only before one of the usual commands.
+	inWord        = regexp.MustCompile(`[^\s&|<>]&[^&>]|[^\s(;|&]\$[^({\s]|\$[a-z$]|\w[()` + "`" + `]\w|[^\s;|&<>][;|&<>]+[^\s;|&<>/(]`)
+	usualCommand  = regexp.MustCompile(`(;|&&|\|)([ef]?grep|wc|awk|exit|test|then|else|fi)\b|>&\d`)
 	systemProgram = regexp.MustCompile(`^(/usr)?/s?bin/`)
 	usesArguments = regexp.MustCompile(`\$\{?[1-9@*]`)
 	plainWord     = regexp.MustCompile(`^[\w/.:=@%+,-]+$`)
@@ -102,6 +107,27 @@ func inShell(keyword, line string) []string {
 
 const noShell = "there is no shell, so the program gets the shell's syntax as arguments, as under keepalived"
 
+// flawInShell returns why a line would be no good check in a shell, or "".
+func flawInShell(s statement, line string) string {
+	findsItself := psInPipe.MatchString(line) && !strings.Contains(line, "grep -v grep")
+	for _, call := range search.FindAllString(line, -1) {
+		words, ok := cutWords(call, true)
+		findsItself = findsItself || fullFlag.MatchString(call) && (!ok || slices.ContainsFunc(words[1:], func(w string) bool {
+			found, err := regexp.MatchString(w, line)
+			return (found || err != nil) && strings.IndexAny(w, "-12") != 0 // neither an option nor the 2 of 2>
+		}))
+	}
+	const remedy = "; put the commands into a script that exits with 1 if the service is down"
+	switch {
+	case takesUser(s):
+	case !shell.CanFail(line):
+		return "; in a shell the check might never fail, because only the last command's exit status counts" + remedy
+	case findsItself:
+		return "; in a shell the check would never fail, because the search finds that shell's arguments" + remedy
+	}
+	return ""
+}
+
 // intended returns the command that a statement's author meant, and why keepalived runs another.
 // The reason is "" if they are the same, and the command is nil if it is not plain.
 func intended(s statement, c command) (words []string, why string) {
@@ -113,18 +139,30 @@ func intended(s statement, c command) (words []string, why string) {
 	program, script, inline := shell.Inline(c.words)
 	if inline && shell.IsPOSIX(c.words[program]) {
 		if construct, at := shell.BashSyntax(c.words[script]); at > 0 {
-			return slices.Replace(slices.Clone(c.words), program, program+1, "/bin/bash"),
-				fmt.Sprintf("the command has %q, which needs bash, but %s runs it, as under keepalived", construct, c.words[program])
+			why = fmt.Sprintf("the command has %q, which needs bash, but %s runs it, as under keepalived", construct, c.words[program])
+			if flaw := flawInShell(s, c.words[script]); flaw != "" {
+				return nil, why + flaw
+			}
+			return slices.Replace(slices.Clone(c.words), program, program+1, "/bin/bash"), why
 		}
 	}
+	needed := shell.Needed(line)
+	plain := !inWord.MatchString(usualCommand.ReplaceAllString(shell.MaskQuoted(line), " "))
 	switch outside := len(c.user) > 0 && user == ""; {
 	case len(c.words) == 0, inline && script == len(c.words)-1 && !outside:
-	case !takesUser(s) && endsInFilter.MatchString(shell.MaskQuoted(line)):
-		return nil, noShell + "; in a shell the check would never fail, because only the last command's exit status counts"
-	case shell.Needed(line):
-		return inShell(s.keyword(), line), noShell + "; to run it in a shell, replace the command"
+	case needed && plain:
+		words = inShell(s.keyword(), line)
+		if flaw := flawInShell(s, words[2]); flaw != "" {
+			return nil, noShell + flaw
+		}
+		return words, noShell + "; to run it in a shell, replace the command"
+	case needed && !outside:
+		return nil, "there is no shell, so the program gets characters such as & and $ unchanged, as under keepalived; " +
+			"that is right for a password, but shell syntax belongs in a script"
 	case outside:
-		words, _ = cutWords(line, true)
+		if !needed {
+			words, _ = cutWords(line, true)
+		}
 		return words, fmt.Sprintf("keepalived runs it without %q, which stands outside of the quotes, and so does solevip; "+
 			"if these are arguments, replace the command", strings.Join(c.user, " "))
 	}
@@ -139,9 +177,10 @@ func (r *router) reportCommand(s statement, label, key string, more pairs) bool 
 	if c.escapes {
 		r.note(s, Changed, label+"keepalived 2.3.2 changed how backslashes are read; the import follows the earlier releases")
 	}
+	controls := r.reportControls(s, c, label)
 	words, why := intended(s, c)
 	if why == "" {
-		return c.escapes
+		return c.escapes || controls
 	}
 	n := Note{Fate: Changed, Text: label + why}
 	if path, args, unusable := (command{words: words}).program(); unusable == "" {
@@ -150,6 +189,27 @@ func (r *router) reportCommand(s statement, label, key string, more pairs) bool 
 	}
 	r.advise(s, n)
 	return true
+}
+
+var absolutePath = regexp.MustCompile(`/[^\s;&|<>()'"]+`)
+
+// reportControls reports a command that stops or starts keepalived, itself or in a copied script.
+func (r *router) reportControls(s statement, c command, label string) (found bool) {
+	report := func(what string, k *shell.Control) {
+		r.note(s, Changed, label+what+" "+k.Effect+"; "+k.Remedy)
+		found = true
+	}
+	for _, k := range shell.Controls {
+		if line, _ := commandLine(s); k.Line(line) > 0 {
+			report("the command", k)
+		}
+		for _, path := range absolutePath.FindAllString(c.said(), -1) {
+			if line := k.Line(r.copyOf(path)); line > 0 {
+				report(fmt.Sprintf("line %d of %s on the router", line, path), k)
+			}
+		}
+	}
+	return found
 }
 
 // keepalivedLine writes a statement with another command. It returns "" if that needs backslashes,

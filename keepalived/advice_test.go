@@ -2,6 +2,7 @@ package keepalived
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -126,6 +127,10 @@ func TestAdvisedChecksFollowTheirService(t *testing.T) {
 		{`"echo http://x/?a=1&b=$(pidof NAME) >/dev/null; pidof NAME"`, 1, 0, "/bin/sh"},
 		{`"echo http://x/?a=1&b=2 | grep -q b=2 && pidof NAME"`, 1, 0, "/bin/sh"},
 		{`"pidof NAME" > /dev/null`, 2, 1, "/bin/sh"},
+		{`"pidof NAME&&exit 0||exit 1"`, 2, 1, "/bin/sh"},
+		{`"pgrep -f NAME 2>/dev/null && echo up"`, 1, 1, "/bin/sh"},
+		{`"cd /; /bin/sleep 0; killall -q -s 0 NAME"`, 1, 1, "/bin/sh"},
+		{`"pidof NAME || { echo down; exit 1; }"`, 1, 1, "/bin/sh"},
 	} {
 		t.Run(row.command, func(t *testing.T) {
 			name := fmt.Sprintf("s%d-%02d", os.Getpid(), i)
@@ -166,6 +171,36 @@ func TestNoAdviceWhereTheIntentIsNotPlain(t *testing.T) {
 		withCheck(`script "/bin/bash -c 'a &> /dev/null'"`),
 		withCheck(`script "/check 'a|b' '$HOME'"`),
 		withCheck(`script "curl -s http://127.0.0.1/ | head -1"`),
+		withCheck(`script "/usr/bin/mysqladmin -uroot -pP@ss&word ping"`),
+		withCheck(`script "/usr/bin/mysqladmin -uroot -pP@ss&word ping >/dev/null 2>&1"`),
+		withCheck(`script /usr/bin/mysqladmin -uroot -pP@ss&word ping`),
+		withCheck(`script "redis-cli -a pa$$w0rd ping"`),
+		withCheck(`script "redis-cli -a pa$W0rd ping | grep PONG"`),
+		withCheck(`script "redis-cli -a $ecret ping"`),
+		withCheck(`script "redis-cli -a pass& ping"`),
+		withCheck(`script "redis-cli -a pa>ss ping"`),
+		vi("A", "eth0", "1", "192.0.2.1", `notify_master "/x -ppa;ss"`),
+		vi("A", "eth0", "1", "192.0.2.1", `notify_master "/x -ppa|ss"`),
+		vi("A", "eth0", "1", "192.0.2.1", `notify_master "/x -ppa(ss > /log"`),
+		withCheck(`script "pgrep -f nginx >/dev/null || systemctl restart nginx"`),
+		withCheck(`script "pgrep -af nginx >/dev/null"`),
+		withCheck(`script "pkill -0 -f nginx || exit 1"`),
+		withCheck(`script "ps aux | cut -c60- | grep nginx"`),
+		withCheck(`script "/chk.sh | logger -t chk"`),
+		withCheck(`script "/chk.sh |& logger && exit 0 || exit 1"`),
+		withCheck(`script "ss -ltn | awk '/:80/'"`),
+		withCheck(`script "/chk.sh | sed 1q"`),
+		withCheck(`script "/chk.sh | cat"`),
+		withCheck(`script "/chk.sh; echo $?"`),
+		withCheck(`script "/chk.sh; exit 0"`),
+		withCheck(`script "/chk.sh &"`),
+		withCheck(`script "/chk.sh || true"`),
+		withCheck(`script "/chk.sh && echo 0 || echo 1"`),
+		withCheck(`script "/chk.sh || systemctl stop keepalived"`),
+		withCheck(`script "/chk.sh || systemctl restart keepalived"`),
+		withCheck(`script "if /chk.sh; then echo up; else echo down; fi"`),
+		withCheck(`script "/bin/sh -c '/chk.sh &>/dev/null; echo $?'"`),
+		withServer("MISC_CHECK {\nmisc_path \"/chk.sh | cat\"\n}"),
 		withCheck(`script "killall nginx"`),
 		withCheck(`script "killall -0 a-script-with-a-long-name"`),
 		withCheck(`script "killall -0 nginx haproxy"`),
@@ -183,6 +218,43 @@ func TestNoAdviceWhereTheIntentIsNotPlain(t *testing.T) {
 	} {
 		if viaYAML, viaConf := follow(t, conf); len(viaYAML)+len(viaConf) > 0 {
 			t.Errorf("%s\n%s", conf, report(importText(t, conf)))
+		}
+	}
+}
+
+func TestCopiedScriptsThatControlKeepalived(t *testing.T) {
+	dir := t.TempDir()
+	write := func(name, text string) string {
+		file := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(text), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		return file
+	}
+	const stops = "#!/bin/sh\npidof nginx || systemctl stop keepalived\n"
+	own := write("own.sh", stops)
+	write("lb1/stops.sh", stops)
+	write("lb1/bin/starts.sh", "/etc/init.d/keepalived restart\n")
+	write("lb1/good.sh", "pidof nginx\n")
+	if err := os.Symlink(own, filepath.Join(dir, "lb1/link.sh")); err != nil {
+		t.Fatal(err)
+	}
+	instance := func(line string) string { return vi("A", "eth0", "1", "192.0.2.1", line) }
+	for conf, want := range map[string]string{
+		withCheck("script /etc/keepalived/stops.sh"):                          "changed: script: line 2 of /etc/keepalived/stops.sh on the router stops keepalived.*exit 1",
+		withCheck(`script "/bin/sh -c '/etc/keepalived/stops.sh>/dev/null'"`): "stops.sh on the router stops keepalived",
+		withCheck(`script "/bin/sh -c 'pidof nginx || pkill keepalived'"`):    "the command stops keepalived",
+		instance(`notify_fault "bash /etc/keepalived/bin/starts.sh"`):         "changed: notify_fault: A: line 1 of .* starts keepalived",
+		instance(`notify_fault "systemctl restart keepalived" root`):          "the command starts keepalived",
+		withCheck("script /etc/keepalived/good.sh"):                           "",
+		withCheck("script /etc/keepalived/link.sh"):                           "",
+		withCheck("script /etc/keepalived/../../../own.sh"):                   "",
+		withCheck("script " + own):                                            "",
+	} {
+		res, err := Import([]Source{{Path: write("lb1/keepalived.conf", conf)}}, Options{})
+		got := report(res)
+		if err != nil || !regexp.MustCompile(want).MatchString(got) || want == "" && !strings.Contains(got, "mapped: script") {
+			t.Errorf("%s: %v; want %q in\n%s", conf, err, want, got)
 		}
 	}
 }
@@ -302,6 +374,25 @@ func TestAdvisedDurations(t *testing.T) {
 		}
 		if row.yaml != "" && !(strings.Contains(report(res), "solevip.yaml: "+row.yaml+"\n") && strings.Contains(want, row.yaml)) {
 			t.Errorf("want %q in\n%sand in\n%s", row.yaml, report(res), want)
+		}
+	}
+}
+
+// A script without a timeout gets its interval as one.
+func TestAdvisedIntervalCoversTheTimeout(t *testing.T) {
+	printedKey := regexp.MustCompile(`(?m)^    (?:write in solevip.yaml|and beside it): (\w+)(: .*)`)
+	for lines, want := range map[string]string{
+		"interval 500ms":         "500ms 500ms",
+		"interval 1m":            "1m0s 1m0s",
+		"interval 1m\ntimeout 3": "1m0s 3s",
+	} {
+		res := importText(t, withCheck("script /x\n"+lines))
+		file := string(res.File)
+		for _, m := range printedKey.FindAllStringSubmatch(report(res), -1) {
+			file = regexp.MustCompile(`(?m) `+m[1]+`: .*`).ReplaceAllString(file, " "+m[1]+m[2])
+		}
+		if c := load(t, file).Groups[0].Checks[0]; fmt.Sprint(c.Interval, c.Timeout) != want {
+			t.Errorf("want the interval and timeout %s after\n%s%s", want, report(res), file)
 		}
 	}
 }

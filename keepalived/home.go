@@ -1,7 +1,9 @@
 package keepalived
 
 import (
+	"cmp"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -49,6 +51,24 @@ func (h home) here(path string) []string {
 		out = append(out, path)
 	}
 	return append(out, filepath.Join(h.root, path))
+}
+
+// text returns the copy of a router's text file, or "". It reads only below the copied directory,
+// because any other file is this machine's own, even if a link leads there.
+func (h home) text(path string, o Options) string {
+	resolved := func(path string) string {
+		target, _ := filepath.EvalSymlinks(path)
+		return cmp.Or(target, path)
+	}
+	for _, place := range h.here(filepath.Clean(path)) {
+		if !strings.HasPrefix(resolved(place), resolved(cmp.Or(h.root, h.folder))+"/") {
+			continue
+		}
+		if b, err := o.Read(place); err == nil && !slices.Contains(b, 0) {
+			return string(b)
+		}
+	}
+	return ""
 }
 
 // onRouter is what the router calls a folder.

@@ -68,7 +68,7 @@ type Note struct {
 	Text    string `json:"text"` // the key that it is mapped to, or the consequence
 	// KeepalivedLine and SolevipLine say what the statement's author probably meant. Either one is
 	// enough: the first replaces the statement before another import, and the second goes into the
-	// imported file. Both may be empty.
+	// imported file. Both may be empty, and the second has a line for each key that changes.
 	KeepalivedLine string `json:"keepalived_line,omitempty"`
 	SolevipLine    string `json:"solevip_line,omitempty"`
 }
@@ -76,7 +76,7 @@ type Note struct {
 func (n Note) String() string {
 	text, lead := fmt.Sprintf("%v: %s: %s: %s", n.Place, n.Fate, n.Keyword, n.Text), "write"
 	if n.SolevipLine != "" {
-		text, lead = text+"\n    write in solevip.yaml: "+n.SolevipLine, "or"
+		text, lead = text+"\n    write in solevip.yaml: "+strings.ReplaceAll(n.SolevipLine, "\n", "\n    and beside it: "), "or"
 	}
 	if n.KeepalivedLine != "" {
 		text += "\n    " + lead + " in keepalived.conf, and import again: " + n.KeepalivedLine
@@ -133,7 +133,7 @@ func Import(sources []Source, o Options) (Result, error) {
 	res := Result{Nodes: len(c.nodes), Group: len(c.groups), Missing: log.missing}
 	var err error
 	if c.protected {
-		res.Protected, err = protect(c)
+		res.Protected, err = protect(c, o.Members)
 	} else if len(c.groups)+len(c.balancers) == 0 {
 		err = ErrNothing
 	}

@@ -55,13 +55,25 @@ func nameMembers(routers []*router, members []Member, log *journal) error {
 		return fmt.Errorf("the number of routers in these files (%d) is not the number of members (%d): "+
 			"give each member's keepalived.conf; for a new member, copy one and lower its priority", len(routers), len(members))
 	}
+	all := members
+	unlisted := func(r *router) []Member {
+		return slices.DeleteFunc(slices.Clone(all), func(m Member) bool {
+			return slices.ContainsFunc(r.instances, func(in *instance) bool { return slices.Contains(in.peers, m.Address) })
+		})
+	}
+	sends := func(r *router, m Member) bool {
+		return slices.ContainsFunc(r.instances, func(in *instance) bool { return in.source.IsValid() && in.source == m.Address })
+	}
+	// A router is none of its peers, unless all routers share one list of all addresses.
+	mayBe := func(r *router, m Member) bool {
+		return sends(r, m) || len(unlisted(r)) == 0 || slices.Contains(unlisted(r), m)
+	}
 	signs := []struct {
 		why     string
 		matches func(*router, Member) bool
 	}{
-		{"by the address of its adverts", func(r *router, m Member) bool {
-			return slices.ContainsFunc(r.instances, func(in *instance) bool { return in.source.IsValid() && in.source == m.Address })
-		}},
+		{"by the address of its adverts", sends},
+		{"because the others are its unicast peers", func(r *router, m Member) bool { return slices.Equal(unlisted(r), []Member{m}) }},
 		{"by its id", func(r *router, m Member) bool { return strings.EqualFold(r.source.ID, m.Name) }},
 		{"by the file's name", func(r *router, m Member) bool { return strings.EqualFold(fileName(r.source.Path), m.Name) }},
 		{"by router_id", func(r *router, m Member) bool { return strings.EqualFold(r.name, m.Name) }},
@@ -70,7 +82,7 @@ func nameMembers(routers []*router, members []Member, log *journal) error {
 	routers, members = slices.Clone(routers), slices.Clone(members)
 	for _, sign := range signs {
 		members = slices.DeleteFunc(members, func(m Member) bool {
-			found := slices.DeleteFunc(slices.Clone(routers), func(r *router) bool { return !sign.matches(r, m) })
+			found := slices.DeleteFunc(slices.Clone(routers), func(r *router) bool { return !sign.matches(r, m) || !mayBe(r, m) })
 			if len(found) == 0 || len(found) > 1 && sign.why != "" { // files are often copies with one router_id
 				return false
 			}
@@ -83,11 +95,16 @@ func nameMembers(routers []*router, members []Member, log *journal) error {
 			return true
 		})
 	}
+	if len(routers) > 0 {
+		return fmt.Errorf("%s has %v as a unicast peer, so it is not the file of %s, and no other file is left for that member: "+
+			"check the members' addresses, and give each member's own file",
+			routers[0].source.Path, members[0].Address, members[0].Name)
+	}
 	return nil
 }
 
 // protect reports what changes under protection, and refuses what would need editing by hand.
-func protect(c *cluster) (*Protected, error) {
+func protect(c *cluster, members []Member) (*Protected, error) {
 	if len(c.groups) == 0 {
 		return nil, errors.New("there is no vrrp_instance, so there is no VIP to protect: import only the files")
 	}
@@ -97,6 +114,13 @@ func protect(c *cluster) (*Protected, error) {
 			if i := slices.IndexFunc(v.nodes, func(n string) bool { return slices.Contains(c.peers, n) }); i >= 0 {
 				return nil, fmt.Errorf("%v: %sno file has this instance for the peer %v, and a keepalived there would ignore the lease: "+
 					"add that router's file and member, or remove the peer", in.at, in.label(), v.unicast[v.nodes[i]])
+			}
+			for _, node := range v.nodes {
+				a := v.unicast[node]
+				if i := slices.IndexFunc(members, func(m Member) bool { return m.Address == a }); a.IsValid() && i >= 0 && members[i].Name != node {
+					return nil, fmt.Errorf("%v: %s%s would send adverts from %v, which is the address of %s: "+
+						"check the members' addresses, unicast_src_ip and unicast_peer", v.at[node].at, in.label(), node, a, members[i].Name)
+				}
 			}
 			if slices.ContainsFunc(v.addresses, func(a address) bool { return a.unbound }) {
 				return nil, fmt.Errorf("%v: %shas no address, so a protected group needs promote and demote hooks that move the VIP: "+

@@ -25,6 +25,7 @@ type router struct {
 	fifos     map[string]*fifo // by keyword
 	written   map[Place]string // see [reader]
 	log       *journal
+	copyOf    func(path string) string // see [home.text]
 }
 
 // defaults are the values of global_defs that instances begin with.
@@ -121,6 +122,7 @@ func readRouter(s Source, o Options, log *journal) (*router, error) {
 		return nil, err
 	}
 	r := &router{source: s, log: log, written: in.written, tracked: map[string]statement{}, used: map[string]bool{}, delays: map[string]linkDelay{}, rules: map[bool]int{}, defaults: defaults{version: 2}}
+	r.copyOf = func(path string) string { return in.home.text(path, o) }
 	all := parse(in.lines, log)
 	for _, st := range all { // they hold for instances above them, too
 		if st.keyword() == "global_defs" {

@@ -60,7 +60,8 @@ func seconds(s string) (time.Duration, bool) {
 func secondsText(d time.Duration) string { return strconv.FormatFloat(d.Seconds(), 'f', -1, 64) }
 
 // seconds reads a statement's timer as keepalived does, and reports a value that is no number.
-func (r *router) seconds(s statement, label string) (time.Duration, bool) {
+// The keys in derived lie beside the timer's own, and have its value too.
+func (r *router) seconds(s statement, label string, derived ...string) (time.Duration, bool) {
 	text, t := s.word(0), timerOf(s)
 	d, ok := seconds(text)
 	if ok {
@@ -70,7 +71,7 @@ func (r *router) seconds(s statement, label string) (time.Duration, bool) {
 	if d, ok = seconds(strings.TrimSuffix(text, strings.TrimLeft(text, "0123456789"))); ok && t.whole {
 		n.Fate, n.Text = Changed, fmt.Sprintf("%s; keepalived reads only the digits, so it is %v", n.Text, d)
 	}
-	r.adviseSeconds(s, t, n)
+	r.adviseSeconds(s, t, n, derived...)
 	return d, ok && t.whole
 }
 
@@ -87,7 +88,7 @@ func intendedDuration(text string) (time.Duration, bool) {
 
 // adviseSeconds adds a note about a statement with bad durations. If their intent is plain, the
 // note has the finished lines.
-func (r *router) adviseSeconds(s statement, t timer, n Note) {
+func (r *router) adviseSeconds(s statement, t timer, n Note, derived ...string) {
 	words, fits := slices.Clone(s.words), true
 	for i := 1; i < len(words); i++ {
 		if d, ok := intendedDuration(words[i]); ok && d <= t.most {
@@ -95,6 +96,9 @@ func (r *router) adviseSeconds(s statement, t timer, n Note) {
 			fits = fits && (!t.whole || d%time.Second == 0)
 			if i == 1 && d >= 100*time.Millisecond {
 				n.setKey(t.key, d)
+				for _, key := range derived {
+					n.SolevipLine += fmt.Sprintf("\n%s: %v", key, d)
+				}
 			}
 		}
 	}

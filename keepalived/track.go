@@ -199,7 +199,11 @@ func (in *instance) define(c *check, kind string, def statement) bool {
 			c.probe = fmt.Sprintf("file: {path: %q, format: keepalived}", clean(s.word(0)))
 			usable = strings.HasPrefix(s.word(0), "/")
 		case "interval", "timeout":
-			t, ok := r.seconds(s, "")
+			var derived []string
+			if !slices.ContainsFunc(def.body, func(o statement) bool { return o.keyword() == "timeout" }) {
+				derived = []string{"timeout"}
+			}
+			t, ok := r.seconds(s, "", derived...)
 			t = cmp.Or(t, time.Second) // keepalived takes 0 for 1
 			if t = min(max(t.Round(time.Millisecond), 100*time.Millisecond), time.Hour); !ok {
 				continue
