@@ -4,6 +4,7 @@
 #
 # As in keepalived, the groups use VRRP only, so two nodes can have a VIP at once. To prevent that, import again
 # with --cluster, --members, --arbiters and a fence device or --protection lease: see solevip import --help.
+# Follow the steps that it prints, also if solevip runs already: a mix of protected and unprotected nodes is unsafe.
 # To add fencing by hand instead, uncomment the lines below that have no space after the #, fill in their values,
 # and remove the lines that they replace. These commands make the certificates, the second once for each node:
 #

@@ -25,8 +25,9 @@ const userPause = 10 * time.Second
 // routers is a site that follows docs/keepalived.md.
 type routers struct {
 	*site
-	lb1, lb2 string // the machines that play the manual's routers in the steps whose order is free
-	arp      *arpObserver
+	lb1, lb2  string // the machines that play the manual's routers in the steps whose order is free
+	arp       *arpObserver
+	unitInEtc string // the router whose keepalived.service is in /etc, if any
 }
 
 // TestFromKeepalivedToProtection types the manual's commands, with long pauses, at a dual-master
@@ -44,6 +45,10 @@ func TestFromKeepalivedToProtection(t *testing.T) {
 					r.report(began)
 				}
 			}(time.Now())
+			if row.protection == "lease" {
+				r.unitInEtc = r.lb2
+				r.run(r.lb2, "cp /lib/systemd/system/keepalived.service /etc/systemd/system; systemctl daemon-reload")
+			}
 			r.startKeepalived()
 			r.arp = r.observeARP(routerVIPs...)
 			steps := r.convert(row.protection)
@@ -52,11 +57,13 @@ func TestFromKeepalivedToProtection(t *testing.T) {
 			if row.protection == "lease" {
 				r.replaceAgain(steps, row.protection)
 				r.backToVRRP()
+			} else {
+				r.protectPlainImport(steps, row.protection)
 			}
 			if cuts := r.powerCuts(); cuts > 0 {
 				t.Errorf("the power was cut %d times", cuts)
 			}
-			r.run("db2", "systemctl stop keepalived solevip; ip address add "+routerVIPs[0]+" dev eth0")
+			r.run("db2", "systemctl stop solevip; ip address add "+routerVIPs[0]+" dev eth0")
 			r.await("the observer sees a second holder that was added by hand", func() error {
 				if len(r.arp.take().twice) == 0 {
 					return errors.New("one answer only")
@@ -68,8 +75,15 @@ func TestFromKeepalivedToProtection(t *testing.T) {
 }
 
 func (r *routers) blocks(heading string, want int) []string {
-	return manual.Blocks(r.t, "docs/keepalived.md", heading, "sh", want)
+	blocks := manual.Blocks(r.t, "docs/keepalived.md", heading, "sh", want)
+	for i := range blocks {
+		blocks[i] = continued.ReplaceAllString(blocks[i], "&& ")
+	}
+	return blocks
 }
+
+// continued matches a line break within a command.
+var continued = regexp.MustCompile(`&&\n +`)
 
 // inOrder returns a block's commands, for this row's order of the routers.
 func (r *routers) inOrder(block string, want int) []string {
@@ -109,7 +123,7 @@ func (r *routers) convert(protection string) []string {
 	}
 	printed := r.run(nspawn.Client, fmt.Sprintf("yes %s | {\n%s\n}", nspawn.BMCPassword, names(steps[0])))
 	for command := range strings.SplitSeq(names(steps[1]+"\n"+steps[2]), "\n") {
-		if !strings.Contains(printed, command) {
+		if !strings.Contains(continued.ReplaceAllString(printed, "&& "), command) {
 			r.t.Errorf("import doesn't print the manual's command %s:\n%s", command, printed)
 		}
 	}
@@ -145,11 +159,36 @@ func (r *routers) replaceAgain(steps []string, protection string) {
 	r.awaitProtection(steps[1], protection)
 }
 
+// protectPlainImport replaces keepalived with a plain import and purges it. Then it protects the
+// running daemons with the same commands as before. No node has a ledger at the beginning.
+func (r *routers) protectPlainImport(steps []string, protection string) {
+	names := strings.NewReplacer("lb1", "db1", "lb2", "db2").Replace
+	commands := r.inOrder(steps[0], 3)
+	r.must(r.onAll(append([]string{"arb"}, members...), "rm -rf /var/lib/solevip*/* /run/solevip*/*"))
+	r.run(nspawn.Client, names(`solevip import lb1=lb1/keepalived.conf lb2=lb2/keepalived.conf -f solevip.yaml
+		for node in lb1 lb2; do scp solevip.yaml root@$node:/etc/solevip; done
+		`)+commands[1]+"\n"+commands[2])
+	r.awaitHolders(members...)
+	r.must(r.onAll(members, `solevip status -o json | grep '"protection": *"vrrp"'`))
+	r.must(r.onAll(members, "systemctl unmask keepalived; dpkg --purge keepalived; systemctl daemon-reload"))
+	time.Sleep(userPause)
+	r.arp.take() // VRRP's own preemption overlaps for an instant
+	r.run(nspawn.Client, names(r.blocks("Moving from keepalived", 4)[1]))
+	r.replace(steps, protection)
+}
+
 func (r *routers) awaitProtection(status, protection string) {
 	r.awaitHolders(members...)
 	r.await("the status is good", func() error { return r.onAll([]string{nspawn.Client}, r.inOrder(status, 1)[0]+" --require-failover") })
 	r.run("db1", `solevip status -o json | grep '"protection": *"`+protection+`"'`)
-	r.must(r.onAll(members, "test $(systemctl is-enabled keepalived) = disabled"))
+	for _, node := range members {
+		if node == r.unitInEtc {
+			r.run(node, "test $(systemctl is-enabled keepalived) = disabled")
+		} else { // neither a script nor a boot can start it
+			r.run(node, "systemctl restart keepalived || /etc/init.d/keepalived start || true; systemctl start multi-user.target")
+		}
+		r.run(node, "test -z \"$(pidof keepalived)\"")
+	}
 	r.expectOneHolder("solevip on both routers")
 }
 

@@ -73,7 +73,8 @@ func (m *Migration) Write(c *cobra.Command, res keepalived.Result, json bool) er
 // replacementSteps says how solevip replaces keepalived. keepalived ignores leases, and preempts a
 // holder that never yields. So the cluster must have no quorum until the last keepalived has stopped.
 // The built-in ledger ensures that, because it forms only when all nodes run. Any other has a
-// quorum from the start, so no member may start before then.
+// quorum from the start, so no member may start before then. A running solevip with protection
+// vrrp is as dangerous as keepalived, and stops at the same point.
 func (s *setup) replacementSteps(b *strings.Builder, dir string) {
 	b.WriteString("Install solevip on each node, and copy its files:\n\n")
 	for _, n := range s.Nodes() {
@@ -86,12 +87,15 @@ func (s *setup) replacementSteps(b *strings.Builder, dir string) {
 	fmt.Fprintf(b, `
 %s
 
-Then replace keepalived. Keep this order, and stop at a command that fails. The VIPs are down for
-a few seconds after the last keepalived stops. Never start keepalived again while solevip runs on
-any router: both would hold the VIPs. For a second attempt and the way back, see docs/keepalived.md.
+Then replace keepalived, or a solevip without protection. Keep this order, and stop at a command
+that fails. The VIPs are down for a few seconds after the last router stops. Never start keepalived
+again while solevip runs on any router: both would hold the VIPs. For a second attempt and the way
+back, see docs/keepalived.md.
 
 `, s.ledger.needs(true))
 	const start = "systemctl enable --now solevip"
+	// A script could start a unit that is only disabled. But systemd can't mask a unit file in /etc.
+	const stop = "(systemctl mask --now keepalived || systemctl disable --now keepalived)"
 	for _, n := range s.Arbiters {
 		fmt.Fprintf(b, "  ssh root@%s %s-arbiter\n", n.Name, start)
 	}
@@ -101,11 +105,12 @@ any router: both would hold the VIPs. For a second attempt and the way back, see
 		if strings.Contains(n.Name, ".") {
 			node = n.Name
 		}
-		fmt.Fprintf(b, "  ssh root@%s 'solevip check --node %s && systemctl disable --now keepalived", n.Name, node)
+		fmt.Fprintf(b, "  ssh root@%s 'solevip check --node %s &&\n    %s &&\n    ", n.Name, node, stop)
 		if i > 0 && s.ledger.elsewhere() {
 			fmt.Fprintf(&late, "  ssh root@%s %s\n", n.Name, start)
+			b.WriteString("systemctl disable --now solevip")
 		} else {
-			b.WriteString(" && " + start)
+			b.WriteString("systemctl enable solevip && systemctl restart solevip")
 		}
 		b.WriteString("'\n")
 	}
