@@ -149,7 +149,8 @@ func (s starts) network() (all []api.Problem) {
 			switch group := s.owners[i]; {
 			case why.IsZero():
 			case reachable[group]:
-				why.Node, why.Group, why.What = s.env.Node, group, s.env.Node+": "+why.What
+				why.Node, why.Group = s.env.Node, group
+				why.What = fmt.Sprintf("%s would lose some clients by a move to %s: %s", group, s.env.Node, why.What)
 				all = append(all, why)
 			default:
 				all = append(all, wouldFail(s.env.Node, group, why))
