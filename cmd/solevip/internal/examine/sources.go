@@ -11,10 +11,10 @@ import (
 )
 
 // MissingSources reports the addresses that a node must send adverts from, and this machine lacks.
-// They are only warnings for a running daemon, which waits for them and keeps its other groups.
-func MissingSources(file, node string, running bool, conf *config.Config) (mistakes config.Errors) {
+// They are warnings, because the daemon starts without them, and waits until they appear.
+func MissingSources(file, node string, conf config.Config) (mistakes config.Errors) {
 	have, err := net.InterfaceAddrs()
-	for _, g := range ownGroups(*conf, node) {
+	for _, g := range ownGroups(conf, node) {
 		for _, in := range g.Instances {
 			source := cmp.Or(in.UnicastAddresses[node], in.Source[node])
 			if err != nil || !source.IsValid() || slices.ContainsFunc(have, func(a net.Addr) bool {
@@ -29,9 +29,6 @@ func MissingSources(file, node string, running bool, conf *config.Config) (mista
 				Remedy: "write this machine's address under unicast_addresses or source; after an import, check which file became " + node,
 			}))
 		}
-	}
-	if running {
-		conf.Warnings, mistakes = append(conf.Warnings, mistakes...), nil
 	}
 	return mistakes
 }
