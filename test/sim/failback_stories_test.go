@@ -24,6 +24,7 @@ var failbackStories = []story{
 	{"a weight moves the group and back", failbackPair, weightFalls},
 	{"a weight moves the group once among three", failbackThree, weightFalls},
 	{"weights choose the successor", failbackThree, weightsChooseSuccessor},
+	{"the second member is next again after a failback", failbackThree, secondIsNextAgain},
 	{"a fault begins the delay anew", delayedPair, faultDuringDelay},
 	{"a weight flaps", failbackPair, weightFlaps},
 	{"the weights of both members flap", failbackPair, bothWeightsFlap},
@@ -163,6 +164,19 @@ func weightsChooseSuccessor(w *World) {
 	first.stop()
 	if w.arrives(w.nodes[2], failbackSlack); w.audit.Takes != takes+1 {
 		w.fail("failback", "the member with the failing check has taken g1 first")
+	}
+}
+
+// secondIsNextAgain wants one move after a crash, although the second member was the previous holder.
+func secondIsNextAgain(w *World) {
+	first, second := w.onPreferred()
+	w.rebootCleanly(first)
+	w.arrives(first, w.plan.PreemptDelay+failbackSlack)
+	w.runTo(w.now + 5*time.Second)
+	takes := w.audit.Takes
+	first.halt("machine crashes")
+	if w.arrives(second, 15*time.Second); w.audit.Takes != takes+1 {
+		w.fail("failback", "the third member has taken g1 first")
 	}
 }
 

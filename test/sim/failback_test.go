@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // checkWeight puts a member whose weighted check fails below all others.
@@ -85,7 +87,8 @@ func (w *World) tendFailback() {
 			w.resumeFailback(group)
 		}
 		n := w.preferred(group)
-		if rank, _ := w.ledger.record.Nodes[n.name].Rank(group); rank.Why != "" && n.startIsUnproved() && w.now > n.process.began+10*time.Second {
+		rank, _ := w.ledger.record.Nodes[n.name].Rank(group)
+		if strings.Contains(rank.Why, problem.PromoteFailed.Tag()) && n.process != nil && w.now > n.process.began+10*time.Second {
 			n.reload()
 		}
 	}
