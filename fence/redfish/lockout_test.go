@@ -20,7 +20,10 @@ func TestAWrongPasswordLocksNoAccount(t *testing.T) {
 	for range 3 {
 		fence.Check(t.Context(), p, shot)
 	}
-	for range 6 {
+	for i := range 6 {
+		if i == 3 {
+			time.Sleep(10 * time.Second) // a failover waits that long after a first refusal
+		}
 		fence.Run(t.Context(), p, shot.WithFailover("db1/a", nil), nil, slog.New(slog.DiscardHandler))
 	}
 	if refused, locks := account.Totals(); refused != 2 || locks != 0 {
