@@ -16,6 +16,14 @@ import (
 func (n *node) writeOn(files int) {
 	n.t.Helper()
 	n.do("ALTER SYSTEM SET wal_keep_size = 0", "SELECT pg_reload_conf()")
+	n.await("a new session has the setting", func() bool { // the postmaster has signalled the checkpointer by then
+		c, err := n.conns.connect(n.ctx(), "postgres")
+		must(n.t, err)
+		defer c.Drop()
+		r, err := c.Row(n.ctx(), "SHOW wal_keep_size")
+		must(n.t, err)
+		return r["wal_keep_size"] == "0"
+	})
 	for range files {
 		n.do("SELECT pg_logical_emit_message(true, 'test', '')", "SELECT pg_switch_wal()", "CHECKPOINT")
 	}
