@@ -17,8 +17,8 @@ import (
 )
 
 // lonely is a writer whose partner is gone, with commits that wait for it.
-func lonely(t *testing.T) (a, b *node, there int, waiting *customers) {
-	a, b = newPair(t)
+func lonely(t *testing.T, settings ...string) (a, b *node, there int, waiting *customers) {
+	a, b = newPair(t, settings...)
 	before := a.shop(1)
 	before.more(10)
 	before.stop()

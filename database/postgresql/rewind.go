@@ -63,6 +63,10 @@ func (rw *rewinder) rewind(ctx context.Context, l logs, primary database.Peer) e
 	if err != nil {
 		return err
 	}
+	restore, err := c.restoreCommand(ctx)
+	if err != nil {
+		return err
+	}
 	via, err := rw.relay(ctx, password, primary)
 	if err != nil {
 		return err
@@ -113,7 +117,7 @@ func (rw *rewinder) rewind(ctx context.Context, l logs, primary database.Peer) e
 		return err
 	}
 	failpoint.Reach("postgresql.rewind.source-set")
-	return rw.process.recover(ctx)
+	return rw.startRewound(ctx, l, restore != "")
 }
 
 // mayRewind removes what pg_rewind would fail at half-way, or delete because the primary lacks it.

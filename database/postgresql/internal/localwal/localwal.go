@@ -5,10 +5,12 @@ package localwal
 
 import (
 	"context"
+	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -66,6 +68,34 @@ func (l Log) Files(from wal.LSN) (paths []string) {
 		paths = append(paths, l.Path(at))
 	}
 	return paths
+}
+
+// FirstMissing returns the start of the first segment of a history that pg_wal lacks, from the one
+// that contains a position on.
+func (l Log) FirstMissing(h wal.History, from wal.LSN) (wal.LSN, error) {
+	for at := from.SegmentStart(l.SegmentSize); ; at += l.SegmentSize {
+		if has, err := l.hasSegment(h, at); err != nil || !has {
+			return at, err
+		}
+	}
+}
+
+// hasSegment goes by the address in the first page's header, because a recycled or preallocated file
+// has the name of a segment before it has the contents.
+func (l Log) hasSegment(h wal.History, start wal.LSN) (bool, error) {
+	file, err := l.dir.Owner().Open(l.dir.WALPath(h.SegmentFile(start, l.SegmentSize)))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	defer file.Close()
+	const addressOffset = 8 // of xlp_pageaddr in XLogPageHeaderData
+	var address [8]byte
+	if _, err := file.ReadAt(address[:], addressOffset); err != nil && !errors.Is(err, io.EOF) {
+		return false, err
+	}
+	return wal.LSN(binary.NativeEndian.Uint64(address[:])) == start, nil
 }
 
 // Sample reads a part of a segment file, in hex.
