@@ -141,7 +141,7 @@ func TestTheJudgeLeavesTheUnknownOpen(t *testing.T) {
 	h := &history{}
 	reg := arbiter.Register{Boot: Boot("a")}
 	h.record("a", reg, output{unknown: true, err: errors.New("lost")}, 0, 1)
-	h.record("b", nil, output{record: canon(arbiter.Record{})}, 10*slow, 11*slow)
+	h.record("b", nil, output{record: canon(arbiter.Record{})}, 10, 11)
 	if got := h.judge(); got != porcupine.Ok {
 		t.Error("not yet carried out: judged impossible")
 	}
@@ -149,12 +149,41 @@ func TestTheJudgeLeavesTheUnknownOpen(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.record("b", nil, output{record: canon(after)}, 12*slow, 13*slow)
+	h.record("b", nil, output{record: canon(after)}, 12, 13)
 	if got := h.judge(); got != porcupine.Ok {
 		t.Error("carried out late: judged impossible")
 	}
-	h.record("b", nil, output{record: canon(arbiter.Record{})}, 14*slow, 15*slow)
+	h.record("b", nil, output{record: canon(arbiter.Record{})}, 14, 15)
 	if got := h.judge(); got != porcupine.Illegal {
 		t.Error("undone again: judged possible")
+	}
+}
+
+// A change of route resends a registration at once, so its duration says nothing about repeats.
+func TestOnlyALostAnswerExplainsARepeat(t *testing.T) {
+	reg := arbiter.Register{Boot: Boot("a")}
+	for _, c := range []struct {
+		lost, applied int
+		took          time.Duration
+		want          porcupine.CheckResult
+	}{
+		{lost: 1, applied: 1, want: porcupine.Ok},
+		{lost: 1, applied: 2, want: porcupine.Ok},
+		{lost: 1, applied: 3, want: porcupine.Illegal},
+		{lost: 0, applied: 2, took: time.Second, want: porcupine.Illegal},
+	} {
+		var after arbiter.Record
+		for range c.applied {
+			var err error
+			if after, err = arbiter.Apply(after, reg); err != nil {
+				t.Fatal(err)
+			}
+		}
+		h := &history{repeats: true}
+		h.record("a", reg, output{lost: c.lost}, 0, c.took)
+		h.record("b", nil, output{record: canon(after)}, c.took+1, c.took+2)
+		if got := h.judge(); got != c.want {
+			t.Errorf("%d answers lost, applied %d times: %s, want %s", c.lost, c.applied, got, c.want)
+		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/cluster/resend"
 	"github.com/solevip/solevip/internal/host/sleep"
 )
 
@@ -28,8 +29,7 @@ type Load struct {
 	// Plain, for servers in the real world, is a write to whichever of them answers first, past the faults between them and
 	// the nodes. Where this machine is so busy that such writes lag, beats may lag twice as much.
 	Plain func(context.Context) error
-	// Repeats says that a beat which was sent again may be carried out more than once, which is as good as once. It is
-	// for virtual time, where nothing else is slow.
+	// Repeats says that a beat which was sent again may be carried out more than once, which is as good as once.
 	Repeats bool
 	// NotProposed is the backend's error for what certainly had no effect.
 	NotProposed error
@@ -41,9 +41,7 @@ const (
 	commandEvery = 70 * time.Millisecond
 	opLimit      = 4 * time.Second
 	judgeLimit   = 60 * time.Second
-	// A beat or a registration is sent again when a node falls silent, which takes longer than this to notice.
-	slow     = 50 * time.Millisecond
-	maxAgain = 2
+	maxAgain     = 2 // repeats of one beat or registration that the model tries
 )
 
 // Concurrent has every node beat, read and propose on its own, while disturb runs, and judges what
@@ -92,6 +90,7 @@ type output struct {
 	code    arbiter.Code // of a refusal; "" when it was carried out
 	record  string       // what was read
 	err     error
+	lost    int // attempts that got no answer
 }
 
 // history is what the nodes did and saw.
@@ -116,6 +115,8 @@ var clientOf = map[string]int{"a": 0, "b": 2, "c": 4}
 func (h *history) do(ctx context.Context, l Ledger, node string, c arbiter.Command) (arbiter.Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, opLimit)
 	defer cancel()
+	lost := 0
+	ctx = resend.Observe(ctx, func() { lost++ })
 	call := time.Since(h.began)
 	var r arbiter.Record
 	var err error
@@ -125,7 +126,7 @@ func (h *history) do(ctx context.Context, l Ledger, node string, c arbiter.Comma
 		r, err = l.Propose(ctx, c)
 	}
 	back := time.Since(h.began)
-	out := output{err: err}
+	out := output{err: err, lost: lost}
 	switch code := arbiter.RefusedAs(err); {
 	case code != "":
 		out.code = code
@@ -152,11 +153,11 @@ func (h *history) record(node string, c arbiter.Command, out output, call, back 
 		return // nor does what certainly had no effect
 	case out.unknown:
 		op.Return = math.MaxInt64 // it may be carried out any time from now on
-	case h.repeats && (beat || registration) && back-call > slow:
+	case h.repeats && (beat || registration):
 		again := op
 		in.maybe = true
 		again.ClientId, again.Input, again.Output = op.ClientId+1, in, output{}
-		for range maxAgain {
+		for range min(out.lost, maxAgain) {
 			h.ops = append(h.ops, again)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/cluster/resend"
 )
 
 // Try is one attempt at whoever leads.
@@ -46,6 +47,7 @@ func Repeat(ctx context.Context, harmless bool, next func() (Try, error)) (Agree
 		case answered && w.Code == Nothing || errors.Is(err, ErrUnsent):
 		case harmless:
 			unknown = err
+			resend.Report(ctx)
 		default:
 			return Agreed{}, fmt.Errorf("outcome unknown: %w", err)
 		}

@@ -28,6 +28,7 @@ var generalArea = area{
 		"internal/text/printable":     {why: leaf},
 		"internal/private":            {why: leaf},
 		"internal/cluster/rafttrace":  {why: leaf},
+		"internal/cluster/resend":     {why: leaf},
 		"internal/text/shell":         {why: leaf},
 		"internal/text/spelling":      {why: leaf},
 
