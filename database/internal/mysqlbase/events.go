@@ -123,7 +123,7 @@ func (c *Session) Asleep(ctx context.Context) ([]database.Problem, error) {
 		return nil, err
 	}
 	rows, err := c.Rows(ctx, `SELECT event_schema AS place, event_name AS name FROM information_schema.events
-		WHERE status LIKE '%SIDE_DISABLED' AND @@read_only = 0`)
+		WHERE status LIKE '%SIDE_DISABLED' AND `+Writable)
 	var names []string
 	for _, r := range rows {
 		if e := (event{r["place"], r["name"]}); slices.Contains(noted, e) {

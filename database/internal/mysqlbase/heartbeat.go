@@ -21,6 +21,10 @@ const (
 	// HeartbeatCommit is how the list of processes shows a heartbeat that waits, also one that an
 	// earlier daemon began.
 	HeartbeatCommit = "COMMIT /* solevip heartbeat */ AND NO CHAIN NO RELEASE"
+
+	// Writable is an SQL condition that holds while read_only is off. It compares text, because from
+	// MariaDB 12 on the value is a word, and every word equals the number 0 (MDEV-36425).
+	Writable = "CONCAT(@@global.read_only) IN ('0', 'OFF')"
 )
 
 // ErrClosed says that no heartbeat was written, because the server accepts no writes.
@@ -67,8 +71,8 @@ func (c *Session) writeHeartbeat(ctx context.Context, h database.Heartbeat) erro
 
 // isOpen fails on a closed server, which would accept the writes of an administrator.
 func (c *Session) isOpen(ctx context.Context) error {
-	row, err := c.Row(ctx, "SELECT @@global.read_only + 0 AS closed")
-	if err == nil && row["closed"] != "0" {
+	row, err := c.Row(ctx, "SELECT "+Writable+" AS writable")
+	if err == nil && row["writable"] != "1" {
 		return ErrClosed
 	}
 	return err
