@@ -1,4 +1,4 @@
-// Package postgresql drives the PostgreSQL server on this machine, 13 to 18, as a
+// Package postgresql drives the PostgreSQL server on this machine, 13 to 19, as a
 // [database.Server]. It owns the statements, their order within a step, and their time limits. It
 // doesn't decide when a step runs, and knows nothing of leases.
 //

@@ -241,9 +241,9 @@ func (r *replication) recordPassedFork(ctx context.Context, c *session) {
 // tookOverAt reports whether the primary's WAL forked at a position because the synchronous standby
 // took over. That standby acknowledged no commit after the position.
 func (l logs) tookOverAt(ctx context.Context, at wal.LSN, ledgerFork string) bool {
-	if ledgerFork == at.String() || slices.Contains(l.promotions, at.String()) {
+	if at.In(ledgerFork) || at.In(l.promotions...) {
 		return true
 	}
 	r, _ := l.there.Row(ctx, "SELECT convert_from(pg_read_binary_file('"+forksFile+"', 0, 4096, true), 'UTF8') AS text")
-	return slices.Contains(strings.Fields(r["text"]), at.String())
+	return at.In(strings.Fields(r["text"])...)
 }

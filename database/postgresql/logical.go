@@ -75,7 +75,7 @@ func (ls *logicalSlots) askPrimary(ctx context.Context, source netip.AddrPort, o
 
 // problems omits what can't be read, because a lossless failover doesn't depend on it.
 func (ls *logicalSlots) problems(ctx context.Context, c *session, f replstate.Facts) []database.Problem {
-	if f.Settings["wal_level"] != "logical" {
+	if !f.Decodes() {
 		return nil
 	}
 	if f.Standby() {
@@ -87,7 +87,7 @@ func (ls *logicalSlots) problems(ctx context.Context, c *session, f replstate.Fa
 }
 
 func (ls *logicalSlots) fix(ctx context.Context, c *session, f replstate.Facts) error {
-	if f.Settings["wal_level"] != "logical" {
+	if !f.Decodes() {
 		return nil
 	}
 	if !f.Standby() {

@@ -19,9 +19,7 @@ import (
 func logicalPair(t *testing.T, more ...string) (a, b *node, copies bool) {
 	t.Helper()
 	a, b = newPair(t, append(more, "wal_level = logical")...)
-	version, err := strconv.Atoi(a.get("current_setting('server_version_num')"))
-	must(t, err)
-	return a, b, version >= 17_00_00
+	return a, b, a.major() >= 17
 }
 
 // slotProblem is the first one about logical slots that solevip can't mend. It mends the others,
@@ -67,6 +65,32 @@ func TestASlotWithoutFailoverIsNamed(t *testing.T) {
 	left := func(p database.Problem) bool { return strings.Contains(p.Remedy, "pg_drop_replication_slot('plain')") }
 	if problems := a.Look(a.ctx()).Problems; !slices.ContainsFunc(problems, left) {
 		t.Errorf("the former writer dropped its slot, or doesn't name it: %+v", problems)
+	}
+}
+
+func TestASlotIsNoticedWhileWALLevelIsReplica(t *testing.T) {
+	tier.Lab(t)
+	a, b := newPair(t)
+	if a.major() < 19 {
+		tier.Skip(t, tier.Inapplicable, "needs PostgreSQL 19 or later, in SOLEVIP_POSTGRESQL")
+	}
+	a.do("SELECT pg_create_logical_replication_slot('plain', 'test_decoding')",
+		"SELECT pg_create_logical_replication_slot('cdc', 'test_decoding', false, false, true)")
+	if p := a.slotProblem(); !strings.HasSuffix(p.Text, ": plain") {
+		t.Errorf("the primary reports %+v", p)
+	}
+	b.await("the standby misses the slot", func() bool { return b.slotProblem().LostByMove })
+	b.await("the slot is copied", func() bool {
+		a.do("SELECT pg_log_standby_snapshot()")
+		a.consume("cdc")
+		return b.slotProblem().Text == "" && b.hasCopyOf("cdc")
+	})
+	a.do("INSERT INTO public.orders VALUES (7)")
+	must(t, a.Close(a.ctx(), true))
+	b.takeOver()
+	b.slotProblem()
+	if got := b.consume("cdc"); !slices.Equal(got, []string{"7"}) {
+		t.Errorf("the consumer gets the orders %v", got)
 	}
 }
 

@@ -77,6 +77,20 @@ func TestTheNextLookShowsIt(t *testing.T) {
 	}
 }
 
+// A cursor keeps its page pinned, and the wait for that has another name in version 19.
+func TestAPinnedBufferBlocksReplay(t *testing.T) {
+	tier.Lab(t)
+	a, b := newPair(t, "max_standby_streaming_delay = -1")
+	a.do("INSERT INTO public.orders VALUES (1)", "BEGIN; INSERT INTO public.orders VALUES (2); ROLLBACK", "INSERT INTO public.orders VALUES (3)")
+	b.await("the rows have arrived", func() bool { return b.get("SELECT count(*) FROM public.orders") == "2" })
+	b.begin("BEGIN; DECLARE c CURSOR FOR SELECT * FROM orders; FETCH c")
+	a.do("VACUUM (TRUNCATE off) public.orders", "SELECT pg_switch_wal()")
+	b.await("replay waits for the page", func() bool {
+		return strings.HasPrefix(b.get("SELECT wait_event FROM pg_stat_activity WHERE backend_type = 'startup'"), "Buffer")
+	})
+	b.sees("a query blocks replay", func(s database.State) bool { return !s.Applying && s.Replay.Blocked != "" })
+}
+
 // TestAStandbyThatDoesNotApply says so.
 func TestAStandbyThatDoesNotApply(t *testing.T) {
 	tier.Lab(t)

@@ -184,7 +184,7 @@ func (r *rehearser) findLibraries(ctx context.Context, databases []pgsql.Row) (f
 
 // withoutTriggers logs in without firing the login triggers of version 17 and later, which may write.
 func (r *rehearser) withoutTriggers(ctx context.Context, config *pgconn.Config) (*kept.Conn, error) {
-	if version, _ := r.pg.data().Read("PG_VERSION"); string(version) >= "17" {
+	if r.pg.data().Major() >= 17 {
 		config.RuntimeParams = maps.Clone(config.RuntimeParams)
 		config.RuntimeParams["event_triggers"] = "off"
 	}

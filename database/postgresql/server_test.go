@@ -268,6 +268,8 @@ func (n *node) get(query string) (out string) {
 	return out
 }
 
+func (n *node) major() int { return n.pg.data().Major() }
+
 func (n *node) await(what string, is func() bool) {
 	n.t.Helper()
 	for deadline := time.Now().Add(patience); !is(); time.Sleep(pause) {

@@ -179,7 +179,11 @@ func TestRulesKeepTheirLinkAndLetTheAccountIn(t *testing.T) {
 	own, err := n.installer.accessSteps(n.ctx(), c, true)
 	must(t, err)
 	must(t, own[0].Do(n.ctx()))
-	writers := local + "host replication solevip_replica 192.0.2.2/32 scram-sha-256\r\nhost all app all radius radiusservers=127.0.0.1 radiussecrets=hush\r\n"
+	method := "radius radiusservers=127.0.0.1 radiussecrets=hush"
+	if n.major() >= 19 { // it has no RADIUS, and some older builds have no LDAP
+		method = "ldap ldapserver=127.0.0.1 ldapbasedn=dc=example ldapbindpasswd=hush"
+	}
+	writers := local + "host replication solevip_replica 192.0.2.2/32 scram-sha-256\r\nhost all app all " + method + "\r\n"
 	plan, err := n.PlanAdoption(n.ctx(), []database.Setting{{Name: access.HBAName, File: writers}})
 	must(t, err)
 	must(t, plan.Steps[0].Do(n.ctx()))

@@ -64,9 +64,13 @@ func (d Dir) StartedAs() string {
 
 // ReloadsRestoreCommand reports whether restore_command can change without a restart, as it can
 // from version 14 on.
-func (d Dir) ReloadsRestoreCommand() bool {
-	version, _ := d.Read("PG_VERSION")
-	return string(version) != "13\n"
+func (d Dir) ReloadsRestoreCommand() bool { return d.Major() != 13 }
+
+// Major returns the major version of the data, or 0 if that can't be read.
+func (d Dir) Major() int {
+	text, _ := d.Read("PG_VERSION")
+	major, _ := strconv.Atoi(strings.TrimSpace(string(text)))
+	return major
 }
 
 // RewindDir returns the directory beside the data that exists during a rewind. It holds this

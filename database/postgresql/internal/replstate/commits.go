@@ -63,7 +63,7 @@ func stall(r map[string]string, advances bool) database.Stall {
 		return database.Stall{On: database.OnLock}
 	case event == "SyncRep":
 		return database.Stall{On: database.OnPartner}
-	case advances && (kind == "LWLock" || kind == "IPC"):
+	case advances && (kind == "LWLock" || kind == "IPC" || kind == "Buffer"): // before 19, a page's lock is an LWLock
 		return database.Stall{On: database.OnQueue}
 	case kind == "IO" || forLog:
 		return database.Stall{On: database.OnStorage, Detail: "wait event " + event}

@@ -33,8 +33,9 @@ type Facts struct {
 	torn      bool // see [TornWatch]
 }
 
-// inConflict is true of a startup process that waits for a query to end.
-const inConflict = "(wait_event LIKE 'RecoveryConflict%' OR wait_event_type IN ('Lock', 'BufferPin'))"
+// inConflict is true of a startup process that waits for a query to end. Version 19 renames the wait
+// for a pinned buffer to BufferCleanup.
+const inConflict = "(wait_event ~ '^(RecoveryConflict|BufferPin|BufferCleanup)' OR wait_event_type = 'Lock')"
 
 // query takes synchronous_commit from the files if a setting of solevip's role or database hides
 // the server's value.
@@ -50,7 +51,7 @@ SELECT name, CASE WHEN name = 'synchronous_commit' AND source IN ('global', 'dat
 	'full_page_writes', 'wal_level', 'wal_log_hints', 'data_checksums', 'max_slot_wal_keep_size', 'wal_keep_size', 'restart_after_crash',
 	'recovery_min_apply_delay', 'wal_segment_size', 'listen_addresses', 'max_wal_senders', 'hba_file', 'hot_standby',
 	'wal_receiver_timeout', 'wal_retrieve_retry_interval', 'primary_slot_name', 'max_standby_streaming_delay', 'port', 'restore_command', 'archive_mode',
-	'max_connections', 'max_worker_processes', 'max_prepared_transactions', 'max_locks_per_transaction');
+	'max_connections', 'max_worker_processes', 'max_prepared_transactions', 'max_locks_per_transaction', 'effective_wal_level');
 SELECT status, conninfo, received_tli FROM pg_stat_wal_receiver;
 SELECT pid, backend_start AS since, application_name AS name, client_addr AS address, state, flush_lsn AS has FROM pg_stat_replication ORDER BY since;
 SELECT count(*) FILTER (WHERE wait_event = 'SyncRep') AS waiting, max(wait_event) FILTER (WHERE backend_type = 'startup') AS startup,
@@ -134,6 +135,12 @@ func (f Facts) WaitProblems() []database.Problem {
 // Rewindable reports whether pg_rewind can find the pages that changed.
 func (f Facts) Rewindable() bool {
 	return f.Settings["wal_log_hints"] == "on" || f.Settings["data_checksums"] == "on"
+}
+
+// Decodes reports whether the server can have logical slots. From version 19 on, the first such slot
+// turns logical decoding on, although wal_level stays replica.
+func (f Facts) Decodes() bool {
+	return f.Settings["wal_level"] == "logical" || f.Settings["effective_wal_level"] == "logical"
 }
 
 // Follows returns the address in primary_conninfo, or an invalid one.

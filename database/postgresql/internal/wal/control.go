@@ -47,8 +47,9 @@ func ParseControl(text string, labelled bool) (c Control, err error) {
 	c.Minimum = read("Min recovery ending loc's timeline", "Minimum recovery ending location")
 	c.Primary = slices.Contains([]string{"in production", "shutting down", "shut down", "in crash recovery"}, values["Database cluster state"])
 	c.Clean = strings.HasPrefix(values["Database cluster state"], "shut down")
-	c.Restoring = labelled || values["Backup start location"] != "0/0"
-	if err != nil {
+	backupStart, invalid := ParseLSN(values["Backup start location"])
+	c.Restoring = labelled || backupStart != 0
+	if err = errors.Join(err, invalid); err != nil {
 		return c, fmt.Errorf("output of pg_controldata: %w", err)
 	}
 	return c, nil

@@ -21,7 +21,8 @@ const Endless = LSN(math.MaxUint64)
 // PageSize is the size of a WAL page in bytes. A larger wal_block_size is a multiple of it.
 const PageSize = 8192
 
-// ParseLSN reads a position as the server prints it, such as 0/1500028.
+// ParseLSN reads a position as the server prints it, such as 0/1500028. Version 19 prints
+// 0/01500028, so a server's text can't be compared with [LSN.String].
 func ParseLSN(text string) (LSN, error) {
 	var high, low uint32
 	if _, err := fmt.Sscanf(text, "%X/%X", &high, &low); err != nil {
@@ -31,6 +32,14 @@ func ParseLSN(text string) (LSN, error) {
 }
 
 func (l LSN) String() string { return fmt.Sprintf("%X/%X", uint32(l>>32), uint32(l)) }
+
+// In reports whether one of the texts is this position.
+func (l LSN) In(texts ...string) bool {
+	return slices.ContainsFunc(texts, func(text string) bool {
+		other, err := ParseLSN(text)
+		return err == nil && other == l
+	})
+}
 
 // Timeline is the number of a branch of the WAL. Each promotion begins one.
 type Timeline uint32

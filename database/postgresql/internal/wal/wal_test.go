@@ -73,3 +73,27 @@ Backup start location: 0/0
 		t.Error("empty output is accepted")
 	}
 }
+
+func TestPositionsInTheSpellingOfVersion19(t *testing.T) {
+	const control = `Database cluster state:               shut down
+Latest checkpoint location:           0/0174FF18
+Latest checkpoint's TimeLineID:       1
+Minimum recovery ending location:     0/00000000
+Min recovery ending loc's timeline:   0
+Backup start location:                %s
+`
+	for start, want := range map[string]bool{"0/00000000": false, "0/0": false, "0/02000028": true} {
+		c, err := ParseControl(fmt.Sprintf(control, start), false)
+		if err != nil || c.Restoring != want || c.Checkpoint.End != 0x174FF19 {
+			t.Errorf("a backup start of %s: %+v, %v", start, c, err)
+		}
+	}
+	for text, want := range map[string]bool{"0/03000060": true, "0/3000060": true, "0/30000600": false, "": false} {
+		if LSN(0x3000060).In("1/0", text) != want {
+			t.Errorf("0/3000060 equals %q: %v", text, !want)
+		}
+	}
+	if LSN(0).In("", "unknown") {
+		t.Error("a missing position counts as 0/0")
+	}
+}
