@@ -39,7 +39,10 @@ func (p *process) isolateStart(ctx context.Context) error {
 	for _, id := range foreign {
 		err = errors.Join(err, p.pg.data().Owner().Remove(p.pg.data().WALPath(id.HistoryFile())))
 	}
-	if len(foreign) == 0 && !p.pg.data().ReloadsRestoreCommand() { // only a rewind's restart would unblock the archive
+	// On version 13 only a restart unblocks the archive again. A rewind brings one, and so does the
+	// rebuild that a new member is waiting for. The archive is another system's until then.
+	newMember := c.Primary && !c.Restoring && p.pg.data().StartsAsStandby() && !p.pg.data().HasNote()
+	if len(foreign) == 0 && !newMember && !p.pg.data().ReloadsRestoreCommand() {
 		return err
 	}
 	command, unknown := p.pg.programs.Setting(ctx, "restore_command")

@@ -94,7 +94,9 @@ func TestAMoveWaitsForNoCheckpoint(t *testing.T) {
 	a.awaitBackground() // a checkpointer that is stopped at its work may hold a lock
 	must(t, a.Flush(a.ctx()))
 	must(t, a.child("checkpointer").Signal(syscall.SIGSTOP))
-	must(t, b.child("checkpointer").Signal(syscall.SIGSTOP))
+	if b.major() < 19 { // later, PostgreSQL's promotion needs an answer from each process
+		must(t, b.child("checkpointer").Signal(syscall.SIGSTOP))
+	}
 	must(t, a.child("walwriter").Signal(syscall.SIGSTOP))
 	a.begin("SET synchronous_commit = off; INSERT INTO orders VALUES (1, 'hasty')")
 	must(t, a.Close(a.within(), true))
@@ -279,4 +281,14 @@ func TestASetupsRestartNeedsNoRestoreCommand(t *testing.T) {
 			t.Errorf("started as a standby: %v; it is closed, or its restore_command is lost", standby)
 		}
 	}
+}
+
+// A new member is restarted as a standby before it is rebuilt. Its archive has the primary's timelines.
+func TestANewMemberStartsWithoutTheArchive(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	n := newNode(t, "new")
+	must(t, n.pg.autoconf().Configure(autoconf.Set("restore_command", "sleep 120")))
+	must(t, n.pg.data().Remove(datadir.NoteFile))
+	must(t, n.Start(n.within(), database.Replica))
 }

@@ -51,6 +51,12 @@ func (d Dir) Note() Note {
 	return n
 }
 
+// HasNote reports whether solevip has ever promoted these data, or made them follow a primary.
+func (d Dir) HasNote() bool {
+	_, own := d.readNote()
+	return own
+}
+
 func (d Dir) readNote() (n Note, own bool) {
 	born, _ := local.Born(d.Path(ControlFile))
 	if text, err := d.Read(NoteFile); err == nil && json.Unmarshal(text, &n) == nil && n.Life != "" && n.Born == born {
