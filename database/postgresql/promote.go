@@ -126,8 +126,13 @@ func (c *session) promote(ctx context.Context) error {
 	if err := c.Do(ctx, "SELECT pg_promote(false)"); err != nil {
 		return err
 	}
+	unblocked := time.Now()
 	return poll.Until(ctx, func() (bool, error) {
-		r, err := c.Row(ctx, "SELECT pg_is_in_recovery() AS standby")
+		r, err := c.Row(ctx, "SELECT pg_is_in_recovery() AS standby, "+awaitsBarrier+" AS blocked")
+		if r["blocked"] != "t" {
+			unblocked = time.Now()
+		}
+		c.clearBarrier(ctx, time.Since(unblocked))
 		return err != nil || r["standby"] == "f", err
 	})
 }
