@@ -55,6 +55,10 @@ ask() {
 }
 sql() { ask "$@" --skip-column-names; }
 
+# closed is SQL that gives 1 on a read-only server, and 0 otherwise. From MariaDB 12 on, read_only is a
+# word, and as a number every word is 0.
+closed="CONCAT(@@global.read_only) NOT IN ('0', 'OFF')"
+
 # look OPTIONS reads the server's state, and field NAME prints one value of it. Three values
 # describe the last primary recorded in this server's data. last_epoch is its epoch, mine is true if
 # it is this server, and complete is true if this server has its final write.
@@ -64,7 +68,7 @@ look() {
 	last="SELECT epoch AS last_epoch, server = @@server_id AS mine, closed OR server = @@server_id AS complete
 	      FROM solevip.writer WHERE name = '$SOLEVIP_GROUP'"
 	state=$(ask "SHOW SLAVE STATUS;
-	             SELECT @@global.read_only AS closed, @@pid_file AS pid_file,
+	             SELECT $closed AS closed, @@pid_file AS pid_file,
 	                    @@rpl_semi_sync_slave_enabled AS answers, @@rpl_semi_sync_master_enabled AS waits;
 	             SELECT variable_value AS beats FROM information_schema.global_status WHERE variable_name = 'Slave_received_heartbeats';
 	             SELECT variable_value AS beat FROM information_schema.global_status WHERE variable_name = 'Slave_heartbeat_period';
@@ -223,7 +227,7 @@ promote)
 	sql "REPLACE INTO solevip.epoch VALUES ('$SOLEVIP_GROUP', $SOLEVIP_EPOCH); $(mark 0); STOP SLAVE IO_THREAD" "$@"
 	cat "$(field pid_file)" >"$files.pid" 2>/dev/null || rm -f "$files.pid"
 	[ "$(field answers)" = 0 ] || sql "SET GLOBAL rpl_semi_sync_master_enabled = ON" "$@"
-	[ "$(sql "SET GLOBAL read_only = OFF; SELECT @@global.read_only" "$@")" = 0 ]
+	[ "$(sql "SET GLOBAL read_only = OFF; SELECT $closed" "$@")" = 0 ]
 	rm -f "$files.accept-loss" "$files.seen" "$files.tries"
 	: >"$files.open" || true
 	;;
@@ -232,7 +236,7 @@ demote)
 	# disconnected after a moment.
 	rm -f "$files.open"
 	began=$(now) open=
-	until answer=$(sql "SELECT IF(@@global.read_only, '', 'took writes'); SET GLOBAL read_only = ON" "$@" 2>&1); do
+	until answer=$(sql "SELECT IF($closed, '', 'took writes'); SET GLOBAL read_only = ON" "$@" 2>&1); do
 		case $answer in
 		*"took writes"*) open=yes ;;
 		*"ERROR 2002 "*"(111"*) exit 0 ;; # a server's socket at which nobody listens: it is dead
@@ -262,7 +266,7 @@ demote)
 		;;
 	esac
 	# The other node is the primary now: follow it again, from where this one's data ends.
-	[ "$(sql "START SLAVE; SELECT @@global.read_only" "$@" --force 2>/dev/null)" = 1 ]
+	[ "$(sql "START SLAVE; SELECT $closed" "$@" --force 2>/dev/null)" = 1 ]
 	;;
 check)
 	# Never fail for a fault that both nodes could have at once, or the VIP would go down.

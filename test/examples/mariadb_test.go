@@ -477,6 +477,23 @@ func TestMariaDB(t *testing.T) {
 	p.story("SET GLOBAL rpl_semi_sync_slave_enabled = OFF", "SET GLOBAL rpl_semi_sync_master_enabled = OFF")
 }
 
+// From MariaDB 12 on, read_only is a word. A wrapper of the client makes an older server answer so.
+func TestMariaDBWhoseReadOnlyIsAWord(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	p := newMariaDB(t)
+	client, err := exec.LookPath("mariadb")
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.kind.client = t.TempDir()
+	wrapper := `#!/bin/sh
+sed "s/@@global.read_only/IF(CONCAT(&) IN ('0', 'OFF'), 'OFF', 'ON')/g" | ` + client + ` "$@"`
+	p.run("sh", "-c", `printf '%s\n' "$1" >"$0" && chmod +x "$0"`, filepath.Join(p.kind.client, "mariadb"), wrapper)
+	p.switchover()
+	p.must(p.call("a", "check"))
+}
+
 // story is what befalls a pair. It begins with both roles of semi-sync in both files, and a wait that never ends.
 func (p *pair) story(semisyncOff ...string) {
 	p.t.Helper()
