@@ -134,11 +134,13 @@ listed_mirror() {
 		awk '($1 == "Debian" || $1 == "Ubuntu") && !/security/ { print $3; exit }'
 }
 
-# list_release RELEASE fetches the package lists of a Debian release from $mirror into the current
+# list_release RELEASE... fetches the package lists of Debian releases from $mirror into the current
 # directory, for apt_in_release.
 list_release() {
 	mkdir -p lists/partial
-	echo "deb [arch=$(dpkg --print-architecture) signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $1 main" >sources.list
+	for suite; do
+		echo "deb [arch=$(dpkg --print-architecture) signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $suite main"
+	done >sources.list
 	quietly apt_in_release apt-get update
 }
 

@@ -61,8 +61,13 @@ func parts() []suite {
 			step{packages: []string{"test/netns"}, flags: "-parallel=4"}),
 		part("drivers", "the database drivers and example hooks, with real servers", []string{"setup-mysql.sh", "setup-mysql.sh unstable"},
 			step{packages: drivers}),
-		part("newest", "the drivers with PostgreSQL 18, and the MySQL of Debian unstable", []string{"setup-postgresql.sh", "setup-mysql.sh unstable"},
-			step{packages: []string{"database/postgresql", "database/mysql"}, env: newest}),
+		part("newest", "the drivers with PostgreSQL 18 and 19, MariaDB 11.8, and the MySQL of Debian unstable",
+			[]string{"setup-postgresql.sh", "setup-postgresql.sh 19", "setup-mariadb.sh", "setup-mysql.sh unstable"},
+			step{packages: []string{"database/postgresql", "database/mysql"}, env: newest}, postgreSQLDriver("19"),
+			step{packages: []string{"database/mariadb"}, env: []string{"SOLEVIP_MARIADB=" + filepath.Join(cache, "solevip/mariadb")}}),
+		part("older-postgresql", "the driver with PostgreSQL 14, 16 and 17",
+			[]string{"setup-postgresql.sh 14", "setup-postgresql.sh 16", "setup-postgresql.sh 17"},
+			postgreSQLDriver("14"), postgreSQLDriver("16"), postgreSQLDriver("17")),
 		part("systemd", "the manual's steps under systemd", []string{"setup-systemd.sh"},
 			step{packages: []string{"test/systemd"}, flags: "-parallel=2"}),
 		part("lease-week", "the databases' ordinary weeks under protection lease", []string{"setup-systemd.sh"},
@@ -106,6 +111,12 @@ func parts() []suite {
 			step{packages: db, only: "^TestSoak$", flags: "-parallel=3 -db.soak=30m"}),
 		part("db-large", "a switchover, a crash and a rebuild with 5 GB", mysql,
 			step{packages: db, only: "^TestLarge$", flags: "-db.megabytes=5000"}))
+}
+
+// postgreSQLDriver tests the driver with a major version that setup-postgresql.sh has fetched.
+func postgreSQLDriver(major string) step {
+	programs := "SOLEVIP_POSTGRESQL=/var/cache/solevip/postgresql-" + major + "/bin"
+	return step{packages: []string{"database/postgresql"}, env: []string{programs}}
 }
 
 func part(name, about string, setup []string, steps ...step) suite {
