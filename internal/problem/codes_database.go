@@ -69,6 +69,7 @@ const (
 	BadServerFile          Code = "database-bad-server-file"
 	SettingsDiffer         Code = "database-settings-differ"
 	LoginsDiffer           Code = "database-logins-differ"
+	VersionUntested        Code = "database-version-untested"
 	SlowSetting            Code = "database-slow-setting"
 	RestartPending         Code = "database-restart-pending"
 	WritesKept             Code = "database-writes-kept"

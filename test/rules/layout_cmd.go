@@ -10,17 +10,17 @@ var cmdArea = area{
 	rows: map[string]row{
 		"cmd/solevip": {
 			may: []string{
-				"cmd/solevip/internal/...", "api/...", "arbiter/...", "balance/...", "ipvs", "cert", "claim", "config", "daemon", "database/...", "doctor", "fence/...", "health", "hook", "internal/db/dbdriver", "internal/db/locate", "internal/status/dbstatus", "internal/db/drift", "internal/db/logincheck", "internal/host/hardware", "keepalived", "metrics", "notify/...", "proc", "raftnode", "signals", "vip", "vrrp/...", "watchdog", "internal/host/input", "internal/network/limit", "internal/status/outage", "internal/text/printable", "internal/status/tasks",
+				"cmd/solevip/internal/...", "api/...", "arbiter/...", "balance/...", "ipvs", "cert", "claim", "config", "daemon", "database/...", "doctor", "fence/...", "health", "hook", "internal/db/dbdriver", "internal/db/dbkind", "internal/db/locate", "internal/status/dbstatus", "internal/db/drift", "internal/db/logincheck", "internal/host/hardware", "keepalived", "metrics", "notify/...", "proc", "raftnode", "signals", "vip", "vrrp/...", "watchdog", "internal/host/input", "internal/network/limit", "internal/status/outage", "internal/text/printable", "internal/status/tasks",
 			},
 			why: "the product does not contain its tests",
 		},
 		"cmd/solevip-lab":                  {may: []string{"test/bmc", "test/demo", "test/fleet", "test/guest", "test/lab", "test/nspawn", "test/sandbox"}, why: "the lab drives the built binary from outside, as a user does"},
 		parts + "app":                      {may: []string{"arbiter", parts + "hint", "config", "daemon", "internal/host/systemctl", "internal/host/hardware"}, why: part},
 		parts + "cli":                      {may: []string{parts + "hint", "config"}, why: part},
-		parts + "dbinit":                   {may: []string{"api", parts + "hint", "database", "internal/status/dbstatus", "internal/text/printable"}, why: part},
+		parts + "dbinit":                   {may: []string{"api", parts + "hint", "database", "internal/db/dbkind", "internal/status/dbstatus", "internal/text/printable"}, why: part},
 		parts + "dbloss":                   {may: []string{"api", "arbiter", parts + "dbinit", "database", "database/local", "internal/status/dbstatus", "internal/text/printable", "internal/db/proof"}, why: part},
 		parts + "dbprobe":                  {may: []string{parts + "hint", "internal/host/input", "internal/text/mask", "internal/text/printable"}, why: part},
-		parts + "examine":                  {may: []string{"internal/db/logincheck", "api", "arbiter", "arbiter/remote", parts + "app", parts + "cli", parts + "lineage", parts + "perm", parts + "reload", parts + "wire", parts + "wire/certs", parts + "wire/checks", parts + "wire/databases", parts + "wire/fencing", parts + "wire/ledgers", parts + "wire/network", parts + "wire/startup", "config", "daemon", "doctor", "fence", "internal/host/hardware", "internal/host/input", "raftnode", "vip", "vrrp", "vrrp/conn", "watchdog", parts + "wire/failsafe"}, why: part},
+		parts + "examine":                  {may: []string{"internal/db/dbkind", "internal/db/logincheck", "api", "arbiter", "arbiter/remote", parts + "app", parts + "cli", parts + "lineage", parts + "perm", parts + "reload", parts + "wire", parts + "wire/certs", parts + "wire/checks", parts + "wire/databases", parts + "wire/fencing", parts + "wire/ledgers", parts + "wire/network", parts + "wire/startup", "config", "daemon", "doctor", "fence", "internal/host/hardware", "internal/host/input", "raftnode", "vip", "vrrp", "vrrp/conn", "watchdog", parts + "wire/failsafe"}, why: part},
 		parts + "hint":                     {why: leaf},
 		parts + "journal":                  {why: leaf},
 		parts + "keyrules":                 {may: []string{"config"}, why: part},

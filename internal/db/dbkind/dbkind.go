@@ -26,18 +26,29 @@ type Kind struct {
 	// Units has patterns for the units of the kind's packages, and DataDirs has the directories in
 	// which those keep their data. A group's services must leave both alone.
 	Units, DataDirs []string
+	// Tested are the major versions against which a part of "make test-all" runs the driver.
+	// TwoPartMajor says that a major version has two numbers, as in 10.11.
+	Tested       []string
+	TwoPartMajor bool
 }
 
 // All returns the table. After a row is added, the tests of dbdriver say what else the kind needs.
 func All() []Kind {
 	units, dirs := []string{"mariadb.service", "mysql.service", "mysqld.service"}, []string{"/var/lib/mysql", "/var/lib/mariadb"}
 	return []Kind{
-		{Name: "mariadb", Title: "MariaDB", Port: 3306, User: "root", Units: units, DataDirs: dirs},
-		{Name: "mysql", Title: "MySQL", Port: 3306, User: "root", VerifiesCAAlone: true, Units: units, DataDirs: dirs},
+		{
+			Name: "mariadb", Title: "MariaDB", Port: 3306, User: "root", Units: units, DataDirs: dirs,
+			Tested: []string{"10.11", "11.8"}, TwoPartMajor: true,
+		},
+		{
+			Name: "mysql", Title: "MySQL", Port: 3306, User: "root", VerifiesCAAlone: true, Units: units, DataDirs: dirs,
+			Tested: []string{"8.0", "8.4", "9.7"}, TwoPartMajor: true,
+		},
 		{
 			Name: "postgresql", Title: "PostgreSQL", Port: 5432, VerifiesCAAlone: true,
 			Units:    []string{"postgresql.service", "postgresql@*.service", "postgresql-[0-9]*.service"},
 			DataDirs: []string{"/var/lib/postgresql", "/var/lib/pgsql"},
+			Tested:   []string{"14", "15", "16", "17", "18", "19"},
 		},
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbkind"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -33,6 +34,7 @@ type Init struct {
 	For         database.Plan // what the ledger says is filled in later
 	Daemon      Daemon
 	Server      Server
+	Kind        dbkind.Kind // of Server
 	Port        uint16      // of Server
 	BackendPort uint16      // the port of Server itself, if it doesn't listen on Port
 	Recorded    func() bool // the daemon manages this very server; it may be nil
@@ -127,6 +129,9 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 	if p.Replaced && i.follows(d) {
 		plan.Warnings = append(plan.Warnings, "this server replicates already, but solevip can't know whether it has the same data, so the server will be rebuilt; "+
 			"if you have compared the two servers, --keep-data skips the rebuild")
+	}
+	if warning, remedy := i.Kind.Untested(cmp.Or(i.Server.Look(ctx).Version, d.Server.Version)); warning != "" {
+		plan.Warnings = append(plan.Warnings, warning+"; "+remedy)
 	}
 	i.inspect(ctx, &plan, p, d)
 	if i.CheckLogins != nil {

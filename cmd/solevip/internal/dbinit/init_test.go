@@ -12,6 +12,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbkind"
 )
 
 // node stands in for a daemon and its server. Each duration says from when on something is so.
@@ -25,7 +26,7 @@ type node struct {
 	stopNoted                                           bool          // the unit has the note of a stop
 	overloaded, missesLook                              bool          // an overloaded one misses the look after it has listed its databases
 	copying                                             time.Duration // how long a copy takes
-	writer                                              string
+	writer, serverVersion                               string
 	failed, errant                                      string // of the daemon's attempt to replicate
 	broken                                              error  // why the server's own replication has stopped
 	entrust                                             func(*node) error
@@ -94,7 +95,7 @@ func (n *node) Look(context.Context) database.State {
 }
 
 func (n *node) state() database.State {
-	return database.State{Up: n.is(n.up), Lag: -1, Writable: n.is(n.up) && (n.closed == 0 || !n.is(n.closed))}
+	return database.State{Up: n.is(n.up), Version: n.serverVersion, Lag: -1, Writable: n.is(n.up) && (n.closed == 0 || !n.is(n.closed))}
 }
 
 func (n *node) Setup(ctx context.Context, p database.Plan) ([]database.Step, error) {
@@ -126,6 +127,7 @@ func (n *node) init(t *testing.T) (Plan, string, error) {
 	n.began = time.Now()
 	var out strings.Builder
 	i := Init{For: database.Plan{Group: "orders", Node: "db1"}, Daemon: n, Server: n, Runner: Runner{&out, &out}}
+	i.Kind, _ = dbkind.Lookup("postgresql")
 	i.ContentsOf = func(context.Context, string) ([]database.Content, error) {
 		return []database.Content{{Name: "shop", Bytes: 1 << 30}}, nil
 	}
@@ -171,6 +173,7 @@ func TestInit(t *testing.T) {
 		"but not for a server that doesn't follow":          {node{writer: "db2", closed: time.Second, untrusted: true, keep: true}, "", "its data can't be kept", ""},
 		"a restored ledger is named before the decision":    {node{restored: true}, "drop-in", "", "was restored from a backup"},
 		"a missed look is named before the decision":        {node{overloaded: true}, "drop-in", "", "whether this server is a replica could not be read"},
+		"an untested version is only a warning":             {node{serverVersion: "25.1"}, "drop-in", "", "PostgreSQL 25 is untested"},
 		"a restart in vain is a failure":                    {node{restartsInVain: true}, "restart, undo restart", "doesn't have all", ""},
 		"a replica is named before it becomes the writer":   {node{closed: -time.Second, held: never}, "drop-in", "the group isn't up", "read-only or a replica"},
 		"the first plan shows the data":                     {node{}, "drop-in", "", "     db1 has: shop (3.0 MB), wiki (5.0 GB)\n  2. record db1"},
