@@ -1,6 +1,9 @@
 package arbiter
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // withStandby is the version of the ledger that brought it.
 const withStandby = 2
@@ -39,6 +42,98 @@ func (c Standby) apply(r Record) (Record, error) {
 	n.Standby = ""
 	if c.On {
 		n.Standby = Brief(c.Operator + ": " + c.Reason)
+	}
+	return r.withNode(c.Target, n), nil
+}
+
+// The drain lock lets one node at a time be updated. It is advice, like [Standby]: a node that has it
+// may still take any group, so it blocks no failover, and no guarantee depends on it. It outlives
+// reboots, and nothing in the ledger ends it but a [SetDrain].
+
+// withDrain is the version of the ledger that brought [Drain].
+const withDrain = 6
+
+// DrainState is how far a node's drain has come. It is "" without one.
+type DrainState string
+
+// The states, in their usual order. In all but the first, the node has the lock.
+const (
+	DrainWaiting    DrainState = "waiting"
+	DrainSwitching  DrainState = "switching" // the node hands over its groups
+	DrainRunning    DrainState = "running"   // the operator's command runs
+	DrainRebooting  DrainState = "rebooting"
+	DrainRecovering DrainState = "recovering" // the lock ends when the node is healthy
+	DrainUnhealthy  DrainState = "unhealthy"  // the same, but that is overdue
+	DrainFailed     DrainState = "failed"     // the command has failed, and an operator must act
+)
+
+// Locked reports whether a node in this state has the drain lock.
+func (s DrainState) Locked() bool { return s != "" && s != DrainWaiting }
+
+// Disrupts reports whether the node's services may stop at any moment.
+func (s DrainState) Disrupts() bool {
+	return s == DrainSwitching || s == DrainRunning || s == DrainRebooting
+}
+
+// Drain is a node's request for the drain lock, or its hold of it.
+type Drain struct {
+	// Serial counts the changes, so that a late command is stale.
+	Serial uint64     `json:"serial,omitempty"`
+	State  DrainState `json:"state,omitempty"`
+	// Kernel is that of the node's boot when the state began.
+	Kernel   string `json:"kernel,omitempty"`
+	Operator string `json:"operator,omitempty"`
+	Reason   string `json:"reason,omitempty"`
+	Failure  string `json:"failure,omitempty"` // why it is failed or unhealthy
+	// At is when the state began, by the proposer's wall clock in Unix milliseconds: for alerts only.
+	At int64 `json:"at,omitempty"`
+}
+
+// DrainLock returns the node that has the drain lock, or "".
+func (r Record) DrainLock() (string, Drain) {
+	for name, n := range r.Nodes {
+		if n.Drain.State.Locked() {
+			return name, n.Drain
+		}
+	}
+	return "", Drain{}
+}
+
+// SetDrain changes the state of a node's drain. Another node may only end it.
+type SetDrain struct {
+	Node     string     `json:"node"`
+	Target   string     `json:"target"`
+	Seen     uint64     `json:"seen"` // [Drain.Serial]
+	State    DrainState `json:"state,omitempty"`
+	Operator string     `json:"operator,omitempty"`
+	Reason   string     `json:"reason,omitempty"`
+	Failure  string     `json:"failure,omitempty"`
+	At       int64      `json:"at,omitempty"`
+}
+
+// Actor is the node in whose name the command acts.
+func (c SetDrain) Actor() string { return c.Node }
+
+func (c SetDrain) String() string {
+	return fmt.Sprintf("drain of %s: %s", c.Target, cmp.Or(c.State, "ended"))
+}
+
+func (c SetDrain) apply(r Record) (Record, error) {
+	n, known := r.Nodes[c.Target]
+	switch holder, _ := r.DrainLock(); {
+	case !known:
+		return r, refuse(Unacceptable, "%s was never registered", c.Target)
+	case c.State != "" && c.Node != c.Target:
+		return r, refuse(Unacceptable, "only %s itself can ask for its drain", c.Target)
+	case c.Seen != n.Drain.Serial:
+		return r, refuse(Stale, "the drain of %s has changed meanwhile", c.Target)
+	case c.State.Locked() && holder != "" && holder != c.Target:
+		return r, refuse(Busy, "%s has the drain lock", holder)
+	}
+	n.Drain = Drain{Serial: c.Seen + 1}
+	if d := &n.Drain; c.State != "" {
+		d.State, d.Kernel, d.At = c.State, n.Boot.Kernel, c.At
+		d.Operator, d.Reason, d.Failure = Brief(c.Operator), Brief(c.Reason), Brief(c.Failure)
 	}
 	return r.withNode(c.Target, n), nil
 }

@@ -27,3 +27,37 @@ func TestAStandbyOutlivesTheBoot(t *testing.T) {
 		t.Errorf("online: %q", is)
 	}
 }
+
+func TestTheDrainLock(t *testing.T) {
+	boot := func(node, kernel string) Boot { return Boot{Node: node, Kernel: kernel, Incarnation: "i"} }
+	r := Record{}
+	do := func(c Command, want Code, holder string) {
+		t.Helper()
+		next, err := Apply(r, c)
+		if is, _ := next.DrainLock(); RefusedAs(err) != want || is != holder {
+			t.Fatalf("%v: %v, and the lock is with %q; want %q and %q", c, err, is, want, holder)
+		}
+		r = next
+	}
+	do(Register{Boot: boot("a", "k1"), Knows: Version, First: true}, "", "")
+	do(Register{Boot: boot("b", "k1"), Knows: Version}, "", "")
+	do(SetDrain{Node: "c", Target: "c", State: DrainRunning}, Unacceptable, "")
+	do(SetDrain{Node: "b", Target: "a", State: DrainRunning}, Unacceptable, "")
+	do(SetDrain{Node: "a", Target: "a", State: DrainRunning, Reason: "two\nlines"}, "", "a")
+	do(SetDrain{Node: "b", Target: "b", State: DrainWaiting}, "", "a")
+	do(SetDrain{Node: "b", Target: "b", Seen: 1, State: DrainSwitching}, Busy, "a")
+	do(Register{Boot: boot("a", "k2"), Seen: r.Nodes["a"].Beat, Knows: Version}, "", "a")
+	if d := r.Nodes["a"].Drain; d != (Drain{Serial: 1, State: DrainRunning, Kernel: "k1", Reason: "two lines"}) {
+		t.Errorf("after a reboot: %+v", d)
+	}
+	do(Take{Boot: boot("a", "k2"), Group: "web", Protection: ProtectLease, Addresses: "10.0.0.1"}, "", "a")
+	if holder, _ := Restored(r).DrainLock(); holder != "a" {
+		t.Errorf("in a restored ledger, the lock is with %q", holder)
+	}
+	do(SetDrain{Node: "b", Target: "a", Seen: 1}, "", "")
+	do(SetDrain{Node: "a", Target: "a", State: DrainRunning}, Stale, "") // a late copy
+	do(SetDrain{Node: "b", Target: "b", Seen: 1, State: DrainSwitching}, "", "b")
+	if (Record{Version: withDrain - 1}).Readable(SetDrain{}) == nil {
+		t.Error("an older release would get the command")
+	}
+}

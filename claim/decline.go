@@ -20,6 +20,6 @@ func (f *facts) decline() Action {
 // group as far as it said.
 func (f *facts) fitter(name string) bool {
 	g := f.from
-	gaveUp := name == g.Previous && (g.Holder.IsZero() || !f.cfg.Preempt)
+	gaveUp := name == g.Previous && (g.Holder.IsZero() || !f.cfg.Preempt && !f.drained(f.cfg.Self.Node))
 	return !gaveUp && name != g.Holder.Node && f.rec.Nodes[name].WhyUnfit(f.cfg.Group) == "" && f.maySucceed(name)
 }
