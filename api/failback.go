@@ -23,6 +23,7 @@ const (
 	FailbackSuspended     FailbackState = "suspended" // by a failed stop
 	FailbackPinned        FailbackState = "pinned"    // by an operator's switchover
 	FailbackInMaintenance FailbackState = "maintenance"
+	FailbackDraining      FailbackState = "draining" // a node has the drain lock, or waits for it
 	FailbackWaiting       FailbackState = "waiting"
 	FailbackScheduled     FailbackState = "scheduled"
 )

@@ -119,6 +119,9 @@ func Handler(n Node) http.Handler {
 	if s, ok := n.(StandbyNode); ok {
 		standbyRoute(mux, s)
 	}
+	if d, ok := n.(DrainNode); ok {
+		postRoute(mux, drainPath, d.Drain)
+	}
 	if d, ok := n.(DetachNode); ok {
 		detachRoute(mux, d)
 	}

@@ -38,6 +38,8 @@ type Status struct {
 	Upgrade *Upgrade `json:"upgrade,omitempty"`
 	// Maintenance holds automatic shots back; null when there is none.
 	Maintenance *Maintenance `json:"maintenance,omitempty"`
+	// Drain is the drain lock; null when no node has it.
+	Drain *Drain `json:"drain,omitempty"`
 	// Problems are what an operator should mend, on any node of the cluster, the worst first.
 	Problems []Problem `json:"problems"`
 	// Warnings are the sentences of the problems that this node found itself.
@@ -99,6 +101,8 @@ type Machine struct {
 	Returned bool `json:"returned,omitempty"`
 	// Standby says who took it out of service, and why; "" when nobody did.
 	Standby string `json:"standby,omitempty"`
+	// Drain says that it waits for the drain lock, or what it does with it.
+	Drain DrainState `json:"drain,omitempty"`
 	// FencePathOK says whether the last check of a level of its fence devices succeeded; null when
 	// it has none or none was checked yet.
 	FencePathOK *bool `json:"fence_path_ok"`

@@ -69,6 +69,8 @@ func (n Machine) registration() string {
 		return "fenced, off"
 	case n.Silent && n.Standby != "":
 		return "not responding, out of service"
+	case n.Silent && n.Drain != "" && n.Drain != DrainWaiting:
+		return "not responding, has the drain lock"
 	case n.Silent:
 		return "not responding"
 	case n.Standby != "":
@@ -77,6 +79,10 @@ func (n Machine) registration() string {
 		return "waiting to be unfenced"
 	case n.BeatAgeMS < 0:
 		return "never seen"
+	case n.Drain == DrainWaiting:
+		return "online, waiting for the drain lock"
+	case n.Drain != "":
+		return "online, has the drain lock"
 	case n.Voter != nil && !*n.Voter:
 		return "online, no vote"
 	}

@@ -72,6 +72,11 @@ func (d *Daemon) Standby(ctx context.Context, req api.StandbyRequest) error {
 	return d.requests.moves.Standby(ctx, req)
 }
 
+// Drain implements [api.DrainNode].
+func (d *Daemon) Drain(ctx context.Context, req api.DrainRequest) (api.DrainAnswer, error) {
+	return d.requests.drains.Serve(ctx, req)
+}
+
 // FenceOff cuts a node's power on an operator's order. Once the ledger has agreed, the fence goes
 // on even if ctx ends.
 func (d *Daemon) FenceOff(ctx context.Context, req api.FenceOffRequest) (api.FenceOffAnswer, error) {
@@ -168,6 +173,7 @@ func (d *Daemon) LedgerConfirm(ctx context.Context, r api.LedgerConfirmRequest) 
 // requests has the handler of each family of operators' requests.
 type requests struct {
 	moves     *operator.Moves
+	drains    *operator.Drains
 	fences    *operator.Fences
 	databases *operator.Databases
 	ledger    *operator.Ledger

@@ -16,6 +16,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/identity"
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
+	"github.com/solevip/solevip/daemon/internal/operator"
 	"github.com/solevip/solevip/daemon/internal/rundir"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 )
@@ -106,7 +107,10 @@ func New(o Options) (*Daemon, error) {
 		return nil, err
 	}
 	handlers := newRequests(&o, groups, loopAccess{box, groups, s, rp}, pr.client, fences)
-	pe.moves = handlers.moves
+	handlers.drains = operator.NewDrains(handlers.moves, func(ctx context.Context) (api.Status, error) {
+		return mailbox.Ask(ctx, box, rp.status)
+	})
+	pe.moves, l.drains = handlers.moves, handlers.drains
 	return &Daemon{
 		mailbox: box, ledger: tracker, watchers: watching, loop: l, reload: rl, reporter: rp, failsafe: fs, requests: handlers,
 	}, nil

@@ -19,9 +19,11 @@ import (
 	"github.com/solevip/solevip/daemon/internal/kernelq"
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
+	"github.com/solevip/solevip/daemon/internal/operator"
 	"github.com/solevip/solevip/daemon/internal/rundir"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/sysclock"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/vrrp"
 )
 
@@ -51,6 +53,7 @@ type eventLoop struct {
 	power     *powerControl
 	reporter  *reporter
 	preemptor *preemptor
+	drains    *operator.Drains
 
 	// This is its own state.
 	standby   string // why this node is on standby, by the last delivered record
@@ -278,9 +281,13 @@ func (l *eventLoop) checkOncePerSecond(now time.Duration) {
 	l.loader.dropLeftovers(now)
 	cl := l.stepper.cluster(now)
 	l.dangers.Update(cl, l.groups.summaries(cl), l.log, l.notifier)
+	draining := cl.Record.Nodes[cl.Self].Drain.State != ""
+	if draining && l.session.Registered() && !l.reload.ending() {
+		l.mailbox.Go(l.drains.Check)
+	}
 	for _, g := range l.groups.all {
 		g.noteHolder(l.o.Node, l.nodes)
-		if g.lacksLink() {
+		if g.lacksLink() || g.o.Member && (draining || g.unfit.Code == problem.NodeOnStandby) {
 			l.stepper.assess(now, g)
 		}
 		l.stepper.tendDatabase(now, g)

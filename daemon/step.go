@@ -223,6 +223,7 @@ func (s *stepper) step(now time.Duration, g *group, events ...claim.Event) {
 // It also applies the checks' weights to the node's priorities.
 func (s *stepper) assess(now time.Duration, g *group) {
 	cl, facts := s.cluster(now), g.fitnessFacts(now)
+	facts.Drained = fitness.Drained(cl, g.o.Name, g.static)
 	if g.o.Reads != "" {
 		facts.Readers = fitness.ForReaders(cl, g.snapshot(cl), s.groups.snapshotOf(cl, g.o.Reads))
 	}

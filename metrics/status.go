@@ -40,6 +40,8 @@ var (
 	nodeFenced = desc("solevip_node_fenced", "1 when the node was fenced or confirmed dead, and has not rebooted since.", "node")
 	nodeBarred = desc("solevip_node_barred", "1 when the node came back after a fence and waits to be unfenced.", "node")
 	nodeIdle   = desc("solevip_node_standby", "1 while an operator has taken the node out of service.", "node")
+	drainLock  = desc("solevip_drain_lock_held", "1 while the node has the lock of solevip node drain.", "node")
+	drainStuck = desc("solevip_drain_stuck", "1 while the node keeps that lock after a failure, or for too long.", "node")
 	nodePath   = desc("solevip_node_fence_path_ok", "1 when some level of the node's fence devices would work, by this node's last check.", "node")
 	nodeDog    = desc("solevip_node_watchdog_armed", "1 when the node's hardware watchdog is armed and its reset would be evidence. Not shown for a node without one.", "node")
 	deviceOK   = desc("solevip_fence_device_ok", "1 when the device answered this node's last check as it should.", "node", "level", "device")
@@ -140,6 +142,10 @@ func (g gauges) status(s api.Status) {
 	}
 	for _, n := range s.Nodes {
 		g.machine(n, s.Protected())
+		if locks := s.Drain != nil && s.Drain.Node == n.Name; s.Protected() {
+			g.truth(drainLock, locks, n.Name)
+			g.truth(drainStuck, locks && s.Drain.Stuck, n.Name)
+		}
 	}
 	for _, x := range s.Groups {
 		g.group(x)

@@ -57,6 +57,8 @@ func failbackText(f api.Failback, holder string, now time.Time) string {
 		return "pinned to " + holder + " by a switchover"
 	case api.FailbackInMaintenance:
 		return "failback waits for the end of the maintenance"
+	case api.FailbackDraining:
+		return "failback waits until no node is being drained"
 	case api.FailbackScheduled:
 		at, _ := time.Parse(time.RFC3339Nano, f.At) // an unreadable time is in the past
 		left := at.Sub(now).Round(time.Second)

@@ -52,6 +52,9 @@ func (w *writer) details(v view) {
 	if all := ServiceTables(v.Status); len(all) > 0 {
 		w.section("services", "Services", func() { list(w, "", all, w.services, "") })
 	}
+	for _, line := range v.drain() {
+		w.section("drain", "Drain", func() { w.print("<p>%s</p>\n", line) })
+	}
 	if len(v.Failbacks) > 0 {
 		w.section("failback", "Failback", func() {
 			list(w, "", v.Failbacks, func(line string) { w.print("<p>%s</p>\n", line) }, "")

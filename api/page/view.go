@@ -63,6 +63,14 @@ func newView(s api.Status, now time.Time) view {
 	return v
 }
 
+// drain has a line on the drain lock, unless that is stuck, and so among the tasks.
+func (v view) drain() []string {
+	if d := v.Status.Drain; d != nil && !d.Stuck {
+		return []string{d.Text() + " (since " + Ago(d.Since, v.Now) + ")"}
+	}
+	return nil
+}
+
 // Title is what the browser's tab shows: the worst verdict. Beside a green one it counts the tasks.
 func (v view) Title() string {
 	name := cmp.Or(v.Cluster, v.Node)

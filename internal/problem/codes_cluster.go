@@ -14,6 +14,7 @@ const (
 	NodeFenced           Code = "node-fenced"
 	NodeBarred           Code = "node-barred"
 	FailbackSuspended    Code = "failback-suspended"
+	DrainStuck           Code = "drain-stuck"
 	NodeOnStandby        Code = "node-on-standby"
 	NodeUnfit            Code = "node-unfit"
 	NotPromoted          Code = "not-promoted"

@@ -18,6 +18,7 @@ var clusterRows = map[Code]Row{
 	StoppedInMaintenance: {Severity: Outage, Until: Order},
 	NodeBarred:           {Severity: NoFailover, Until: Order, Scope: PerNode},
 	FailbackSuspended:    {Severity: Warning, Until: Order},
+	DrainStuck:           {Severity: Warning, Until: LedgerChange, Scope: PerNode},
 	NodeOnStandby:        {Severity: NoFailover, Until: Order, Scope: PerNode},
 	NodeUnfit:            {Severity: NoFailover, Until: HealthCheck, Scope: PerNodeAndText},
 	NotPromoted:          {Severity: Normal, Until: HealthCheck},

@@ -20,6 +20,7 @@ var cmdArea = area{
 		parts + "dbinit":                   {may: []string{"api", parts + "hint", "database", "internal/db/dbkind", "internal/status/dbstatus", "internal/text/printable"}, why: part},
 		parts + "dbloss":                   {may: []string{"api", "arbiter", parts + "dbinit", "database", "database/local", "internal/status/dbstatus", "internal/text/printable", "internal/db/proof"}, why: part},
 		parts + "dbprobe":                  {may: []string{parts + "hint", "internal/host/input", "internal/text/mask", "internal/text/printable"}, why: part},
+		parts + "drainer":                  {may: []string{"api", parts + "hint", "internal/host/sleep", "internal/host/systemctl"}, why: part},
 		parts + "examine":                  {may: []string{"internal/db/dbkind", "internal/db/logincheck", "api", "arbiter", "arbiter/remote", parts + "app", parts + "cli", parts + "lineage", parts + "perm", parts + "reload", parts + "wire", parts + "wire/certs", parts + "wire/checks", parts + "wire/databases", parts + "wire/fencing", parts + "wire/ledgers", parts + "wire/network", parts + "wire/startup", "config", "daemon", "doctor", "fence", "internal/host/hardware", "internal/host/input", "raftnode", "vip", "vrrp", "vrrp/conn", "watchdog", parts + "wire/failsafe"}, why: part},
 		parts + "hint":                     {why: leaf},
 		parts + "journal":                  {why: leaf},

@@ -62,7 +62,7 @@ var daemonArea = area{
 		},
 		"daemon/internal/mailbox": {why: leaf},
 		"daemon/internal/operator": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/confdiff", "daemon/internal/failback", "daemon/internal/fencer", "daemon/internal/fitness", "daemon/internal/history", "daemon/internal/ledger", "daemon/internal/mailbox", "daemon/internal/rundir", "daemon/internal/snapshot", "daemon/internal/status", "database", "fence", "internal/private", "internal/db/proof", "internal/service", "internal/status/verdict", "internal/host/sleep"},
+			may: []string{"api", "arbiter", "claim", "daemon/internal/confdiff", "daemon/internal/failback", "daemon/internal/fencer", "daemon/internal/fitness", "daemon/internal/history", "daemon/internal/ledger", "daemon/internal/mailbox", "daemon/internal/rundir", "daemon/internal/snapshot", "daemon/internal/status", "database", "fence", "internal/private", "internal/db/proof", "internal/service", "internal/status/verdict", "internal/host/sleep", "internal/status/drain"},
 			why: "it sees the loop's state only as snapshots",
 		},
 		"daemon/internal/runner": {

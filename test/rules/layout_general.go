@@ -14,6 +14,7 @@ var generalArea = area{
 		"signals":  {why: "whatever it imported would be initialised before it, and it must be among the first"},
 
 		"internal/problem":            {why: "every part may import it, so it imports none"},
+		"internal/status/drain":       {may: []string{"api"}, why: "it is pure: when the cluster in a status can spare a node"},
 		"internal/status/outage":      {may: []string{"api", "internal/status/verdict"}, why: "it is pure: what a command would do to the groups in a status"},
 		"internal/status/dbstatus":    {may: []string{"api", "internal/text/printable", "internal/status/tasks"}, why: "it is pure: the words for a database's status"},
 		"internal/db/lag":             {why: "it is pure: arithmetic on log positions"},

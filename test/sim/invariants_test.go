@@ -142,6 +142,7 @@ func (a *Audit) agreed(from *Process, c arbiter.Command, sent time.Duration, bef
 	}
 	a.pauses(c)
 	a.failsBack(c, before)
+	a.drains(c, before, after)
 	a.epochs(before, after)
 	a.suffices(c, before, after)
 	a.intends(c, before, after)

@@ -33,7 +33,7 @@ type mistake struct {
 const patience = 1000
 
 func simulatedMistakes() []mistake {
-	return slices.Concat(mistakes, deviceMistakes, routineMistakes, databaseMistakes, proofMistakes, restoreMistakes, ailmentMistakes, refusalMistakes, ackMistakes, replacementMistakes, moveMistakes, handOverMistakes, admissionMistakes, rehearsalMistakes, rejoinMistakes, rebuildMistakes, restartMistakes, speedMistakes, verdictMistakes, greenMistakes, forecastMistakes, serviceMistakes, failsafeMistakes, asyncMistakes, unfencedMistakes, failbackMistakes)
+	return slices.Concat(mistakes, deviceMistakes, routineMistakes, databaseMistakes, proofMistakes, restoreMistakes, ailmentMistakes, refusalMistakes, ackMistakes, replacementMistakes, moveMistakes, handOverMistakes, admissionMistakes, rehearsalMistakes, rejoinMistakes, rebuildMistakes, restartMistakes, speedMistakes, verdictMistakes, greenMistakes, forecastMistakes, serviceMistakes, failsafeMistakes, asyncMistakes, unfencedMistakes, failbackMistakes, drainMistakes)
 }
 
 // TestPlacesOfMistakes fails when a change of the source leaves a mistake without its place. It

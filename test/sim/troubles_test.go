@@ -48,7 +48,7 @@ func asArbiter(o *daemon.Options) {
 	for i, g := range o.Groups {
 		o.Groups[i] = daemon.Group{
 			Name: g.Name, Protection: g.Protection, Accept: g.Accept, Priority: g.Priority, Addresses: g.Addresses, Unique: g.Unique, NamesDatabase: g.NamesDatabase,
-			Preempt: g.Preempt, PreemptDelay: g.PreemptDelay, Weighted: g.Weighted,
+			Preempt: g.Preempt, PreemptDelay: g.PreemptDelay, Weighted: g.Weighted, Reads: g.Reads,
 		}
 	}
 }

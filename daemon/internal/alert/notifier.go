@@ -32,6 +32,7 @@ type Notifier struct {
 	caughtUp bool                 // the machines have seen a record, so later changes in the ledger are news
 	holds    bool                 // without the ledger
 	ended    api.Problem
+	stuck    api.Problem   // of the drain lock
 	judgeAt  time.Duration // when the verdicts are due next
 }
 
@@ -152,6 +153,12 @@ func (n *Notifier) Poll(cl *snapshot.Cluster, groups iter.Seq[string], found *Da
 		n.Alarm("", cl.Self+" could not stay in failsafe mode, and has taken down its protected groups: "+why)
 	}
 	n.holds = cl.Renewal.Holds && len(cl.Record.HeldBy(cl.Boot)) > 0
+	if stuck := status.DrainStuck(cl); stuck != n.stuck {
+		n.stuck = stuck
+		if first := witnesses(cl); !stuck.IsZero() && len(first) > 0 && first[0].Node == cl.Self {
+			n.Alarm("", stuck.String())
+		}
+	}
 	if ended != n.ended {
 		n.ended = ended
 		n.send(n.events.Alarm(time.Now(), "", cl.Self+" can no longer hold or take over groups: "+ended.String()))
@@ -171,8 +178,11 @@ func (n *Notifier) Verdicts(snap *snapshot.Snapshot, files *rundir.Writer) {
 	n.judgeAt = now + time.Duration(len(snap.Groups))*judgePause
 	all, self := witnesses(cl), []notify.Witness{{Node: cl.Self}}
 	judged := make([]notify.Judged, 0, len(snap.Groups))
+	away := status.ExpectedAway(cl)
 	for g, s := range status.Groups(snap, cl.Health.Quorum, nil) {
-		if g.Leftover {
+		cause := s.Verdict.Cause
+		planned := away != "" && (cause.Node == away || cause.Code == problem.NoPartner)
+		if g.Leftover || planned && s.Verdict.State == api.StateNoFailover {
 			continue
 		}
 		one := notify.Judged{Group: s.Name, Epoch: s.Epoch, Verdict: s.Verdict, Witnesses: all, StartDelay: g.Config.StartDelay}

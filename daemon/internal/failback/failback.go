@@ -25,6 +25,7 @@ type Facts struct {
 	// their weights.
 	Ranks       map[string]arbiter.Rank
 	Maintenance bool
+	Draining    bool  // a node has the drain lock, or waits for it
 	Wall        int64 // the time of day, in Unix milliseconds
 }
 
@@ -34,6 +35,9 @@ func FactsOf(cl *snapshot.Cluster, group string, c *snapshot.GroupConfig, wall t
 	f := Facts{
 		Config: c, State: entry.Failback, Ranks: map[string]arbiter.Rank{},
 		Maintenance: cl.Record.Maintenance.On, Wall: wall.UnixMilli(),
+	}
+	for name, n := range cl.Record.Nodes {
+		f.Draining = f.Draining || n.Drain.State.Locked() || n.Drain.State != "" && cl.Renews(name)
 	}
 	for member, priority := range c.Priority {
 		rank, reported := cl.Record.Nodes[member].Rank(group)
@@ -85,6 +89,10 @@ func (f Facts) PinFor(member string) arbiter.Pin {
 func (f Facts) Healthier(member string) bool {
 	return f.Ranks[member].Failing < f.Ranks[f.Holder].Failing
 }
+
+// WaitsForDrain reports whether a drain keeps the group from moving to a member. A move away from
+// failing checks is a failover, which no drain delays.
+func (f Facts) WaitsForDrain(member string) bool { return f.Draining && !f.Healthier(member) }
 
 // isReturn reports whether the configuration alone prefers a member to the holder. Only such moves
 // back off. That suffices, because a group can't bounce without them, and it lets a group leave a

@@ -44,7 +44,7 @@ func (t *Timer) Step(now time.Duration, self string, f Facts, obstacle func() Ob
 	case now-t.failedAt > memory:
 		t.failed = 0
 	}
-	if !f.Outranks(self, f.Holder) || f.Pinned() || f.Suspended() {
+	if !f.Outranks(self, f.Holder) || f.Pinned() || f.Suspended() || f.WaitsForDrain(self) {
 		t.Reset()
 		return Plan{}
 	}

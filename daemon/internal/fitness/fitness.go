@@ -9,6 +9,7 @@ package fitness
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -32,6 +33,7 @@ type Facts struct {
 	Probing    bool              // the first probe of the services has not ended
 	Routers    []snapshot.Router // those without a LinkErr may be left out
 	Readers    string            // see [ForReaders]
+	Drained    bool              // see [Drained]
 
 	Primary    bool          // the node is fit so far, and has the addresses up in front of its database server
 	Started    bool          // the node was fit before, or has inherited the group
@@ -63,6 +65,8 @@ func Assess(cl *snapshot.Cluster, f Facts) problem.Problem {
 		return problem.Problem{Code: problem.NodeOnStandby, What: fault}
 	case fault != "":
 		return problem.Problem{Code: problem.NodeUnfit, What: fault}
+	case f.Drained:
+		return problem.Problem{Code: problem.NodeOnStandby, What: cl.Self + " is being drained"}
 	case f.Started: // only a node that is starting waits for the rest
 	case f.StartDelay > 0:
 		return problem.Problem{Code: problem.ReasonStartDelay, What: fmt.Sprintf("the start delay of %v is not over", f.StartDelay)}
@@ -110,6 +114,16 @@ func Standby(r arbiter.Record, node string) string {
 	return ""
 }
 
+// Drained reports whether the local node leaves a vrrp group to the other members during its drain.
+// That has no switchover. The node takes part again as soon as no other member is known to be able to.
+func Drained(cl *snapshot.Cluster, group string, c *snapshot.GroupConfig) bool {
+	able := func(member string) bool {
+		return member != cl.Self && cl.Renews(member) && cl.Record.Nodes[member].WhyUnfit(group) == ""
+	}
+	drains := c.Protection == arbiter.ProtectVRRP && cl.Record.Nodes[cl.Self].Drain.State.Disrupts()
+	return drains && slices.ContainsFunc(c.Members, able)
+}
+
 // ForReaders returns why the local node must not hold g, the readers' addresses of the database
 // group db, or "". db is nil if this node does not know that group.
 //
@@ -124,8 +138,11 @@ func ForReaders(cl *snapshot.Cluster, g, db *snapshot.Group) string {
 		lags = Proof(cl, db).LagsForReaders(g.Config.MaxLag, cl.Record.Groups[g.LedgerName].Holder.Node == data.Writer)
 		next = Proof(cl, db).NextForReaders(g.Config.MaxLag)
 	}
+	inService := func(node string) bool {
+		return Standby(cl.Record, node) == "" && !cl.Record.Nodes[node].Drain.State.Disrupts()
+	}
 	reader := data.Writer
-	if data.Partner != "" && !cl.Silent(data.Partner) && Standby(cl.Record, data.Partner) == "" && !lags {
+	if data.Partner != "" && !cl.Silent(data.Partner) && inService(data.Partner) && !lags {
 		reader = data.Partner
 	}
 	holder := cl.Record.Groups[g.LedgerName].Holder.Node
@@ -133,7 +150,7 @@ func ForReaders(cl *snapshot.Cluster, g, db *snapshot.Group) string {
 		reader = next
 	}
 	inPair := holder != "" && (holder == data.Writer || holder == data.Partner)
-	if inPair && Standby(cl.Record, holder) == "" && (cl.Outdated(data.Writer) || cl.Outdated(data.Partner)) {
+	if inPair && inService(holder) && (cl.Outdated(data.Writer) || cl.Outdated(data.Partner)) {
 		reader = holder
 	}
 	switch {

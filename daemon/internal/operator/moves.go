@@ -149,6 +149,12 @@ func planWith(forecaster status.ForecastFunc, snap *snapshot.Snapshot, g *snapsh
 	if err != nil || to == from.Holder.Node {
 		return m, err
 	}
+	if cl.Record.Nodes[to].Drain.State.Disrupts() && !req.Force && !req.NoPin { // a stop can't wait
+		return m, &api.Error{
+			What: fmt.Sprintf("%s can't take over %s: %[1]s is being drained, and may reboot", to, g.Name),
+			Hint: "wait until solevip status shows no drain lock" + orForce,
+		}
+	}
 	// The holder would stop the services, and no member would start them. So --force does not apply.
 	if err := refuseStopped(cl.Record, g.LedgerName); err != nil {
 		return m, err
@@ -231,6 +237,9 @@ func chooseTarget(cl *snapshot.Cluster, g *snapshot.Group, forecast map[string]v
 			rank := preference(forecast[n.Name])<<8 + int(cmp.Or(weighted.Priority, p))
 			if n.Name == from.Data.Partner { // another member would have to replace it first
 				rank |= 0xff
+			}
+			if cl.Record.Nodes[n.Name].Drain.State.Disrupts() {
+				rank = 0
 			}
 			if member && n.Name != from.Holder.Node && alive(n.Name) && !cl.Passive(g, n.Name) && rank > best {
 				to, best = n.Name, rank

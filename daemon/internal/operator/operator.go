@@ -1,5 +1,5 @@
-// Package operator carries out operators' requests. [Moves], [Fences], [Databases] and [Ledger]
-// each serve one family, and their fields are all that the family can touch. The fields are set
+// Package operator carries out operators' requests. [Moves], [Drains], [Fences], [Databases] and
+// [Ledger] each serve one family, and their fields are all that the family can touch. The fields are set
 // once.
 //
 // A request runs on its caller's goroutine. It checks a snapshot, proposes a command, and waits for

@@ -36,6 +36,7 @@ type GroupConfig struct {
 	HandOverTime time.Duration     // how long a planned move may take on the former holder
 	Database     bool              // this node has a server for the group
 	CopyIDs      bool              // that server identifies its copy of the data
+	NeverAlone   bool              // its commits always wait for a standby
 	Servers      map[string]string // the address of each member's server
 	Reads        string
 	MaxLag       time.Duration

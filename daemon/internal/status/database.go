@@ -236,6 +236,9 @@ func DatabaseWarnings(cl *snapshot.Cluster, g *snapshot.Group, r database.Report
 
 // partnerWarnings warn on the writer, once it has had no proved partner for a while.
 func partnerWarnings(cl *snapshot.Cluster, g *snapshot.Group, c proof.Case) []problem.Problem {
+	if slices.Contains(g.Config.Members, ExpectedAway(cl)) { // the verdict still says that no failover is possible
+		return nil
+	}
 	if g.Proof.LongAlone(cl.Now) {
 		return []problem.Problem{{
 			Code: problem.NoPartner, Node: cl.Self, Remedy: "to see why", Command: problem.Solevip("db", "status", g.Name),

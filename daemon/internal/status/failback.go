@@ -56,6 +56,8 @@ func failbackStatus(cl *snapshot.Cluster, g *snapshot.Group, s *api.Group) *api.
 		out.State = api.FailbackPinned
 	case f.Maintenance:
 		out.State = api.FailbackInMaintenance
+	case f.WaitsForDrain(to):
+		out.State = api.FailbackDraining
 	case ranked && rank.Why != "":
 		out.Why = rank.Why
 	case ranked && rank.Due != 0 && f.Outranks(to, f.Holder):

@@ -20,7 +20,7 @@ func ownProblems(snap *snapshot.Snapshot, local *snapshot.Local, d Details) []ap
 	cl := snap.Cluster
 	all := slices.Concat(
 		present(promiseMissed(cl)), reported(snap, fileProblems(cl.Self, local), d.Ledger.Problems), ledgerMoving(cl), serviceProblems(snap, cl.Self), local.Alarms,
-		present(local.Ended, maintenanceProblem(snap)),
+		present(local.Ended, maintenanceProblem(snap), DrainStuck(cl)),
 		groupProblems(snap, obstacles, databaseProblems, failoverWarnings, conflictProblems, silentStrays, failbackSuspended),
 		certificateProblems(cl.Self, local.Certificates),
 		lockedNodes(snap), unidentified(cl), barred(cl), leftOff(cl), onStandby(snap), unrecorded(cl), unreleased(snap),

@@ -41,7 +41,7 @@ func Build(snap *snapshot.Snapshot, local *snapshot.Local, d Details) api.Status
 		Leader: d.Ledger.Leader, Quorum: d.Ledger.Quorum, OtherLedger: d.Ledger.Other,
 		Served: d.Served, VirtualServers: d.VirtualServers, History: d.History,
 		Certificates: local.Certificates, Maintenance: maintenanceStatus(snap.Maintenance, cl.Now),
-		Upgrade: upgrade(cl), Sealed: cl.Record.Sealed(),
+		Upgrade: upgrade(cl), Sealed: cl.Record.Sealed(), Drain: Drain(cl),
 	}
 	for g, one := range Groups(snap, s.Quorum, d.Drift) {
 		one.Services = serviceStatus(snap, g, s.Quorum)
@@ -82,6 +82,7 @@ func nodeStatus(snap *snapshot.Snapshot, n snapshot.Node, own *claim.WatchdogVie
 		m.BeatAgeMS, m.Fenced = (cl.Now - p.At).Milliseconds(), p.Node.Fenced
 		m.PoweredOn = poweredOn(cl, n.Name)
 		m.Barred, m.Standby = p.Node.Barred, cl.Record.Nodes[n.Name].Standby
+		m.Drain = api.DrainState(cl.Record.Nodes[n.Name].Drain.State)
 		_, m.Returned = cl.FormerBoot(n.Name)
 		m.Failsafe, m.FailsafePossible = holdsByPromises(snap, n.Name), mayRenewUnseen(cl, n.Name)
 		m.Silent = cl.Silent(n.Name) && !m.Failsafe

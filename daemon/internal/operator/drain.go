@@ -1,0 +1,240 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/ledger"
+	"github.com/solevip/solevip/daemon/internal/status"
+	"github.com/solevip/solevip/internal/status/drain"
+)
+
+// Drains takes and ends this node's drain lock. The client runs the command in between. All that
+// must outlast a reload or a reboot is in the ledger.
+type Drains struct {
+	*Moves
+	status func(context.Context) (api.Status, error)
+
+	// busy admits one request or check at a time, and guards the fields below.
+	busy chan struct{}
+	// These count the checks, which come once a second: since a waiting client last asked, and those
+	// that found the node healthy or faulty after its command.
+	unasked, healthy, faulty int
+}
+
+const (
+	// lapseChecks ends the request of a client that has stopped asking.
+	lapseChecks = 15
+	// healthyChecks must pass without a fault between them, so that a server which crashes soon after
+	// its start keeps the lock.
+	healthyChecks = 10
+	// faultyChecks raise the alert.
+	faultyChecks = 60
+)
+
+// NewDrains returns the handler of the node whose moves and status these are.
+func NewDrains(moves *Moves, status func(context.Context) (api.Status, error)) *Drains {
+	return &Drains{Moves: moves, status: status, busy: make(chan struct{}, 1)}
+}
+
+// Serve takes one step of a drain.
+func (q *Drains) Serve(ctx context.Context, req api.DrainRequest) (api.DrainAnswer, error) {
+	if !q.Client.HasLedger() {
+		return api.DrainAnswer{Refusal: &api.Error{
+			What: "no group of this cluster has a ledger, so there is no drain lock",
+			Hint: "update one node at a time, or give a group protection: lease",
+		}}, nil
+	}
+	select {
+	case q.busy <- struct{}{}:
+		defer func() { <-q.busy }()
+	case <-ctx.Done():
+		return api.DrainAnswer{}, context.Cause(ctx)
+	}
+	r, err := q.Client.Read(ctx)
+	if err != nil {
+		return api.DrainAnswer{}, ledger.Explain(fmt.Errorf("%w: %w", arbiter.ErrNotProposed, err))
+	}
+	switch own := r.Nodes[q.Self].Drain; {
+	case req.Step == api.DrainAcquire:
+		q.unasked = 0
+		return q.acquire(ctx, own, req)
+	case req.Step == api.DrainRelease:
+		return q.release(ctx, r, req.Operator)
+	case req.Step == api.DrainWithdraw && own.State == arbiter.DrainWaiting:
+		err = q.set(ctx, &own, "")
+	case req.Step == api.DrainFinish && own.State == arbiter.DrainRunning: // unless an operator has released it
+		own.Failure = req.Failure
+		err = q.set(ctx, &own, stateAfter(req))
+	case req.Step != api.DrainWithdraw && req.Step != api.DrainFinish:
+		err = &api.Error{What: fmt.Sprintf("a drain has no step %q", req.Step)}
+	}
+	return api.DrainAnswer{}, err
+}
+
+// stateAfter is the state after the command has ended.
+func stateAfter(req api.DrainRequest) arbiter.DrainState {
+	switch {
+	case req.Failure != "":
+		return arbiter.DrainFailed
+	case req.Reboots:
+		return arbiter.DrainRebooting
+	}
+	return arbiter.DrainRecovering
+}
+
+// set proposes the next state of this node's drain, and updates own if that is agreed.
+func (q *Drains) set(ctx context.Context, own *arbiter.Drain, state arbiter.DrainState) error {
+	c := arbiter.SetDrain{
+		Node: q.Self, Target: q.Self, Seen: own.Serial, State: state,
+		Operator: own.Operator, Reason: own.Reason, Failure: own.Failure,
+	}
+	if err := q.Client.Agree(ctx, c); err != nil {
+		return ledger.Explain(err)
+	}
+	q.Log.Info("the drain of this node has a new state", "state", cmp.Or(state, "ended"), "operator", own.Operator,
+		"reason", own.Reason)
+	own.Serial, own.State, q.healthy, q.faulty = own.Serial+1, state, 0, 0
+	return nil
+}
+
+// acquire asks for the lock, takes it if the cluster can spare this node, and hands over. A node that
+// has the lock already, as after a failed command, goes on under it.
+func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRequest) (a api.DrainAnswer, err error) {
+	snap, err := q.Loop.Snapshot(ctx)
+	if err != nil {
+		return a, err
+	}
+	if a.Refusal = refuseDrain(snap); a.Refusal != nil {
+		return a, nil
+	}
+	if own.State == "" {
+		own.Operator, own.Reason = req.Operator, req.Reason
+		if err := q.set(ctx, &own, arbiter.DrainWaiting); err != nil {
+			return a, err
+		}
+	}
+	before, repeats := own, own.State.Locked()
+	s, err := q.status(ctx)
+	if err != nil {
+		return a, err
+	}
+	if a.Why = whyNotSpared(snap, s, repeats); a.Why == "" && !repeats {
+		a.Why = drain.Yields(s, req.Yield)
+	}
+	if a.Why != "" {
+		return a, nil
+	}
+	own.Operator, own.Reason, own.Failure = req.Operator, req.Reason, ""
+	if err := q.set(ctx, &own, arbiter.DrainSwitching); err != nil {
+		return a, err
+	}
+	if err = q.confirmSpared(ctx, repeats); err == nil {
+		a.Moves, err = q.handOver(ctx)
+		a.Attempted = err != nil
+	}
+	if err = cmp.Or(err, context.Cause(ctx)); err != nil { // no command has run, so the lock goes back
+		before.Serial, a.Why = own.Serial, err.Error()
+		return a, q.set(context.WithoutCancel(ctx), &before, before.State)
+	}
+	err = q.set(ctx, &own, arbiter.DrainRunning)
+	a.Ready = err == nil
+	return a, err
+}
+
+// release ends the lock on an operator's order.
+func (q *Drains) release(ctx context.Context, r arbiter.Record, operator string) (a api.DrainAnswer, err error) {
+	node, lock := r.DrainLock()
+	if node == "" {
+		return a, nil
+	}
+	snap, err := q.Loop.Snapshot(ctx)
+	if err != nil {
+		return a, err
+	}
+	seen := *snap.Cluster
+	seen.Record = r
+	if err := q.Client.Agree(ctx, arbiter.SetDrain{Node: q.Self, Target: node, Seen: lock.Serial}); err != nil {
+		return a, ledger.Explain(err)
+	}
+	q.Log.Warn("an operator has released the drain lock", "holder", node, "state", lock.State, "operator", operator)
+	return api.DrainAnswer{Released: status.Drain(&seen)}, nil
+}
+
+// Check advances this node's drain where no client does. The daemon calls it once a second while the
+// node has a drain. A proposal that fails is repeated by a later check.
+func (q *Drains) Check(ctx context.Context) {
+	select {
+	case q.busy <- struct{}{}:
+		defer func() { <-q.busy }()
+	default:
+		return
+	}
+	self := q.Client.Newest().Nodes[q.Self]
+	own := self.Drain
+	var err error
+	switch own.State {
+	case arbiter.DrainWaiting:
+		if q.unasked++; q.unasked >= lapseChecks {
+			err = q.set(ctx, &own, "")
+		}
+	case arbiter.DrainSwitching: // the request has ended with a former daemon, or without an answer
+		err = q.set(ctx, &own, arbiter.DrainRecovering)
+	case arbiter.DrainRunning, arbiter.DrainRebooting:
+		if own.Kernel != self.Boot.Kernel {
+			err = q.set(ctx, &own, arbiter.DrainRecovering)
+		}
+	case arbiter.DrainRecovering, arbiter.DrainUnhealthy:
+		err = q.checkHealth(ctx, own)
+	}
+	if err != nil && !errors.Is(err, context.Canceled) {
+		q.Log.Debug("the drain of this node is not updated yet", "error", err)
+	}
+}
+
+// checkHealth ends the lock of a node that has stayed healthy.
+func (q *Drains) checkHealth(ctx context.Context, own arbiter.Drain) error {
+	s, err := q.status(ctx)
+	if err != nil {
+		return err
+	}
+	switch fault := drain.Health(s, q.Self); {
+	case fault.What == "":
+		if q.healthy++; q.healthy >= healthyChecks {
+			return q.set(ctx, &own, "")
+		}
+	case !fault.Passing:
+		if q.healthy, q.faulty = 0, q.faulty+1; q.faulty >= faultyChecks && own.State != arbiter.DrainUnhealthy {
+			own.Failure = fault.What
+			return q.set(ctx, &own, arbiter.DrainUnhealthy)
+		}
+	}
+	return nil
+}
+
+// await checks the status until nothing is missing, and otherwise returns what was missing last.
+func (q *Drains) await(ctx context.Context, within time.Duration, missing func(api.Status) string) error {
+	for end := time.Now().Add(within); ; {
+		s, err := q.status(ctx)
+		if err != nil {
+			return err
+		}
+		why := missing(s)
+		if why == "" {
+			return nil
+		}
+		if time.Now().After(end) {
+			return errors.New(why)
+		}
+		select {
+		case <-time.After(200 * time.Millisecond):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}

@@ -1,0 +1,162 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/daemon/internal/status"
+	"github.com/solevip/solevip/internal/status/drain"
+)
+
+// refuseDrain says why this node can't be drained with this configuration, or is nil.
+func refuseDrain(snap *snapshot.Snapshot) *api.Error {
+	cl := snap.Cluster
+	if cl.Known && len(cl.Record.Nodes) > 0 && cl.Record.Readable(arbiter.SetDrain{}) != nil {
+		return &api.Error{
+			What: "the cluster has no drain lock until every node runs this release of solevip",
+			Hint: "solevip doctor lists the nodes that must be upgraded",
+		}
+	}
+	if voters := cl.Health.Voters; len(voters) < 3 && slices.Contains(voters, cl.Self) {
+		return &api.Error{
+			What: "without " + cl.Self + " there would be no quorum",
+			Hint: "a drain needs three voting nodes; add an arbiter",
+		}
+	}
+	for _, g := range snap.Groups {
+		switch others := successors(g.Config, cl.Self); {
+		case !g.Config.Member || slices.Contains(g.Config.Async, cl.Self):
+		case others == 0:
+			return &api.Error{
+				What: fmt.Sprintf("%s is the only member that can hold %s", cl.Self, g.Name),
+				Hint: "add a member, or run the command without node drain and accept the outage",
+			}
+		case others == 1 && g.Config.NeverAlone:
+			return &api.Error{
+				What: fmt.Sprintf("%s has alone_after: never, so its commits would wait while %s is away", g.Name, cl.Self),
+				Hint: "add a third member, or set a duration for alone_after while you update the nodes",
+			}
+		}
+	}
+	return nil
+}
+
+// successors counts the other members that the configuration lets hold a group.
+func successors(c *snapshot.GroupConfig, self string) (n int) {
+	for _, member := range c.Members {
+		if member != self && !slices.Contains(c.Async, member) {
+			n++
+		}
+	}
+	return n
+}
+
+// switchesOver reports whether a drain moves a group by a switchover. The others leave by package fitness.
+func switchesOver(g api.Group) bool {
+	return g.Protection != string(arbiter.ProtectVRRP) && g.Reads == ""
+}
+
+// whyNotSpared adds the checks of the switchovers to [drain.Obstacle]. Nobody may be there to read a
+// warning, so that is an obstacle too.
+func whyNotSpared(snap *snapshot.Snapshot, s api.Status, repeats bool) string {
+	if why := drain.Obstacle(s, repeats); why != "" {
+		return why
+	}
+	forecaster := status.Forecaster(snap)
+	for _, held := range drain.Held(s, s.Node) {
+		g := snap.Group(held.Name)
+		if g == nil || !switchesOver(held) {
+			continue
+		}
+		p, err := planWith(forecaster, snap, g, api.SwitchoverRequest{Group: g.Name, NoPin: true})
+		switch err = cmp.Or(err, refuseForServices(snap, g, p)); {
+		case err != nil:
+			return err.Error()
+		case !p.warning.IsZero():
+			return fmt.Sprintf("%s may fail to take over %s: %s", p.to, g.Name, p.warning.What)
+		case p.writer.LeavesBehind != "":
+			return fmt.Sprintf("an operator must switch %s over: %s", g.Name, p.writer.LeavesBehind)
+		}
+	}
+	return ""
+}
+
+// renewalTime is how long all nodes may take to renew their leases once, whatever the ttl.
+const renewalTime = 20 * time.Second
+
+// confirmSpared checks again under the lock. A node that died a moment ago still looks alive, so each
+// must renew its lease first.
+func (q *Drains) confirmSpared(ctx context.Context, repeats bool) error {
+	began := time.Now()
+	return q.await(ctx, renewalTime, func(s api.Status) string {
+		for _, n := range s.Nodes {
+			if n.BeatAgeMS >= time.Since(began).Milliseconds() {
+				return n.Name + " is not responding"
+			}
+		}
+		return drain.Obstacle(s, repeats)
+	})
+}
+
+// handOver moves this node's groups to other members. Where a third member can be the synchronous
+// standby, that replaces this node, so commits stay protected.
+func (q *Drains) handOver(ctx context.Context) (moves []api.SwitchoverAnswer, err error) {
+	s, err := q.status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, g := range drain.Held(s, q.Self) {
+		if !switchesOver(g) {
+			continue
+		}
+		moved, err := q.Switchover(ctx, api.SwitchoverRequest{Group: g.Name, NoPin: true})
+		if err != nil {
+			return moves, err
+		}
+		moves = append(moves, moved)
+	}
+	for _, g := range s.Groups {
+		if g.Database != nil {
+			if err := q.leaveStandby(ctx, g.Name); err != nil {
+				return moves, err
+			}
+		}
+	}
+	return moves, q.await(ctx, renewalTime, func(s api.Status) string {
+		if held := drain.Held(s, q.Self); len(held) > 0 {
+			return q.Self + " still holds " + held[0].Name
+		}
+		return ""
+	})
+}
+
+// leaveStandby returns when another member is a database's synchronous standby, unless none can be.
+func (q *Drains) leaveStandby(ctx context.Context, group string) error {
+	_, g, err := q.Loop.Group(ctx, group)
+	if err != nil || g == nil || !g.Config.Member || successors(g.Config, q.Self) < 2 {
+		return err
+	}
+	var spare string
+	err = q.await(ctx, 2*replaceTime, func(s api.Status) string {
+		i := slices.IndexFunc(s.Groups, func(g api.Group) bool { return g.Name == group && g.Database != nil })
+		if i < 0 {
+			return noSuchGroup(group).Error()
+		}
+		if d := s.Groups[i].Database; d.Partner == q.Self && d.Spare != "" {
+			spare = d.Spare
+		} else if d.Partner == q.Self || d.Partner == "" {
+			return fmt.Sprintf("no replica is ready to replace %s as the synchronous standby of %s", q.Self, group)
+		}
+		return ""
+	})
+	if spare == "" {
+		return err
+	}
+	return makeStandby(ctx, q.Loop, group, move{to: spare})
+}
