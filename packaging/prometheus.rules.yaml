@@ -15,11 +15,16 @@ groups:
           description: "Clients get no service. solevip status {{ $labels.group }} on any node shows the cause and the next step."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-group-is-down
       # An operator's choice does not page: a node out of service, a maintenance, a detached database, a single member.
+      # The same goes for a node that is being drained, until its drain is stuck.
       - alert: SolevipNoFailover
         expr: >-
           max by (cluster, group) (
             solevip_group_verdict_cause{verdict="no-failover", code!~"node-on-standby|maintenance|database-detached|only-member|fence-machine-locked"}
             unless on (cluster, node) solevip_node_standby == 1
+            unless on (cluster, node) solevip_drain_lock_held > solevip_drain_stuck
+            unless (
+              solevip_group_verdict_cause{code="database-no-partner"} and on (cluster) solevip_drain_lock_held > solevip_drain_stuck
+            )
           )
         for: 2m
         labels: {severity: page}
@@ -119,6 +124,7 @@ groups:
         expr: >-
           min by (cluster, node) (solevip_node_beat_age_seconds) > 30
           unless max by (cluster, node) (solevip_node_standby) == 1
+          unless on (cluster, node) solevip_drain_lock_held > solevip_drain_stuck
           unless on (cluster) solevip_group_failsafe == 1
         for: 30s
         labels: {severity: ticket}
@@ -134,14 +140,25 @@ groups:
           summary: "the daemon on {{ $labels.instance }} is not responding"
           description: "The node's VIPs go down when its lease expires. Restart the daemon."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#the-daemon-doesnt-answer
+      # A drained node may reboot. Its last scrape says which node the instance is.
       - alert: SolevipNotScraped
-        expr: up{job="solevip"} == 0
+        expr: >-
+          up{job="solevip"} == 0 unless on (instance) (
+            last_over_time(solevip_node_info[1h]) and on (cluster, node) solevip_drain_lock_held > solevip_drain_stuck
+          )
         for: 1m
         labels: {severity: page}
         annotations:
           summary: "no metrics from {{ $labels.instance }}"
           description: "The daemon or the machine is down, or the port is closed. Name the scrape job solevip, or adapt this rule."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#the-daemon-doesnt-answer
+      - alert: SolevipDrainStuck
+        expr: max by (cluster, node) (solevip_drain_stuck) == 1
+        labels: {severity: ticket}
+        annotations:
+          summary: "an update has stopped at {{ $labels.node }}, which keeps the drain lock"
+          description: "The node's command has failed, or the node is not healthy afterwards. No other node is updated. solevip status on any node shows the cause."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/operation.md#when-an-update-fails
       - alert: SolevipNodeBarred
         expr: max by (cluster, node) (solevip_node_barred) == 1
         for: 10m
@@ -205,7 +222,9 @@ groups:
           description: "With an expired certificate the node can't reconnect, and loses the quorum. solevip status there shows the command to run."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-certificate-is-refused-or-expires
       - alert: SolevipDatabaseAlone
-        expr: min by (cluster, group) (solevip_database_alone) == 1 unless on (cluster, group) solevip_group_failsafe == 1
+        expr: >-
+          min by (cluster, group) (solevip_database_alone) == 1 unless on (cluster, group) solevip_group_failsafe == 1
+          unless on (cluster) solevip_drain_lock_held > solevip_drain_stuck
         for: 1m
         labels: {severity: ticket}
         annotations:
@@ -218,6 +237,7 @@ groups:
           max by (cluster, group, node) (solevip_database_replica_problem{code!="database-extra-transactions"}
           or (solevip_database_replica_problem unless on (cluster, group) solevip_database_extra == 1))
           unless on (cluster, node) solevip_node_standby == 1
+          unless on (cluster, node) solevip_drain_lock_held > solevip_drain_stuck
         for: 2m
         labels: {severity: ticket}
         annotations:

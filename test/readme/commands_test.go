@@ -34,6 +34,9 @@ func TestCommandsExist(t *testing.T) {
 	}
 	for line, name := range shown {
 		args := words(line)
+		if dash := slices.Index(args, "--"); dash >= 0 { // what follows is another program, which must not run
+			args = args[:dash]
+		}
 		// A sentence may end with a flag that needs a value, which then takes the first --help.
 		out, err := exec.Command(bin, append(args[1:], "--help", "--help")...).CombinedOutput()
 		_, usage, _ := strings.Cut(string(out), "Usage:")

@@ -69,7 +69,7 @@ func (s *site) expectPair(want pair) {
 }
 
 func (s *site) patchEveryNode() {
-	steps, before := s.runbook("Patching every node", 3), s.awaitPair()
+	steps, before := s.runbook("Patching by hand", 3), s.awaitPair()
 	check := func(node string) { s.repeat(strings.ReplaceAll(steps[0], "db1", node)) }
 	patch := func(node string) {
 		if node != "arb" {
