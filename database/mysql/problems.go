@@ -67,9 +67,12 @@ var waitRules = []rule{
 	{name: "rpl_semi_sync_source_wait_for_replica_count", want: "1", why: "the synchronous standby's acknowledgement isn't enough to complete a commit"},
 }
 
+// meansOn are the other spellings of ON. innodb_doublewrite is a number before 8.0.30.
+var meansOn = []string{"1", "DETECT_AND_RECOVER"}
+
 func (r rule) holds(f facts) bool {
 	got, known := f.set[r.name]
-	return !known || strings.EqualFold(got, r.want)
+	return !known || strings.EqualFold(got, r.want) || r.want == "ON" && slices.Contains(meansOn, got)
 }
 
 func (r rule) statement() string { return "SET PERSIST " + r.name + " = " + r.want }

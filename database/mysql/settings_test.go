@@ -137,3 +137,12 @@ connection_control_min_connection_delay = 2000`)
 		t.Errorf("after the step was undone: %s", got)
 	}
 }
+
+func TestDoublewriteInEachSpelling(t *testing.T) {
+	for value, safe := range map[string]bool{"ON": true, "1": true, "DETECT_AND_RECOVER": true, "DETECT_ONLY": false, "OFF": false, "0": false} {
+		f := facts{set: map[string]string{"innodb_doublewrite": value}}
+		if broken := slices.ContainsFunc(rules, func(r rule) bool { return !r.holds(f) }); broken == safe {
+			t.Errorf("%s is reported as unsafe: %v", value, broken)
+		}
+	}
+}
