@@ -2,8 +2,10 @@ package dbinit
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -63,5 +65,26 @@ func Rebuild(ctx context.Context, d Daemon, r api.RebuildRequest, talk io.Writer
 			}
 		}
 	})
-	return d.Rebuild(ctx, r)
+	answer, err := d.Rebuild(ctx, r)
+	if err == nil {
+		awaitStreaming(ctx, Init{Daemon: d, For: database.Plan{Group: r.Group}})
+	}
+	return answer, err
+}
+
+// awaitStreaming gives a rebuilt replica a moment to report that it streams. Until then the other
+// nodes advise the command that has just ended. A timeout is no failure: the status has the reason.
+func awaitStreaming(ctx context.Context, i Init) {
+	ctx, cancel := context.WithTimeout(ctx, followWithin)
+	defer cancel()
+	_ = waiting("", 0, func(ctx context.Context) error {
+		s, g, err := i.status(ctx)
+		if err == nil && slices.ContainsFunc(g.Database.Nodes, func(n api.DatabaseNode) bool {
+			follows := n.Node == s.Node && n.Node != g.Database.Writer && !n.Detached
+			return follows && (n.State != api.DatabaseStreaming || n.Untrusted)
+		}) {
+			return errors.New("the replica is not streaming yet")
+		}
+		return nil
+	}).Do(ctx)
 }
