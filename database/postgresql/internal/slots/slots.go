@@ -79,8 +79,8 @@ func Reserve(ctx context.Context, c pgsql.Querier, slot string) (bool, error) {
 	return r != nil, err
 }
 
-// Abandoned returns the idle slots that the partner used before its current one. Once all of several
-// other members stream, it also returns those that belong to none of them.
+// Abandoned returns the idle slots that the partner used before its current one. Once all other
+// members stream, it also returns those that belong to none of them, such as a removed member's.
 func Abandoned(f replstate.Facts, a standbys.Connected, others int) (out []string) {
 	if len(a.Awaited()) != 1 {
 		return nil
@@ -96,7 +96,7 @@ func Abandoned(f replstate.Facts, a standbys.Connected, others int) (out []strin
 	}
 	for _, r := range f.IdleSlots {
 		unowned := strings.HasPrefix(r["name"], Prefix) && !slices.ContainsFunc(streaming, func(own string) bool { return strings.HasPrefix(r["name"], own) })
-		if unowned && others > 1 && len(streaming) >= others || strings.HasPrefix(r["name"], NameFor(standbys.IncarnationOf(a.Awaited()[0]))) {
+		if unowned && others > 0 && len(streaming) >= others || strings.HasPrefix(r["name"], NameFor(standbys.IncarnationOf(a.Awaited()[0]))) {
 			out = append(out, r["name"])
 		}
 	}

@@ -48,3 +48,15 @@ func TestAMemberThatIsAwayKeepsItsSlot(t *testing.T) {
 		t.Errorf("when B is back: %v", got)
 	}
 }
+
+func TestAPairDropsTheSlotOfARemovedMember(t *testing.T) {
+	standby := pgsql.Row{"name": standbys.PartnerPrefix + "A1", "state": "streaming", "address": "10.0.0.2"}
+	f := replstate.Facts{Replicas: []pgsql.Row{standby}, IdleSlots: []pgsql.Row{{"name": NameFor("B")}, {"name": "barman"}}}
+	connected := standbys.Census{}.Classify(standbys.Senders(f.Replicas), []string{standby["name"]}, database.Expected{})
+	if got := Abandoned(f, connected, 1); !slices.Equal(got, []string{NameFor("B")}) {
+		t.Errorf("got %v", got)
+	}
+	if got := Abandoned(f, connected, 0); got != nil {
+		t.Errorf("while the members are unknown: %v", got)
+	}
+}
