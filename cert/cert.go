@@ -9,6 +9,7 @@
 package cert
 
 import (
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -71,7 +72,7 @@ func Init(dir, cluster string) (Files, error) {
 	if err != nil {
 		return Files{}, fmt.Errorf("authority key: %w", err)
 	}
-	der, err := signItself(pkix.Name{CommonName: "solevip " + cluster, Organization: []string{cluster}}, key)
+	der, err := signItself(pkix.Name{CommonName: authorityPrefix + cluster, Organization: []string{cluster}}, key)
 	if err != nil {
 		return Files{}, fmt.Errorf("authority certificate: %w", err)
 	}
@@ -79,7 +80,7 @@ func Init(dir, cluster string) (Files, error) {
 }
 
 // signItself makes an authority's certificate.
-func signItself(name pkix.Name, key *ecdsa.PrivateKey) ([]byte, error) {
+func signItself(name pkix.Name, key crypto.Signer) ([]byte, error) {
 	tmpl, err := template(name, authorityLife)
 	if err != nil {
 		return nil, err
@@ -148,7 +149,7 @@ func reachedAt(c *x509.Certificate, addresses []string) error {
 }
 
 // sign makes a key and a certificate for it, which ends with the authority's at the latest.
-func sign(tmpl, ca *x509.Certificate, caKey *ecdsa.PrivateKey) (der []byte, key *ecdsa.PrivateKey, err error) {
+func sign(tmpl, ca *x509.Certificate, caKey crypto.Signer) (der []byte, key *ecdsa.PrivateKey, err error) {
 	if end := endOf(ca, ""); !time.Now().Before(end.At) {
 		return nil, nil, end.over()
 	}
@@ -179,7 +180,7 @@ const findAuthority = "set --dir to the directory with the cluster's ca.key, whi
 var errNoAuthority = errors.New("no certificate authority")
 
 // issuingAuthority is authority for a node's first certificate, where the cluster may be new.
-func issuingAuthority(dir string) (*x509.Certificate, *ecdsa.PrivateKey, error) {
+func issuingAuthority(dir string) (*x509.Certificate, crypto.Signer, error) {
 	ca, key, err := authority(dir)
 	if errors.Is(err, errNoAuthority) {
 		err = fmt.Errorf("%w; only for a new cluster, make one first with solevip cert init", err)
@@ -187,52 +188,31 @@ func issuingAuthority(dir string) (*x509.Certificate, *ecdsa.PrivateKey, error) 
 	return ca, key, err
 }
 
-// authority reads the authority that Init made.
-func authority(dir string) (*x509.Certificate, *ecdsa.PrivateKey, error) {
+// authority reads the authority that Init made, or a company's intermediate with its key.
+func authority(dir string) (*x509.Certificate, crypto.Signer, error) {
 	certPath, keyPath := filepath.Join(dir, AuthorityCert), filepath.Join(dir, AuthorityKey)
-	ca, err := readCertificate(certPath)
-	if errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(certPath); errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, fmt.Errorf("%w in %s; %s", errNoAuthority, dir, findAuthority)
 	}
-	if err != nil {
-		return nil, nil, err
-	}
-	der, err := readPEM(keyPath, "EC PRIVATE KEY")
-	if err != nil {
+	if _, err := input.PEM(keyPath); err != nil {
 		return nil, nil, fmt.Errorf("read the certificate authority's key: %w; %s", err, findAuthority)
 	}
-	key, err := x509.ParseECPrivateKey(der)
+	pair, err := input.KeyPair(certPath, keyPath)
 	if err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", keyPath, err)
+		return nil, nil, fmt.Errorf("%s and %s do not belong together: %w", certPath, keyPath, err)
 	}
-	if !key.PublicKey.Equal(ca.PublicKey) {
-		return nil, nil, fmt.Errorf("%s and %s do not belong together", certPath, keyPath)
+	if !pair.Leaf.IsCA {
+		return nil, nil, fmt.Errorf("%s is not a certificate authority, so it can't sign certificates", certPath)
 	}
-	return ca, key, nil
+	return pair.Leaf, pair.PrivateKey.(crypto.Signer), nil
 }
 
 func readCertificate(path string) (*x509.Certificate, error) {
-	der, err := readPEM(path, "CERTIFICATE")
+	all, err := input.Certificates(path)
 	if err != nil {
 		return nil, err
 	}
-	c, err := x509.ParseCertificate(der)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	return c, nil
-}
-
-func readPEM(path, kind string) ([]byte, error) {
-	b, err := input.PEM(path)
-	if err != nil {
-		return nil, err
-	}
-	block, _ := pem.Decode(b)
-	if block == nil || block.Type != kind {
-		return nil, fmt.Errorf("%s: no PEM block %q", path, kind)
-	}
-	return block.Bytes, nil
+	return all[0], nil
 }
 
 // absent refuses to go on when a file is already there.

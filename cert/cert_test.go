@@ -3,7 +3,6 @@ package cert
 import (
 	"bytes"
 	"crypto/tls"
-	"crypto/x509"
 	"net"
 	"os"
 	"path/filepath"
@@ -168,11 +167,7 @@ func TestLifetimesAndNames(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	der, err := readPEM(f.Cert, "CERTIFICATE")
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, err := x509.ParseCertificate(der)
+	c, err := readCertificate(f.Cert)
 	if err != nil {
 		t.Fatal(err)
 	}

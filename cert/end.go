@@ -1,8 +1,8 @@
 package cert
 
 import (
-	"bytes"
 	"cmp"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -60,6 +60,8 @@ func (e End) over() problem.Problem {
 	return problem.Problem{Code: problem.CertificateInvalid, What: what, Remedy: e.Remedy}
 }
 
+const askIssuer = "have the issuer renew the certificate, and install it with its key: no restart is needed"
+
 // endOf is the end of one certificate, which may have been read from a file.
 func endOf(c *x509.Certificate, file string) End {
 	e := End{At: c.NotAfter}
@@ -73,6 +75,13 @@ func endOf(c *x509.Certificate, file string) End {
 		e.Of = fmt.Sprintf("the certificate of the authority %q", name)
 		e.Remedy = "run solevip cert init --renew beside ca.key, put ca.crt on every node, reload the daemons one after the other, and then renew the nodes' certificates"
 	}
+	switch {
+	case ours(c):
+	case c.IsCA:
+		e.Remedy = "get its successor from the issuer: see \"Your company's CA\" in docs/operation.md"
+	default:
+		e.Remedy = askIssuer
+	}
 	if file != "" {
 		e.Of += " (" + file + ")"
 	}
@@ -80,13 +89,16 @@ func endOf(c *x509.Certificate, file string) End {
 }
 
 // firstEnd is the end of the certificate in a chain that ends first. Of several chains the best counts.
-func firstEnd(chains [][]*x509.Certificate, files Files) End {
+func firstEnd(chains [][]*x509.Certificate, files Files, authorities []*x509.Certificate) End {
 	var best End
 	for _, chain := range chains {
 		first := endOf(chain[0], files.Cert)
 		for _, c := range chain[1:] {
 			if !c.NotAfter.After(first.At) { // of two that end together the authority is renewed first
-				first = endOf(c, files.CA)
+				first = endOf(c, files.Cert)
+				if slices.ContainsFunc(authorities, c.Equal) {
+					first = endOf(c, files.CA)
+				}
 			}
 		}
 		if first.At.After(best.At) {
@@ -134,7 +146,11 @@ func (t *TLS) Explain(err error) error {
 	if end := t.End(); !now.Before(end.At) {
 		return over{end.over(), err}
 	}
-	if err = t.ended(err, now); !errors.Is(err, ErrOver) && otherAuthority(err) {
+	var chain []*x509.Certificate
+	if failed, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		chain = failed.UnverifiedCertificates
+	}
+	if err = t.ended(err, chain, now); !errors.Is(err, ErrOver) && otherAuthority(err) {
 		return problem.Remedied(untrusted{err}, problem.CertificateUnusable,
 			"the two nodes have different certificate authorities: run solevip cert init only once, issue all certificates there, and give every node that ca.crt")
 	}
@@ -154,31 +170,32 @@ func otherAuthority(err error) bool {
 	return here || strings.HasSuffix(err.Error(), "remote error: tls: unknown certificate authority")
 }
 
-// ended is the error of a verification, in our words where the reason is a certificate's time.
-func (t *TLS) ended(err error, now time.Time) error {
-	if unknown, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		for _, ca := range t.authorities {
-			if bytes.Equal(ca.RawSubject, unknown.Cert.RawIssuer) && now.After(ca.NotAfter) {
-				return over{endOf(ca, t.files.CA).over(), err}
-			}
+// ended is the error of a chain's verification, in our words where the reason is a certificate's time.
+func (t *TLS) ended(err error, chain []*x509.Certificate, now time.Time) error {
+	bad, invalid := errors.AsType[x509.CertificateInvalidError](err)
+	_, unknown := errors.AsType[x509.UnknownAuthorityError](err)
+	expired := invalid && bad.Reason == x509.Expired
+	if len(chain) == 0 && expired {
+		chain = append(chain, bad.Cert)
+	}
+	if len(chain) == 0 || !expired && !unknown {
+		return err
+	}
+	path, trusted := pathOf(chain, t.authorities)
+	if !trusted && expired { // x509 checks the dates first, and renewing would not help
+		return fmt.Errorf("the certificate is not valid now, and the authority in %s did not sign it: %w", t.files.CA, err)
+	}
+	for _, c := range path {
+		switch {
+		case !trusted:
+		case now.Before(c.NotBefore):
+			return over{problem.Problem{
+				Code: problem.CertificateInvalid, Remedy: "check the nodes' clocks",
+				What: fmt.Sprintf("the certificate of %s is not valid before %s", c.Subject.CommonName, c.NotBefore.Format(time.RFC3339)),
+			}, err}
+		case now.After(c.NotAfter) || expired && c.Equal(bad.Cert):
+			return over{endOf(c, "").over(), err}
 		}
 	}
-	bad, ok := errors.AsType[x509.CertificateInvalidError](err)
-	switch {
-	case !ok || bad.Reason != x509.Expired:
-		return err
-	case !t.signed(bad.Cert): // x509 checks the dates first, and renewing would not help
-		return fmt.Errorf("the certificate is not valid now, and the authority in %s did not sign it: %w", t.files.CA, err)
-	case now.Before(bad.Cert.NotBefore):
-		return over{problem.Problem{
-			Code: problem.CertificateInvalid, Remedy: "check the nodes' clocks",
-			What: fmt.Sprintf("the certificate of %s is not valid before %s", bad.Cert.Subject.CommonName, bad.Cert.NotBefore.Format(time.RFC3339)),
-		}, err}
-	}
-	return over{endOf(bad.Cert, "").over(), err}
-}
-
-// signed reports whether a certificate is one of the authorities, or was signed by one.
-func (t *TLS) signed(c *x509.Certificate) bool {
-	return slices.ContainsFunc(t.authorities, func(ca *x509.Certificate) bool { return c.Equal(ca) || c.CheckSignatureFrom(ca) == nil })
+	return err
 }

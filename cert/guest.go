@@ -107,13 +107,10 @@ func (t *TLS) verify(state tls.ConnectionState, use x509.ExtKeyUsage) (*x509.Cer
 	if len(state.PeerCertificates) == 0 {
 		return nil, errors.New("the peer presented no valid certificate")
 	}
-	between := x509.NewCertPool()
-	for _, c := range state.PeerCertificates[1:] {
-		between.AddCert(c)
+	if _, err := verifyChain(state.PeerCertificates, t.authorities, use); err != nil {
+		return nil, &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}
 	}
-	leaf := state.PeerCertificates[0]
-	_, err := leaf.Verify(x509.VerifyOptions{Roots: t.roots, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{use}})
-	return leaf, err
+	return state.PeerCertificates[0], nil
 }
 
 // GuestOf is the guest that the other side of a finished handshake proved to be.
@@ -124,13 +121,19 @@ func GuestOf(state tls.ConnectionState) (Guest, error) {
 	return guestOf(state.PeerCertificates[0])
 }
 
+// guestURIs leaves out the URIs that a company's authority adds for other purposes.
+func guestURIs(c *x509.Certificate) []*url.URL {
+	return slices.DeleteFunc(slices.Clone(c.URIs), func(u *url.URL) bool { return u.Scheme != guestScheme })
+}
+
 func guestOf(c *x509.Certificate) (Guest, error) {
-	if len(c.URIs) != 1 || c.URIs[0].Scheme != guestScheme {
-		return Guest{}, fmt.Errorf("certificate %q names no cluster: make one with solevip cert issue --cluster CLUSTER NODE", c.Subject)
+	uris := guestURIs(c)
+	if len(uris) != 1 {
+		return Guest{}, fmt.Errorf("certificate %q names no cluster by a URI solevip://CLUSTER/NODE: make one with solevip cert issue --cluster CLUSTER NODE", c.Subject)
 	}
-	g := Guest{Cluster: c.URIs[0].Host, Node: strings.TrimPrefix(c.URIs[0].Path, "/")}
+	g := Guest{Cluster: uris[0].Host, Node: strings.TrimPrefix(uris[0].Path, "/")}
 	if !nodeName.MatchString(g.Cluster) || !nodeName.MatchString(g.Node) || g.Node != c.Subject.CommonName {
-		return Guest{}, fmt.Errorf("certificate %q: %v is not a valid cluster and node name", c.Subject, c.URIs[0])
+		return Guest{}, fmt.Errorf("certificate %q: %v is not a valid cluster and node name, or not the common name's", c.Subject, uris[0])
 	}
 	return g, nil
 }

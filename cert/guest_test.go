@@ -79,7 +79,7 @@ func TestWhoIsNoGuestAndNoHost(t *testing.T) {
 	// A node's own certificate names no cluster.
 	plain := *guest.Client.Clone()
 	plain.GetClientCertificate = host.Client.GetClientCertificate
-	as := &TLS{Client: &plain, roots: guest.roots, loaded: guest.loaded, guest: true}
+	as := &TLS{Client: &plain, authorities: guest.authorities, loaded: guest.loaded, guest: true}
 	if _, _, _, hostErr := meet(t, as, host.Server); hostErr == nil || !strings.Contains(hostErr.Error(), "names no cluster") {
 		t.Errorf("a certificate without a cluster: %v", hostErr)
 	}

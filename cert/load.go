@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"os"
@@ -22,8 +21,7 @@ type TLS struct {
 	Server      *tls.Config
 	Client      *tls.Config // ServerName is set by whoever dials: the peer's node name
 	files       Files
-	roots       *x509.CertPool
-	authorities []*x509.Certificate // what is in roots
+	authorities []*x509.Certificate // in files.CA
 	guest       bool                // the certificate is a guest's
 
 	mu     sync.Mutex
@@ -43,28 +41,18 @@ func Load(ca, certificate, key string) (*TLS, error) {
 }
 
 func load(files Files, guest bool) (*TLS, error) {
-	ca := files.CA
-	t := &TLS{files: files, roots: x509.NewCertPool(), guest: guest}
-	text, err := input.PEM(ca)
+	authorities, err := input.Certificates(files.CA)
 	if err != nil {
+		if text, _ := input.PEM(files.CA); bytes.Contains(text, []byte("PRIVATE KEY-----")) {
+			err = fmt.Errorf("%s holds no certificate but %w", files.CA, ErrKeyAsAuthority)
+		}
 		return nil, fmt.Errorf("cluster authority: %w", err)
 	}
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil && block.Type == "CERTIFICATE" {
-			t.roots.AddCert(c)
-			t.authorities = append(t.authorities, c)
-		}
-	}
-	if len(t.authorities) == 0 && bytes.Contains(text, []byte("PRIVATE KEY-----")) {
-		return nil, fmt.Errorf("cluster authority: %s holds no certificate but %w", ca, ErrKeyAsAuthority)
-	}
-	if len(t.authorities) == 0 {
-		return nil, fmt.Errorf("cluster authority: %s holds no certificate", ca)
-	}
+	t := &TLS{files: files, authorities: authorities, guest: guest}
 	if _, err := t.current(); err != nil {
 		return nil, err
 	}
-	base := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: t.roots, ClientCAs: t.roots}
+	base := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: poolOf(authorities), ClientCAs: poolOf(authorities)}
 	t.Server, t.Client = base.Clone(), base.Clone()
 	t.Server.ClientAuth = tls.RequireAndVerifyClientCert
 	t.Server.SessionTicketsDisabled = true // every connection proves its certificate anew
@@ -100,14 +88,15 @@ func PeerName(state tls.ConnectionState) (string, error) {
 // the one, accepting the other.
 func nameOf(c *x509.Certificate) (string, error) {
 	name := c.Subject.CommonName
-	if len(c.URIs) > 0 {
-		return "", fmt.Errorf("certificate %q belongs to another cluster (%v)", c.Subject, c.URIs[0])
+	if uris := guestURIs(c); len(uris) > 0 {
+		return "", fmt.Errorf("certificate %q belongs to another cluster (%v)", c.Subject, uris[0])
 	}
 	if !nodeName.MatchString(name) {
-		return "", fmt.Errorf("certificate %q carries no node name", c.Subject)
+		return "", fmt.Errorf("certificate %q carries no node name as its common name (CN)", c.Subject)
 	}
 	if err := c.VerifyHostname(name); err != nil {
-		return "", fmt.Errorf("certificate %q: its name is not among its DNS names: issue it with solevip cert issue", c.Subject)
+		return "", problem.Remedied(fmt.Errorf("certificate %q: its name is not among its DNS names", c.Subject), problem.PathUnusable,
+			"issue it with solevip cert issue, or request the subjectAltName DNS:"+name)
 	}
 	return name, nil
 }
@@ -152,11 +141,11 @@ func (t *TLS) read() (c tls.Certificate, end End, err error) {
 		return c, end, fmt.Errorf("node certificate %s: %w", t.files.Cert, err)
 	}
 	for _, use := range uses {
-		chains, err := c.Leaf.Verify(x509.VerifyOptions{Roots: t.roots, KeyUsages: []x509.ExtKeyUsage{use}})
+		chains, err := verifyChain(chainOf(c), t.authorities, use)
 		if err != nil {
-			return c, end, fmt.Errorf("node certificate %s can't be verified with %s: %w", t.files.Cert, t.files.CA, t.ended(err, time.Now()))
+			return c, end, fmt.Errorf("node certificate %s can't be verified with %s: %w", t.files.Cert, t.files.CA, t.whyRefused(chainOf(c), err))
 		}
-		end = firstEnd(chains, t.files)
+		end = firstEnd(chains, t.files, t.authorities)
 	}
 	return c, end, nil
 }

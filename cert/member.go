@@ -38,10 +38,12 @@ func (t *TLS) Member(cluster string, state tls.ConnectionState) (string, error) 
 		return g.Node, err
 	}
 	t.mu.Lock()
-	own := t.loaded.Leaf.Subject.Organization
+	own := t.loaded.Leaf
 	t.mu.Unlock()
 	// An authority may call its cluster otherwise than the file does, for example after a renaming.
-	if named := leaf.Subject.Organization; !slices.Contains(named, cluster) && !slices.Equal(named, own) {
+	// In a company's certificates the organization is the company, and says nothing about the cluster.
+	named := leaf.Subject.Organization
+	if ours(leaf) && ours(own) && !slices.Contains(named, cluster) && !slices.Equal(named, own.Subject.Organization) {
 		return "", fmt.Errorf("certificate %q is not for cluster %q", leaf.Subject, cluster)
 	}
 	return nameOf(leaf)

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
+	"time"
 )
 
 // Renew replaces a node's certificate and key, in the directory of its authority, by new ones for the same names; where
@@ -63,6 +65,9 @@ func RenewAuthority(dir string) (Files, error) {
 	if err != nil {
 		return Files{}, fmt.Errorf("renew the authority: %w", err)
 	}
+	if !ours(old) {
+		return Files{}, fmt.Errorf("renew the authority: solevip did not make %q; have its issuer renew it", old.Subject)
+	}
 	der, err := signItself(old.Subject, key)
 	if err != nil {
 		return Files{}, fmt.Errorf("renew the authority: %w", err)
@@ -82,4 +87,43 @@ func clear(paths ...string) error {
 		}
 	}
 	return nil
+}
+
+// RenewAll renews the certificates of all nodes in an authority's directory, including other
+// clusters' nodes, or only those of one such cluster. It first extends an authority that would cut
+// their lifetime short. After an error it returns what it has renewed.
+func RenewAll(dir, cluster string) (renewed []Files, err error) {
+	ca, _, err := authority(dir)
+	if err != nil {
+		return nil, fmt.Errorf("renew the certificates: %w", err)
+	}
+	own, _ := fs.Glob(os.DirFS(dir), "*.crt")
+	guests, _ := fs.Glob(os.DirFS(dir), "*/*.crt")
+	var holders []Guest
+	for _, path := range append(own, guests...) {
+		folder, name := filepath.Split(path)
+		g := Guest{strings.TrimSuffix(folder, "/"), strings.TrimSuffix(name, ".crt")}
+		c, err := readCertificate(filepath.Join(dir, path))
+		if foreign := err == nil && (c.IsCA || c.Subject.CommonName != g.Node); !foreign && (cluster == "" || cluster == g.Cluster) {
+			holders = append(holders, g)
+		}
+	}
+	if len(holders) == 0 {
+		return nil, fmt.Errorf("renew the certificates: %s has no node's certificate", filepath.Join(dir, cluster))
+	}
+	if ours(ca) && time.Until(ca.NotAfter) < nodeLife {
+		f, err := RenewAuthority(dir)
+		if err != nil {
+			return nil, err
+		}
+		renewed = append(renewed, f)
+	}
+	for _, g := range holders {
+		f, err := Renew(dir, g.Cluster, g.Node)
+		if err != nil {
+			return renewed, err
+		}
+		renewed = append(renewed, f)
+	}
+	return renewed, nil
 }

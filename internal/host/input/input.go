@@ -3,7 +3,6 @@
 package input
 
 import (
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -80,18 +79,5 @@ func PEM(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return DecodedPEM(b), nil
-}
-
-// KeyPair is [tls.LoadX509KeyPair] with the checks of [PEM].
-func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
-	cert, err := PEM(certFile)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	key, err := PEM(keyFile)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	return tls.X509KeyPair(cert, key)
+	return mendPEM(DecodedPEM(b)), nil
 }

@@ -45,11 +45,11 @@ func expiry(section string, t config.TLS) cert.End {
 		}
 		return own.End()
 	}
-	pair, err := input.KeyPair(t.Cert, t.Key)
+	end, err := cert.ClientEnd(cert.Files(t))
 	if err != nil {
 		return cert.End{}.Faulty(fmt.Sprintf("can't load this node's client certificate for etcd: %v", err), "install the certificate and its key again")
 	}
-	return cert.End{Of: "the certificate " + t.Cert, At: pair.Leaf.NotAfter, Remedy: "have the issuer renew the certificate, and install it with its key: no restart is needed"}
+	return end
 }
 
 // Warning returns an error if a certificate is unusable or expires soon.
@@ -109,13 +109,13 @@ func Validator(node string) func(section string, files config.TLS) error {
 		switch {
 		case errors.Is(err, cert.ErrKeyAsAuthority):
 			return config.KeyError{Key: "ca", Err: err}
-		case errors.Is(err, cert.ErrOver):
+		case errors.Is(err, cert.ErrOver), err != nil && problem.Of(err, "").Remedy != "":
 			return err
 		case err != nil:
 			return problem.Remedied(err, problem.PathUnusable, "make the files with "+problem.Solevip("cert", "issue", node))
 		}
 		if name := own.Node(); name != node {
-			return problem.Mistake(fmt.Sprintf("the certificate is for node %q", name), "write {node} in the path for the node's name, or "+problem.Solevip("cert", "issue", node))
+			return problem.Mistake(fmt.Sprintf("the certificate is for node %q", name), "write {node} in the path for the node's name, or "+problem.Solevip("cert", "issue", node)+"; from another CA, request the common name "+node)
 		}
 		return nil
 	}
