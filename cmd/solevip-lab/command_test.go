@@ -36,6 +36,7 @@ func TestErrorsSayWhatToDo(t *testing.T) {
 		{"an unknown network", []string{"demo", "--network", "wifi"}, "auto, namespaces or simulated"},
 		{"keepalived on a simulated network", []string{"demo", "--network", "simulated", "--only", "keepalived"}, "keepalived needs namespaces"},
 		{"a database without systemd", []string{"up", "--database", "mariadb"}, "need --systemd"},
+		{"four members", []string{"up", "--members", "4"}, "2 or 3"},
 		{"a database that Debian lacks", []string{"up", "--systemd", "--database", "oracle"}, "mariadb, mysql and postgresql"},
 		{"a name that is the directory of all labs", []string{"up", "--systemd", "--name", ""}, "use up to 20 of"},
 		{"a flag that systemd's lab would ignore", []string{"up", "--systemd", "--ttl", "5s"}, "--ttl doesn't work"},

@@ -200,3 +200,16 @@ func commandLinesWith(variable string) (lines string) {
 	}
 	return lines
 }
+
+func TestALabWithThreeMembers(t *testing.T) {
+	tier.Lab(t)
+	need.Available(t, lab.Available(lab.Solevip))
+	name := "three-" + strings.ToLower(rand.Text()[:8])
+	verb := func(args ...string) *exec.Cmd { return labCommand(t, append([]string{"--name", name}, args...)...) }
+	defer func() { expect(t, verb("down")) }()
+	expect(t, verb("up", "--members", "3", "--ttl", "10s"), `db\d answers for`)
+	expect(t, verb("status"), `(?m)^db3  power on`, `db3 +member`)
+	if out, err := verb("power-off", "arb").CombinedOutput(); err == nil {
+		t.Errorf("there is an arbiter: %s", out)
+	}
+}

@@ -87,7 +87,7 @@ func cutCommand(p *place) *cobra.Command {
 	var k cutting
 	c := &cobra.Command{
 		Use: "cut [A [B]]", Short: "cut cables of the switch", Args: cobra.MaximumNArgs(2),
-		Long: "Cut cables of the switch. Its ports are db1, db2, arb, client, db1-bmc and db2-bmc; and with\nremote arbiters arb2 and arb3.",
+		Long: "Cut cables of the switch. Its ports are db1, db2, arb, client, db1-bmc and db2-bmc; with\nthree members also db3 and db3-bmc, and with remote arbiters arb2 and arb3.",
 		Example: "  solevip-lab cut db1 db2             both directions between the members\n" +
 			"  solevip-lab cut db1 db2 --one-way   packets from db1 to db2\n" +
 			"  solevip-lab cut db1 --peers         db1 from the other machines, not from the client\n" +

@@ -24,6 +24,7 @@ and a simulated BMC for each member that really cuts its power. It needs root an
 package openipmi), but the demos need neither; nothing outside the namespaces is touched.
 
   solevip-lab up                   start it: db1 and db2 share 10.77.0.50
+  solevip-lab up --members 3       the member db3 in place of the arbiter
   solevip-lab up --machines        the same in virtual machines (needs test/setup-machines.sh)
   solevip-lab up --systemd         Debian with systemd and the .deb (needs test/setup-systemd.sh)
   solevip-lab status               show the VIP's holder, and each daemon's status

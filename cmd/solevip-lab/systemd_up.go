@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -64,7 +65,7 @@ func (f *systemdFlags) readPackage() ([]byte, error) {
 
 // startCluster does the README's first two steps on the client, and waits for the address.
 const startCluster = `dpkg-deb -x /mnt/solevip.deb unpacked
-printf '%s\n' ` + nspawn.BMCPassword + ` ` + nspawn.BMCPassword + ` | unpacked/usr/sbin/solevip init --cluster orders \
+yes ` + nspawn.BMCPassword + ` | unpacked/usr/sbin/solevip init --cluster orders \
 	--members db1=10.0.0.5,db2=10.0.0.6 --arbiters arb=10.0.0.7 --group orders --vip ` + systemdVIP + `/24 --interface eth0 \
 	--ipmi db1=10.1.0.5,db2=10.1.0.6 --ipmi-user ` + nspawn.BMCUser + `
 for node in db1 db2 arb; do
@@ -76,9 +77,13 @@ ssh root@db2 systemctl enable --now solevip
 ssh root@arb systemctl enable --now solevip-arbiter
 until ping -c 1 -W 1 ` + systemdVIP + ` >/dev/null; do sleep 0.2; done`
 
+// withThreeMembers changes those commands for db3 in place of the arbiter.
+var withThreeMembers = strings.NewReplacer(" --arbiters arb=", ",db3=", "db2=10.1.0.6", "db2=10.1.0.6,db3=10.1.0.7",
+	"db2 arb", "db2 db3", "root@arb", "root@db3", "solevip-arbiter", "solevip")
+
 const systemdVIP = "10.0.0.100"
 
-func (f *systemdFlags) up(c *cobra.Command, p *place) error {
+func (f *systemdFlags) up(c *cobra.Command, p *place, three bool) error {
 	if err := lab.CheckName(p.name); err != nil {
 		return err
 	}
@@ -93,8 +98,12 @@ func (f *systemdFlags) up(c *cobra.Command, p *place) error {
 	if _, err := p.open(); err == nil {
 		return errors.New("there is a lab of that name: remove it with `solevip-lab down`, or choose another with --name")
 	}
-	fmt.Fprintln(c.ErrOrStderr(), "booting db1, db2, arb and client")
-	l, err := nspawn.Up(c.Context(), p.systemdDirectory(), database)
+	boot, start, third := nspawn.Up, startCluster, "arb"
+	if three {
+		boot, start, third = nspawn.UpWithThreeMembers, withThreeMembers.Replace(startCluster), "db3"
+	}
+	fmt.Fprintf(c.ErrOrStderr(), "booting db1, db2, %s and client\n", third)
+	l, err := boot(c.Context(), p.systemdDirectory(), database)
 	if errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("%w: a lab needs a new directory", err)
 	}
@@ -107,7 +116,7 @@ func (f *systemdFlags) up(c *cobra.Command, p *place) error {
 	ctx, cancel := context.WithTimeout(c.Context(), 5*time.Minute)
 	defer cancel()
 	fmt.Fprintln(c.ErrOrStderr(), "installing and starting solevip")
-	_, err = l.Run(ctx, nspawn.Client, startCluster)
+	_, err = l.Run(ctx, nspawn.Client, start)
 	switch {
 	case c.Context().Err() != nil:
 		return errors.Join(context.Cause(c.Context()), l.Down())
@@ -115,11 +124,11 @@ func (f *systemdFlags) up(c *cobra.Command, p *place) error {
 		return fmt.Errorf("the machines run, but the cluster doesn't; see `solevip-lab logs`, then `solevip-lab down`: %w", err)
 	}
 	out := c.OutOrStdout()
-	fmt.Fprintf(out, "db1, db2 and arb run solevip; group orders has %s\n\n", systemdVIP)
+	fmt.Fprintf(out, "db1, db2 and %s run solevip; group orders has %s\n\n", third, systemdVIP)
 	fmt.Fprintf(out, "  log in:      solevip-lab exec db1 -- bash\n")
 	fmt.Fprintf(out, "  share files: %s is /mnt on every machine\n", l.Shared())
 	if database != nspawn.None {
-		fmt.Fprintf(out, "  next:        db1 and db2 run %s as Debian installs it; follow docs/databases.md\n", database)
+		fmt.Fprintf(out, "  next:        the members run %s as Debian installs it; follow docs/databases.md\n", database)
 	}
 	fmt.Fprintf(out, "  break it:    solevip-lab power-off db1\n")
 	return nil

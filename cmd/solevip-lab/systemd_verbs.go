@@ -111,7 +111,7 @@ func systemdCut(_ *cobra.Command, l *nspawn.Lab, args []string) error {
 func systemdHeal(_ *cobra.Command, l *nspawn.Lab, args []string) (err error) {
 	switch len(args) {
 	case 0:
-		for _, m := range nspawn.Machines {
+		for _, m := range l.Machines() {
 			err = errors.Join(err, l.Plug(m.Name))
 		}
 		return err
@@ -135,7 +135,7 @@ func systemdBMC(c *cobra.Command, l *nspawn.Lab, args []string) error {
 
 func systemdStatus(c *cobra.Command, l *nspawn.Lab, _ []string) error {
 	out := c.OutOrStdout()
-	for _, m := range nspawn.Machines {
+	for _, m := range l.Machines() {
 		state := "power off"
 		if l.Powered(m.Name) {
 			state = "power on"
@@ -166,7 +166,7 @@ func systemdLogs(c *cobra.Command, l *nspawn.Lab, _ []string) error {
 	}
 	since := fmt.Sprintf("--since=@%d", time.Now().Add(-last).Unix())
 	var entries []string
-	for _, m := range nspawn.Machines {
+	for _, m := range l.Machines() {
 		journal, err := l.Journal(c.Context(), m.Name, since, "--unit=solevip", "--unit=solevip-arbiter", "--unit=mariadb", "--unit=mysql", "--unit=postgresql@15-main")
 		if err != nil {
 			return err

@@ -70,24 +70,30 @@ func (f *flags) binary(self string) (string, error) {
 func upCommand(p *place) *cobra.Command {
 	var f flags
 	var remote bool
+	var members int
 	var guests guestFlags
 	var debian systemdFlags
 	c := &cobra.Command{
 		Use: "up", Short: "start a cluster", Args: cobra.NoArgs,
-		Example: "  solevip-lab up\n  solevip-lab up --ttl 1.5s --protection lease\n  solevip-lab up --name ka --program keepalived\n" +
+		Example: "  solevip-lab up\n  solevip-lab up --members 3\n  solevip-lab up --ttl 1.5s --protection lease\n  solevip-lab up --name ka --program keepalived\n" +
 			"  solevip-lab up --machines --watchdog\n  solevip-lab up --systemd --database mariadb",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := debian.check(c); err != nil {
 				return err
 			}
-			if debian.systemd {
-				return debian.up(c, p)
+			switch {
+			case members != 2 && members != 3:
+				return errors.New("--members is 2 or 3")
+			case members == 3 && f.program != lab.Solevip:
+				return errors.New("--members 3 works only with solevip")
+			case debian.systemd:
+				return debian.up(c, p, members == 3)
 			}
 			o, err := f.options(p, f.program)
 			if err != nil {
 				return err
 			}
-			o.Remote = remote
+			o.Remote, o.Third, o.NoArbiter = remote, members == 3, members == 3 && !remote
 			o.Grace, o.ThenOn = 30*time.Second, true // as solevip init writes them
 			if err := guests.apply(c, &o); err != nil {
 				return err
@@ -99,6 +105,7 @@ func upCommand(p *place) *cobra.Command {
 	guests.register(c)
 	debian.register(c)
 	c.Flags().StringVar(&f.program, "program", lab.Solevip, "the daemon to run: solevip or keepalived")
+	c.Flags().IntVar(&members, "members", 2, "2 members with an arbiter, or 3 without one")
 	c.Flags().BoolVar(&remote, "remote", false, "arb, arb2 and arb3 are a cluster of their own that keeps the ledger of db1 and db2")
 	return c
 }
