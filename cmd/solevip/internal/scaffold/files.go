@@ -16,7 +16,6 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/cert"
-	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/cmd/solevip/internal/perm"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
@@ -206,7 +205,7 @@ func (s *setup) writeNode(dir, authority, node string) error {
 	if err != nil {
 		return err
 	}
-	files := map[string][]byte{filepath.Base(app.DefaultConfig): s.render(perm.ConfigDir)}
+	files := map[string][]byte{configName: s.render(perm.ConfigDir)}
 	for _, path := range []string{issued.CA, issued.Cert, issued.Key} {
 		if files[filepath.Base(path)], err = os.ReadFile(path); err != nil {
 			return err

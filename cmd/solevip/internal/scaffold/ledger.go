@@ -36,6 +36,7 @@ type ledger struct {
 	authority string // of the shared arbiters
 
 	arbitersOnly bool
+	joins        bool // the cluster exists, so a certificate of its name is its own
 
 	issued []string // the files that init added to the arbiters' authority
 }
@@ -147,6 +148,10 @@ func (l *ledger) admit(cluster, node string) (config.TLS, error) {
 	if _, err := os.Stat(filepath.Join(l.authority, cert.AuthorityKey)); err != nil {
 		own := filepath.Join(l.authority, cluster, node)
 		return config.TLS{CA: filepath.Join(l.authority, cert.AuthorityCert), Cert: own + ".crt", Key: own + ".key"}, nil
+	}
+	if l.joins {
+		f, err := issueOrRenew(l.authority, cluster, node)
+		return config.TLS(f), err
 	}
 	f, err := cert.Admit(l.authority, cluster, node)
 	if err == nil {

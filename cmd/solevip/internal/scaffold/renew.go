@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/cert"
-	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/internal/host/input"
 )
 
@@ -19,7 +18,7 @@ import (
 // that the nodes' directories can be deployed again. It returns the files that it replaced.
 // Without a Cert, renewed is the authority itself.
 func UpdateCopies(renewed cert.Files) (updated []string, err error) {
-	authority := readCertificate(renewed.CA)
+	authority := signer(filepath.Dir(renewed.CA))
 	source := cmp.Or(renewed.Cert, renewed.CA)
 	current := readCertificate(source)
 	for _, path := range possibleCopies(filepath.Dir(renewed.CA), filepath.Base(source)) {
@@ -70,7 +69,7 @@ func inNodeDirs(cluster, name string) (paths []string) {
 	entries, _ := os.ReadDir(cluster)
 	for _, node := range entries {
 		dir := filepath.Join(cluster, node.Name())
-		if _, err := os.Stat(filepath.Join(dir, filepath.Base(app.DefaultConfig))); err == nil {
+		if _, err := os.Stat(filepath.Join(dir, configName)); err == nil {
 			paths = append(paths, filepath.Join(dir, name))
 		}
 	}
@@ -82,6 +81,12 @@ func supersedes(current, old, authority *x509.Certificate) bool {
 	return current != nil && old != nil && authority != nil && !old.Equal(current) &&
 		old.Subject.String() == current.Subject.String() && fmt.Sprint(old.URIs) == fmt.Sprint(current.URIs) &&
 		old.CheckSignatureFrom(authority) == nil
+}
+
+// signer returns the certificate of an authority's directory, or nil if its key is not there.
+func signer(dir string) *x509.Certificate {
+	pair, _ := input.KeyPair(filepath.Join(dir, cert.AuthorityCert), filepath.Join(dir, cert.AuthorityKey))
+	return pair.Leaf
 }
 
 // readCertificate returns nil unless the file holds exactly one certificate.
