@@ -64,6 +64,7 @@ type Lab struct {
 	Cgroup string // the directory of the cgroup that has all machines; its name is the ID
 
 	ThreeMembers bool // db3 takes the place of arb
+	Spare        bool // db3 is there beside arb
 }
 
 // Available says why machines with that database can't run here, or nil.
@@ -95,6 +96,11 @@ func Up(ctx context.Context, dir string, database Database, extras ...Database) 
 // UpWithThreeMembers is like [Up], with the member db3 in place of the arbiter.
 func UpWithThreeMembers(ctx context.Context, dir string, database Database, extras ...Database) (*Lab, error) {
 	return up(ctx, dir, &Lab{Database: database, Extras: extras, ThreeMembers: true})
+}
+
+// UpWithSpare is like [Up], with a further machine db3 that can become a member.
+func UpWithSpare(ctx context.Context, dir string, database Database, extras ...Database) (*Lab, error) {
+	return up(ctx, dir, &Lab{Database: database, Extras: extras, Spare: true})
 }
 
 func up(ctx context.Context, dir string, l *Lab) (*Lab, error) {

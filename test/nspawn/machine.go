@@ -35,6 +35,9 @@ func (l *Lab) Machines() []Machine {
 	if l.ThreeMembers {
 		all[2].Name, all[2].Member = "db3", true
 	}
+	if l.Spare {
+		all = append(all, Machine{"db3", true, 8})
+	}
 	return all
 }
 

@@ -123,7 +123,7 @@ func (s *site) play(t *testing.T, step func(*site)) {
 			s.report(began)
 		}
 	}()
-	paired, cuts := s.client != nil, s.powerCuts()
+	paired, cuts, known := s.client != nil, s.powerCuts(), s.nodes
 	s.mayFence = false
 	step(s)
 	if cuts = s.powerCuts() - cuts; cuts > 0 && !s.mayFence {
@@ -134,7 +134,7 @@ func (s *site) play(t *testing.T, step func(*site)) {
 		if failed := s.run(node, "systemctl list-units --failed --plain --no-legend"); failed != "" {
 			t.Errorf("failed units on %s:\n%s", node, failed)
 		}
-		s.checkJournal(node, began, paired)
+		s.checkJournal(node, began, paired && slices.Contains(known, node)) // a new member does need db init
 	}
 }
 

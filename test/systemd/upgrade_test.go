@@ -296,8 +296,8 @@ func (s *site) renewCertificates() {
 	steps := s.runbook("Certificates", 2)
 	s.t.Log(s.run(nspawn.Client, steps[1]))
 	renewed := func(node string) string { return s.run(nspawn.Client, "cat orders/ca/"+node+".crt") }
+	s.t.Log(s.run(nspawn.Client, steps[0]))
 	for _, node := range nodes {
-		s.t.Log(s.run(nspawn.Client, strings.ReplaceAll(steps[0], "db1", node)))
 		if s.presentedCertificate(node) == renewed(node) {
 			s.t.Fatalf("the certificate of %s has not changed", node)
 		}

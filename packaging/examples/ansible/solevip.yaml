@@ -1,4 +1,5 @@
-# Installs solevip, upgrades it, and applies a changed configuration or renewed certificates, with the VIPs up.
+# Installs solevip, upgrades it, adds or removes a node, and applies a changed configuration or renewed
+# certificates, with the VIPs up.
 #
 #   ansible-playbook -i db1,db2,arb -u root -e solevip_files=orders solevip.yaml
 #
@@ -10,12 +11,15 @@
 #   solevip_wait       seconds to wait for a healthy cluster, before and after each node (default: 120)
 #   solevip_overwrite  true replaces files that were edited on a node. A replaced file is always
 #                      kept beside the new one.
+#   solevip_remove     the node to remove, which the configuration in the folders no longer lists. Its
+#                      daemon and its database server are stopped for good, and its data stays. Leave
+#                      it out of the inventory only if its machine is gone.
 #   solevip_force      true starts stopped daemons, and works on a cluster that is not healthy.
 #                      That may take the VIPs down. It still stops at a node that makes things worse.
 #
 # After a failure, correct the cause and run it again. Upgrade shared arbiters before the clusters
-# that they serve. The playbook does not downgrade, open firewalls, run "solevip db init", add or
-# remove nodes, or apply a change that needs a restart: see docs/operation.md.
+# that they serve. The playbook does not downgrade, open firewalls, run "solevip db init", or apply
+# a change that needs a restart: see docs/operation.md.
 
 - name: Find out what each node needs
   hosts: all
@@ -38,8 +42,27 @@
     present: "{{ dict(found.files | map(attribute='path') | map('basename') | zip(found.files | map(attribute='checksum'))) }}"
     recorded: "{{ record.content | default('') | b64decode | default('{}', true) | from_json }}"
     differing: "{{ wanted.items() | reject('in', present.items()) | map('first') | list }}"
+    leaving: "{{ solevip_remove | default('') }}"
+    joins: "{{ inventory_hostname in solevip_cluster.joining }}"
     edited: "{{ present.items() | reject('in', recorded.items()) | map('first') | intersect(differing) }}"
   tasks:
+    - name: Read the daemon's status
+      ansible.builtin.command: /usr/sbin/solevip status -o json
+      register: status
+      check_mode: false
+      changed_when: false
+      failed_when: false
+
+    - name: Refuse another node's machine
+      ansible.builtin.assert:
+        that: not view or view.node == inventory_hostname
+        fail_msg: This machine runs as node {{ view.node | default('') }}. Correct the inventory.
+        quiet: true
+
+    - name: Plan nothing more for a node that is being removed
+      ansible.builtin.meta: end_host
+      when: inventory_hostname == leaving
+
     - name: Look for the node's files and its package
       ansible.builtin.assert:
         that:
@@ -53,12 +76,56 @@
           solevip_packages must have exactly one {{ pattern }}, for apt or dnf.
         quiet: true
 
-    - name: Read the daemon's status
-      ansible.builtin.command: /usr/sbin/solevip status -o json
-      register: status
-      check_mode: false
-      changed_when: false
-      failed_when: false
+    - name: Compare the nodes' configurations with the running cluster
+      ansible.builtin.set_fact:
+        solevip_cluster:
+          listed: "{{ listed }}"
+          running: "{{ running }}"
+          # A node that has never taken part joins a cluster that works without it.
+          # So does one that an interrupted run has started, and left without a vote.
+          joining: "{{ listed | difference(started) | union(without_vote | intersect(listed) | intersect(running)) if views else [] }}"
+          dropped: "{{ known | map(attribute='name') | difference(listed) }}"
+          votes: "{{ known | selectattr('voter', 'defined') | list | length > 0 }}"
+          etcd: "{{ (configuration.ledger | default({}, true)).backend | default('') == 'etcd' }}"
+          fenced: "{{ configuration.fencing | default({}, true) | map('string') | list }}"
+          text: "{{ text }}"
+      vars:
+        text: "{{ lookup('file', folder ~ '/solevip.yaml').splitlines() | join('\n') }}"
+        configuration: "{{ text | from_yaml }}"
+        listed: "{{ configuration.cluster.nodes | map('string') | list }}"
+        views: "{{ ansible_play_hosts | map('extract', hostvars, ['status', 'stdout']) | select | map('from_json') | list }}"
+        running: "{{ views | map(attribute='node') | list }}"
+        holders: "{{ views | map(attribute='groups') | flatten | map(attribute='holder') | list }}"
+        without_vote: "{{ known | selectattr('voter', 'defined') | rejectattr('voter') | map(attribute='name') | difference(holders) }}"
+        known: "{{ views | map(attribute='nodes') | flatten }}"
+        started: "{{ (known | selectattr('boot') if views | selectattr('quorum') | list else known) | map(attribute='name') | list }}"
+
+    - name: Refuse an unclear change of the nodes
+      ansible.builtin.assert:
+        that: not objections or solevip_force | default(false) | bool and leaving not in solevip_cluster.listed
+        fail_msg: "{{ objections }}"
+        quiet: true
+      vars:
+        cluster: "{{ solevip_cluster }}"
+        all_clusters: "{{ ansible_play_hosts | map('extract', hostvars, 'solevip_cluster') | list }}"
+        objections: "{{ lines.split() | join(' ') }}"
+        lines: |
+          {% if (leaving or all_clusters | selectattr('joining') | list or all_clusters | selectattr('dropped') | list)
+                and all_clusters | map(attribute='text') | unique(case_sensitive=true) | list | length > 1 %}
+            The copies of solevip.yaml in {{ solevip_files }} differ. Copy the right one to every node's folder.
+          {% elif leaving in cluster.listed %}
+            Take {{ leaving }} out of solevip.yaml in every folder first.
+          {% elif leaving and not cluster.dropped and leaving not in groups.all %}
+            The cluster has no node {{ leaving }}.
+          {% elif cluster.dropped | difference([leaving]) %}
+            The configuration no longer lists {{ cluster.dropped | join(' and ') }}. Name one node to remove, with -e solevip_remove=NODE.
+          {% elif (leaving or cluster.joining | intersect(ansible_play_hosts)) and cluster.listed | difference(ansible_play_hosts) %}
+            The inventory must list all nodes, but lacks {{ cluster.listed | difference(ansible_play_hosts) | join(' and ') }}.
+          {% elif leaving and cluster.joining %}
+            Add {{ cluster.joining | join(' and ') }} in one run, and remove {{ leaving }} in another.
+          {% elif leaving and cluster.votes and cluster.listed | length < 3 %}
+            Without {{ leaving }}, one failure would cost the quorum. Add an arbiter first, with solevip init --add-arbiter.
+          {% endif %}
 
     - name: See whether a daemon has run here
       ansible.builtin.stat:
@@ -89,15 +156,9 @@
       changed_when: false
       when: view | length > 0
 
-    - name: Refuse another node's machine
-      ansible.builtin.assert:
-        that: not view or view.node == inventory_hostname
-        fail_msg: This machine runs as node {{ view.node | default('') }}. Correct the inventory.
-        quiet: true
-
     - name: Refuse a daemon that was stopped
       ansible.builtin.assert:
-        that: view | length > 0 or not state_directory.stat.exists or solevip_force | default(false) | bool
+        that: view | length > 0 or not state_directory.stat.exists or joins or solevip_force | default(false) | bool
         fail_msg: The daemon has run here, but is not responding now. Start it, or add -e solevip_force=true.
         quiet: true
 
@@ -119,13 +180,16 @@
           package: "{{ packages[0] }}"
           version: "{{ version }}"
           start: "{{ not view }}"
+          joins: "{{ joins }}"
           gives_no_verdicts: "{{ view | length > 0 and 'problems' not in view }}"
           needed: >-
-            {{ not view or differing | length > 0 or view.version | regex_replace('[~+]', '.') != version
+            {{ not view or joins or differing | length > 0 or view.version | regex_replace('[~+]', '.') != version
                or 'refused' in view.configuration or newer.stdout_lines | intersect(names) | length > 0 }}
           # Stopped daemons come first, since their votes are needed. Then arbiters, backups and holders.
+          # A new node comes last, when all others know it and can fence it.
           turn: >-
-            {{ 0 if not view
+            {{ 4 if joins
+               else 0 if not view
                else 3 if view.groups | selectattr('up') | list
                else 1 if view.nodes | selectattr('name', 'eq', view.node) | selectattr('role', 'eq', 'arbiter') | list
                else 2 }}
@@ -149,6 +213,107 @@
         groups: solevip_in_order
       loop: "{{ ansible_play_hosts | map('extract', hostvars) | sort(attribute='solevip_plan.turn') | map(attribute='inventory_hostname') | list }}"
       changed_when: false
+
+- name: Remove a node
+  hosts: solevip_in_order[-1]
+  become: true
+  gather_facts: false
+  any_errors_fatal: true
+  vars:
+    ansible_pipelining: true
+    leaving: "{{ solevip_remove | default('') }}"
+    reachable: "{{ leaving in groups.all }}"
+    view: "{{ status.stdout | from_json }}"
+    entry: "{{ view.nodes | selectattr('name', 'eq', leaving) | first | default({}) }}"
+    responds: "{{ entry | length > 0 and entry.beat_age_ms >= 0 and not entry.fenced and not entry.silent | default(false) }}"
+    needed_for: "{{ needed_lines.split() }}"
+    needed_lines: |
+      {% for group in view.groups if leaving in [group.holder, group.suspect, group.next | default(''), group.database.writer | default('')] %}
+        {{ group.name }}
+      {% endfor %}
+    # The groups that could not fail over without the node. A database needs another replica.
+    exposed: "{{ exposed_lines.split() }}"
+    exposed_lines: |
+      {% for group in view.groups if leaving in group.members | default([]) %}
+        {% set others = group.database.nodes | default([]) | rejectattr('node', 'eq', leaving) | rejectattr('async', 'defined') %}
+        {% if group.members | length < 3 or 'database' in group and not others | map(attribute='state', default='') | select('eq', 'streaming') | list %}
+          {{ group.name }}
+        {% endif %}
+      {% endfor %}
+    standby_of: "{{ view.groups | selectattr('database.partner', 'defined') | selectattr('database.partner', 'eq', leaving) | list }}"
+  tasks:
+    - name: Go on unless a node is to be removed
+      ansible.builtin.meta: end_play
+      when: not leaving
+
+    - name: Check the new configuration
+      ansible.builtin.command:
+        cmd: /usr/sbin/solevip check /dev/stdin
+        stdin: "{{ solevip_cluster.text }}"
+      check_mode: false
+      changed_when: false
+
+    - name: Refuse to remove a node that the cluster needs
+      ansible.builtin.assert:
+        that: not objection
+        fail_msg: "{{ objection }} Nothing was changed."
+        quiet: true
+      vars:
+        objection: "{{ lines.split() | join(' ') }}"
+        lines: |
+          {% if needed_for %}
+            {{ leaving }} is the holder or the primary of {{ needed_for | join(' and ') }}, or may still have a VIP up.
+            Run solevip switchover first, or wait until the node is fenced.
+          {% elif responds and not reachable %}
+            {{ leaving }} is running. List it in the inventory, so that it can be stopped.
+          {% elif solevip_force | default(false) | bool %}
+          {% elif exposed %}
+            Without {{ leaving }}, no other member could take over {{ exposed | join(' and ') }}. Repair that, or add -e solevip_force=true.
+          {% elif solevip_cluster.listed | difference(solevip_cluster.running) %}
+            All other nodes must be running.
+          {% endif %}
+
+    - name: End a dry run here
+      ansible.builtin.meta: end_play
+      when: ansible_check_mode
+
+    - name: Take the member out of service
+      ansible.builtin.command: /usr/sbin/solevip node standby {{ leaving }} --reason "being removed"
+      when: responds and entry.role == 'member' and 'standby' not in entry
+
+    # With solevip_force there may be no other replica, and the primary then goes on alone.
+    - name: Wait until no group depends on it
+      ansible.builtin.command: /usr/sbin/solevip status -o json
+      register: status
+      until: not needed_for and (not standby_of or exposed)
+      retries: "{{ solevip_wait | default(120) | int // 2 }}"
+      delay: 2
+      changed_when: false
+      failed_when: not status.stdout
+
+    # Not "db detach", which would end the failover of the whole group. The server stays read-only.
+    - name: Stop its database servers and its daemon for good
+      ansible.builtin.shell: |
+        set -e
+        for file in $(grep -ls -e '--run-dir /run/solevip --config' /etc/systemd/system/*.service.d/solevip.conf); do
+          unit=$(basename "${file%.d/*}")
+          systemctl stop "$unit"
+          systemctl disable "$unit"
+          [ -e "/etc/systemd/system/$unit" ] || systemctl mask "$unit"
+          rm "$file"
+        done
+        systemctl daemon-reload
+        for unit in solevip-arbiter solevip; do ! systemctl cat $unit >/dev/null 2>&1 || systemctl disable --now $unit; done
+      delegate_to: "{{ leaving }}"
+      when: reachable
+
+    - name: Take its vote away
+      ansible.builtin.command: /usr/sbin/solevip cluster remove {{ leaving }}
+      when: solevip_cluster.votes and entry | length > 0
+
+    - name: Clear its mark as out of service
+      ansible.builtin.command: /usr/sbin/solevip node online {{ leaving }}
+      when: entry.standby | default('') | length > 0
 
 - name: Bring one node after the other up to date
   hosts: solevip_in_order
@@ -178,6 +343,8 @@
 
     view: "{{ (status.stdout | default('') or '{}') | from_json }}"
     before: "{{ solevip_before | default({'faults': [], 'held': [], 'fenceable': [], 'replicas': []}) }}"
+    # The nodes that are missing on purpose.
+    absent: "{{ [] if plan.joins else solevip_cluster.joining + [solevip_remove | default('')] | select | list }}"
     # These causes are the operator's choice, or last until every node has the new file.
     harmless: [only-member, vrrp-unknown, database-not-set-up, other-file, no-heir]
     voter_trouble: [voter-unreachable, node-joining, ledger-disk-new, ledger-disk-put-back, ledger-disk-failed, ledger-disk-stalled, arbiter-unreachable, etcd-member-unreachable]
@@ -189,7 +356,7 @@
     # The groups whose database works on this node. Among three members, a verdict hides the loss of one.
     replicas: "{{ replica_lines.split() }}"
     replica_lines: |
-      {% for group in view.groups if group.database.nodes | default([]) | length > 2 %}
+      {% for group in view.groups if group.database.nodes | default([]) | length > 2 or solevip_remove is defined and 'database' in group %}
         {% for node in group.database.nodes if node.node == view.node and node.state | default('') in ['streaming', 'running'] %}
           {{ group.name }}
         {% endfor %}
@@ -202,7 +369,7 @@
       {% else %}
         {% if not view.groups or view.groups | rejectattr('protection', 'eq', 'vrrp') | list %}
           {{ '' if view.quorum else 'no quorum' }}
-          {% for node in view.nodes %}
+          {% for node in view.nodes if node.name not in absent %}
             {% if node.beat_age_ms < 0 or node.fenced or node.silent | default(false) %}
               {{ node.name }} is not responding, or is fenced
             {% endif %}
@@ -214,7 +381,7 @@
         {% for name in before.replicas if name not in replicas %}
           {{ view.node }} no longer replicates {{ name }}
         {% endfor %}
-        {% for problem in view.problems | default([]) if problem.code in voter_trouble %}
+        {% for problem in view.problems | default([]) if problem.code in voter_trouble and problem.node | default('') not in absent %}
           {{ problem.code }} {{ problem.node | default('') }} {{ problem.device | default('') }}
         {% endfor %}
         {% for group in view.groups if [group.protection, group.role] != ['vrrp', 'arbiter'] %}
@@ -254,7 +421,7 @@
       when: not plan.needed
 
     - name: See that the cluster can spare this node
-      when: not plan.start
+      when: not plan.start and not plan.joins
       block:
         - name: Wait for a healthy cluster
           ansible.builtin.command: /usr/sbin/solevip status -o json
@@ -407,10 +574,15 @@
           vars:
             role: "{{ (lookup('file', plan.folder ~ '/solevip.yaml') | from_yaml).cluster.nodes[inventory_hostname].role | default('member') }}"
 
+    - name: Give a new node its vote
+      ansible.builtin.command: /usr/sbin/solevip cluster add {{ inventory_hostname }}
+      delegate_to: "{{ solevip_cluster.running | difference(solevip_cluster.joining) | first }}"
+      when: plan.joins and solevip_cluster.votes
+
     # A new ledger has no quorum until all its nodes have started.
     - name: Go on to the daemons that are still to start
       ansible.builtin.meta: end_host
-      when: later_plans | selectattr('start') | list | length > 0
+      when: later_plans | selectattr('start') | rejectattr('joins') | list | length > 0
 
     # A good verdict can outlive a fault by one ttl.
     - name: Let one ttl pass
@@ -438,3 +610,32 @@
       ansible.builtin.debug:
         msg: "{{ problems }}"
       when: problems | length > 0
+
+- name: Finish a change of the nodes
+  hosts: solevip_in_order
+  become: true
+  gather_facts: false
+  vars:
+    ansible_pipelining: true
+    cluster: "{{ solevip_cluster }}"
+    changed_nodes: "{{ cluster.joining | intersect(ansible_play_hosts) + [solevip_remove | default('')] | select | list }}"
+  tasks:
+    - name: End unless a node was added or removed
+      ansible.builtin.meta: end_play
+      when: not changed_nodes or ansible_check_mode
+
+    - name: Test a new member's fence devices, which cuts no power
+      ansible.builtin.command: /usr/sbin/solevip fence test {{ inventory_hostname }}
+      delegate_to: "{{ cluster.fenced | intersect(cluster.running) | difference(cluster.joining) | default(cluster.running, true) | first }}"
+      when: solevip_plan.joins and inventory_hostname in cluster.fenced
+
+    - name: Delete a removed node's entries from etcd
+      ansible.builtin.command: /usr/sbin/solevip ledger gc
+      run_once: true
+      when: cluster.etcd and solevip_remove is defined
+
+    - name: Warn of an even number of voters
+      ansible.builtin.debug:
+        msg: "WARNING: {{ cluster.listed | length }} voters tolerate only as many failures as {{ cluster.listed | length - 1 }} voters do. Add a node, or remove an arbiter."
+      run_once: true
+      when: cluster.votes and cluster.listed | length is even

@@ -1,0 +1,182 @@
+//go:build linux
+
+package systemd
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/tier"
+)
+
+var (
+	pairWithSpare = layout{members, nodes, nspawn.UpWithSpare}
+	grownPair     = layout{members: []string{"db1", "db2", "db3"}, nodes: []string{"db1", "db2", "arb", "db3"}}
+)
+
+// TestAnsibleAddsAndRemovesAMember types the manual's steps while a client writes. The member that
+// is removed is the synchronous standby.
+func TestAnsibleAddsAndRemovesAMember(t *testing.T) {
+	tier.Long(t)
+	need.Available(t, nspawn.Available(nspawn.Ansible))
+	t.Parallel()
+	for _, e := range engines {
+		t.Run(string(e.kind), func(t *testing.T) {
+			need.Available(t, nspawn.Available(e.kind))
+			t.Parallel()
+			s := pairWithSpare.newSite(t, e, nspawn.Ansible)
+			for _, step := range []struct {
+				name string
+				do   func(*site)
+			}{
+				{"install", (*site).installPair},
+				{"add", undisturbed((*site).addMember)},
+				{"the primary stays", (*site).refuseToRemovePrimary},
+				{"remove", undisturbed((*site).removeMember)},
+			} {
+				if !t.Run(step.name, func(t *testing.T) { s.play(t, step.do) }) {
+					return
+				}
+			}
+		})
+	}
+}
+
+// undisturbed fails a step in which the group moves, or a write fails.
+func undisturbed(step func(*site)) func(*site) {
+	return func(s *site) {
+		before := s.awaitPair()
+		s.client.takeDisturbance()
+		step(s)
+		after, noticed := s.awaitPair(), s.client.takeDisturbance()
+		s.t.Logf("the longest write took %v", noticed.longest)
+		if after.writer != before.writer || after.epoch != before.epoch || noticed.errors > 0 {
+			s.t.Errorf("the group went from %+v to %+v, and %d writes failed", before, after, noticed.errors)
+		}
+	}
+}
+
+// installPair makes db1 the primary, without the playbook.
+func (s *site) installPair() {
+	s.run("db1", s.engine.createShop)
+	steps := s.firstSteps(" --database " + string(s.engine.kind))
+	s.initAndInstall(steps)
+	s.confirm(nspawn.Client, steps.Pair)
+	s.client = startClient(s.lab, s.engine)
+	s.awaitPair()
+	s.run("db1", "solevip fence test db2")
+	s.run("db2", "solevip fence test db1")
+}
+
+// countedSteps returns a section's blocks, each of which must be one command.
+func (s *site) countedSteps(heading string, count int) []string {
+	steps := s.runbook(heading, count)
+	for _, step := range steps {
+		if strings.ContainsAny(strings.ReplaceAll(step, "\\\n", ""), "\n;&|") {
+			s.t.Fatalf("this is more than one command: %s", step)
+		}
+	}
+	return steps
+}
+
+// expectFailure runs a playbook's command, which may take longer than other commands.
+func (s *site) expectFailure(command, reason string) {
+	s.t.Helper()
+	if out, err := s.lab.Run(s.ctx, nspawn.Client, command); err == nil || !strings.Contains(out, reason) {
+		s.t.Fatalf("want a failure with %q:\n%s", reason, out)
+	}
+}
+
+func (s *site) expectSuccessWith(command, text string) {
+	s.t.Helper()
+	if out, err := s.lab.Run(s.ctx, nspawn.Client, command); err != nil || !strings.Contains(out, text) {
+		s.t.Fatalf("want a success with %q:\n%s", text, out)
+	}
+}
+
+// pasteEntries is an editor that adds the entries which init has printed.
+const pasteEntries = `editor() {
+	grep '^    db3:' /mnt/printed >node
+	sed -n '/^  db3:/,/^$/p' /mnt/printed >devices
+	sed -i -e '/^  nodes:/r node' -e '/^fencing:/r devices' $1
+}
+`
+
+func (s *site) addMember() {
+	steps := s.countedSteps("Adding a node", 5)
+	s.run(nspawn.Client, "cp orders/db1/solevip.yaml pair.yaml")
+	printed := s.run(nspawn.Client, "echo "+nspawn.BMCPassword+" | "+steps[0])
+	s.t.Log(printed)
+	for _, step := range steps[1:] {
+		if !strings.Contains(printed, step) {
+			s.t.Errorf("init doesn't print the manual's %q", step)
+		}
+	}
+	s.must(os.WriteFile(filepath.Join(s.lab.Shared(), "printed"), []byte(printed), 0o644))
+	s.run(nspawn.Client, pasteEntries+steps[1])
+	s.expectFailure(steps[3], "The copies of solevip.yaml in orders differ")
+	s.run(nspawn.Client, steps[2])
+	s.expectSuccessWith(steps[3]+" -e solevip_overwrite=true", "WARNING: 4 voters")
+	s.run("db1", "solevip cluster remove db3") // as if the run had been interrupted before its last step
+	s.expectSuccessWith(steps[3], "WARNING: 4 voters")
+	s.run("db3", "if ls /etc/systemd/system/*/solevip.conf; then exit 1; fi") // db init has not run
+	s.confirm(nspawn.Client, steps[4])
+	s.layout = grownPair
+	s.awaitPair()
+	s.expectVoters()
+}
+
+func (s *site) expectVoters() {
+	s.t.Helper()
+	want := "the voters are " + strings.Join(slices.Sorted(slices.Values(s.nodes)), ", ")
+	if got := s.run("db1", "solevip cluster add db1"); !strings.HasSuffix(got, want) {
+		s.t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// removalSteps edits and copies the file, and returns the playbook's command.
+func (s *site) removalSteps() string {
+	steps := s.countedSteps("Removing a node", 3)
+	s.run(nspawn.Client, "editor() { cp pair.yaml $1; }\n"+steps[0]+"\n"+steps[1])
+	return steps[2]
+}
+
+// refuseToRemovePrimary leaves db3 as the synchronous standby.
+func (s *site) refuseToRemovePrimary() {
+	s.run("db1", "solevip switchover orders --to db3")
+	before := s.awaitPair()
+	s.expectFailure(s.removalSteps()+" -e solevip_force=true", "db3 is the holder or the primary of orders")
+	if after := s.awaitPair(); after.writer != "db3" || after.epoch != before.epoch {
+		s.t.Fatalf("the group went from %+v to %+v", before, after)
+	}
+	s.run("db1", "solevip switchover orders --to db1")
+	s.awaitPair()
+	s.run("db1", "solevip node standby db2 --reason test")
+	s.await("db3 is the standby", func() error {
+		if p, err := s.pairAt("db1"); err != nil || p.partner != "db3" {
+			return fmt.Errorf("%+v, %v", p, err)
+		}
+		return nil
+	})
+	s.run("db1", "solevip node online db2")
+}
+
+func (s *site) removeMember() {
+	s.expectSuccessWith(s.removalSteps(), "")
+	s.layout = pairWithSpare
+	s.expectVoters()
+	s.reboot("db3")
+	s.run("db3", "if systemctl is-active solevip "+s.engine.unit+"; then exit 1; fi; apt-get remove -y solevip")
+	if s.engine.kind == nspawn.PostgreSQL {
+		s.await("only db2's slot is left", func() error {
+			return s.onAll(members[:1], "test $(cd /; "+s.engine.sql("select count(*) from pg_replication_slots")+") = 1")
+		})
+	}
+	s.awaitNoProblem()
+}
