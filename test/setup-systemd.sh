@@ -58,27 +58,40 @@ make_layer() {
 		for package in $later; do chroot . apt-get install -y --download-only "$package"; done' "$@"
 }
 
+# newer_debian begins a layer's script. It defines "get", an apt-get for the releases in $suites that
+# downloads into /debs. The host's apt does that, so the machines' sources stay as they are.
+newer_debian='
+	for suite in $suites; do
+		sed "s/bookworm/$suite/; s|^deb |&[signed-by=$PWD/usr/share/keyrings/debian-archive-keyring.gpg] |" etc/apt/sources.list
+	done >"$0/sources.list"
+	mkdir -p "$0/lists/partial" debs/partial
+	get() {
+		apt-get -o Dir::Etc::sourcelist="$0/sources.list" -o Dir::Etc::sourceparts=- -o Dir::State::lists="$0/lists" \
+			-o Dir::State::status="$0/root/var/lib/dpkg/status" -o Dir::State::extended_states="$0/states" -o Dir::Cache="$0" \
+			-o Dir::Cache::archives="$0/root/debs" -o Acquire::Languages=none -o APT::Sandbox::User=root "$@"
+	}
+	get update'
+
+# make_upgrade NAME PACKAGE... leaves Debian 13's packages in /debs, with all that they need on top of
+# $below. A machine installs them during a test.
+make_upgrade() {
+	name=$1
+	shift
+	record "$name" "suites=trixie $newer_debian"'
+		get install -y --download-only --no-install-recommends "$@"' "$@"
+}
+
 # make_mysql takes the server from Debian unstable, whose packaging Ubuntu shares; no Debian release has
-# one. It comes with the systemd of Debian 13. The host's apt downloads, so the machines' sources stay as
-# they are. The package chooses another port if 3306 is in use, so it is installed in an empty network.
+# one. It comes with the systemd of Debian 13. The package chooses another port if 3306 is in use, so it
+# is installed in an empty network.
 make_mysql() {
-	record mysql '
-		for suite in trixie sid; do
-			sed "s/bookworm/$suite/; s|^deb |&[signed-by=$PWD/usr/share/keyrings/debian-archive-keyring.gpg] |" etc/apt/sources.list
-		done >"$0/sources.list"
-		mkdir -p "$0/lists/partial" debs/partial
-		get() {
-			apt-get -o Dir::Etc::sourcelist="$0/sources.list" -o Dir::Etc::sourceparts=- -o Dir::State::lists="$0/lists" \
-				-o Dir::State::status="$0/root/var/lib/dpkg/status" -o Dir::State::extended_states="$0/states" -o Dir::Cache="$0" \
-				-o Dir::Cache::archives="$0/root/debs" -o Acquire::Languages=none -o APT::Sandbox::User=root "$@"
-		}
+	record mysql "suites='trixie sid' $newer_debian"'
 		add() {
 			rm -f debs/*.deb
 			get install -y --download-only --no-install-recommends "$@"
 			unshare --net chroot . sh -ec "ip link set lo up
 				apt-get install -y -o Dpkg::Options::=--force-unsafe-io -o Dpkg::Options::=--force-confold /debs/*.deb"
 		}
-		get update
 		add -t trixie systemd systemd-sysv
 		add "$@" libglib2.0-0t64 libluajit-5.1-2 libpq5
 		mv debs/mysql-server*.deb var/cache/apt/archives
@@ -106,11 +119,15 @@ for kind; do
 		;;
 	mysql) make_mysql ;;
 	postgresql) make_layer postgresql postgresql ;;
+	upgrades) # needs mariadb and postgresql
+		(below=mariadb-tools:$folder/mariadb && make_upgrade mariadb-11.8 mariadb-server mariadb-backup)
+		(below=postgresql && make_upgrade postgresql-17 postgresql-17)
+		;;
 	storage) make_layer storage udev kmod nfs-kernel-server redis-server ;; # for setup-machines.sh
 	firewalls) (later="firewalld ufw iptables-persistent" && make_layer firewalls iptables python3-firewall) ;; # they exclude each other
 	ansible) make_layer ansible ansible-core ;;
 	keepalived) make_layer keepalived keepalived ;;
 	patroni) (later=etcd-server && make_layer patroni patroni python3-etcd vip-manager) ;; # only one machine runs etcd
-	*) fail "there are none, mariadb, mysql, postgresql, storage, firewalls, ansible, keepalived and patroni, but no $kind" ;;
+	*) fail "there are none, mariadb, mysql, postgresql, upgrades, storage, firewalls, ansible, keepalived and patroni, but no $kind" ;;
 	esac
 done
