@@ -122,7 +122,7 @@ func (s *Server) Shutdown(ctx context.Context) error { return s.process.host.Shu
 func (s *Server) Kill(ctx context.Context) error { return s.host.Kill(ctx) }
 
 // KillCommand implements [database.Killable].
-func (s *Server) KillCommand() string { return s.host.Find().KillCommand() }
+func (s *Server) KillCommand() string { return s.host.KillCommand() }
 
 // Environment is the line of the environment file with which the server's unit starts it in a role.
 func (s *Server) Environment(role database.Role) string { return s.process.environment(role) }

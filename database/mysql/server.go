@@ -111,7 +111,7 @@ func (s *Server) Shutdown(ctx context.Context) error { return s.process.host.Shu
 func (s *Server) Kill(ctx context.Context) error { return s.host.Kill(ctx) }
 
 // KillCommand implements [database.Killable].
-func (s *Server) KillCommand() string { return s.host.Find().KillCommand() }
+func (s *Server) KillCommand() string { return s.host.KillCommand() }
 
 // Environment is empty: the server starts alike in every role, with the settings that it persisted.
 func (s *Server) Environment(as database.Role) string { return "" }

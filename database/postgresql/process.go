@@ -225,7 +225,13 @@ func (p *process) killListed(ctx context.Context, list func() []local.Process) e
 
 var errUnseen = errors.New("the server listens, but its process isn't seen: does it run in a container of its own?")
 
-func (p *process) killCommand() string { return p.pg.postmaster().KillCommand() }
+// killCommand offers none during a start, which a kill would only prolong.
+func (p *process) killCommand() string {
+	if p.pg.kernel().Starting() {
+		return ""
+	}
+	return p.pg.postmaster().KillCommand()
+}
 
 func (p *process) testDisks(ctx context.Context) error {
 	return local.TestDisks(ctx, p.pg.directories())

@@ -192,7 +192,7 @@ func (m *Machine) stallProblems(now time.Duration) []dbstate.Problem {
 	case !s.Up && s.Process == dbstate.ProcessRuns && now-s.downSince >= m.Tolerance():
 		p := dbstate.Problem{
 			Code: problem.ServerSilent, Text: "the database server is running but not responding; solevip doesn't kill it", Warns: true,
-			Remedy: "read the server's log: the server may be recovering, or overloaded",
+			Remedy: "read the server's log: the server may be recovering, upgrading its data, or overloaded",
 		}
 		if s.killCommand != "" {
 			p.Remedy, p.Command = p.Remedy+". If it hangs, kill it, and solevip starts it again", s.killCommand

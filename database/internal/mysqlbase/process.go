@@ -215,6 +215,15 @@ func (h *Host) awaitListening(ctx context.Context) error {
 	})
 }
 
+// KillCommand does the work of [database.Killable]. It offers none for a server that doesn't listen yet:
+// that may be upgrading its data, which a kill can destroy.
+func (h *Host) KillCommand() string {
+	if !h.listens() {
+		return ""
+	}
+	return h.Find().KillCommand()
+}
+
 // Unit is the server's service.
 func (h *Host) Unit() unit.Unit { return unit.Named(h.o.Unit) }
 
