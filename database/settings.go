@@ -14,7 +14,7 @@ type Setting struct {
 	// Pending says that the server's files have another value, Next, for its next start.
 	Pending bool   `json:"pending,omitempty"`
 	Next    string `json:"next,omitempty"`
-	// Local says that the servers may differ in it. It has a value only while it is pending.
+	// Local says that the servers may differ in it. A parameter then has a value only while it is pending.
 	Local bool `json:"local,omitempty"`
 	// Rules are the content of a setting that is a file of rules, in order and without secrets.
 	Rules []string `json:"rules,omitempty"`

@@ -121,5 +121,8 @@ func (f *lossCommand) inspectServers(ctx context.Context, file string, c dbloss.
 		}
 		s.DataDirectory, err = server.CheckReplace(ctx)
 	}
+	if err == nil && s.Command == "" && c.Database.Writer != c.Self {
+		err = databases.CheckVersions(ctx, conf, c.Self, c.Database.Writer, g, server)
+	}
 	return err
 }

@@ -127,7 +127,7 @@ func (se *seeder) replace(ctx context.Context, server database.Server, from io.R
 	swap := se.beginExchange(ctx)
 	var h header
 	fill := func() (err error) {
-		if h, err = receive(ctx, swap, from); err != nil {
+		if h, err = se.receive(ctx, swap, from); err != nil {
 			return err
 		}
 		failpoint.Reach("mariadb.rebuild.unpacked")
@@ -160,13 +160,16 @@ func (se *seeder) beginExchange(ctx context.Context) local.Exchange {
 var errNoBackupProgram = errors.New("mariadb-backup isn't installed: install the package mariadb-backup")
 
 // receive unpacks a base backup.
-func receive(ctx context.Context, swap local.Exchange, from io.Reader) (h header, err error) {
+func (se *seeder) receive(ctx context.Context, swap local.Exchange, from io.Reader) (h header, err error) {
 	unpack, err1 := exec.LookPath("mbstream")
 	_, err2 := exec.LookPath("mariadb-backup")
 	if err1 != nil || err2 != nil {
 		return h, errNoBackupProgram
 	}
 	if err := local.ReadHeader(from, &h); err != nil {
+		return h, err
+	}
+	if err := se.host.CheckVersion(ctx, h.Version); err != nil {
 		return h, err
 	}
 	if err := swap.Prepare(local.Layout{Bytes: h.Bytes}); err != nil {

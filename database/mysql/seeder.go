@@ -158,6 +158,9 @@ func (s *seeder) replace(ctx context.Context, server database.Server, from io.Re
 		if err := local.ReadHeader(from, &h); err != nil {
 			return err
 		}
+		if err := s.host.CheckVersion(ctx, h.Version); err != nil {
+			return err
+		}
 		if err := swap.Prepare(local.Layout{Bytes: h.Bytes}); err != nil {
 			return err
 		}

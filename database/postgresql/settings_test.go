@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/hba"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
+	"github.com/solevip/solevip/internal/db/drift"
 	"github.com/solevip/solevip/test/tier"
 	"github.com/solevip/solevip/test/tuning"
 )
@@ -240,5 +241,18 @@ func TestEverySettingThatFitsIsCopied(t *testing.T) {
 	}
 	if log, err := os.ReadFile(b.dir + "/log"); err != nil || strings.Contains(string(log), "'hush") {
 		t.Errorf("the server's log has a statement with the secret, or: %v", err)
+	}
+}
+
+func TestTheSettingsNameTheMajorVersion(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	n := newNode(t, "a")
+	all, err := n.Settings(n.ctx())
+	must(t, err)
+	want, err := os.ReadFile(n.pg.data().Path("PG_VERSION"))
+	must(t, err)
+	if got := (drift.Server{Settings: all}).Version(); got != strings.TrimSpace(string(want)) {
+		t.Errorf("version %q, want %s", got, want)
 	}
 }

@@ -68,6 +68,7 @@ const (
 	TablespaceMissing      Code = "database-tablespace-missing"
 	BadServerFile          Code = "database-bad-server-file"
 	SettingsDiffer         Code = "database-settings-differ"
+	VersionsDiffer         Code = "database-versions-differ"
 	LoginsDiffer           Code = "database-logins-differ"
 	VersionUntested        Code = "database-version-untested"
 	SlowSetting            Code = "database-slow-setting"

@@ -67,6 +67,7 @@ var databaseRows = map[Code]Row{
 	TablespaceMissing:      {Severity: Warning, Until: ServerCheck},
 	BadServerFile:          {Severity: Warning, Until: ServerCheck},
 	SettingsDiffer:         {Severity: Warning, Until: ServerCheck},
+	VersionsDiffer:         {Severity: Warning, Until: ServerCheck},
 	RestartPending:         {Severity: Warning, Until: ServerCheck},
 	ArchiverFails:          {Severity: Warning, Until: ServerCheck},
 	ArchiveGap:             {Severity: Warning, Until: Order},

@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/drift"
 )
 
 // uncompared matches the variables in which the members may differ.
@@ -91,7 +92,7 @@ func (h *Host) Settings(ctx context.Context, explicitQuery, tlsQuestion string) 
 	if addresses := slices.DeleteFunc(strings.Split(values["bind_address"], ","), Loopback); len(addresses) > 0 { // the setup mends loopback
 		values[everywhereName] = OnOff(slices.ContainsFunc(addresses, func(a string) bool { return a == "" || a == "*" || a == "0.0.0.0" || a == "::" }))
 	}
-	var out []database.Setting
+	out := []database.Setting{drift.Version(series.FindString(values["version"]))}
 	newerName := strings.NewReplacer("slave", "replica", "master", "source", "tx_", "transaction_") // some variables have two names
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		newer := newerName.Replace(name)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/internal/db/drift"
+	"github.com/solevip/solevip/internal/db/locate"
 	"github.com/solevip/solevip/internal/private"
 )
 
@@ -48,15 +50,29 @@ func explainStart(o *Options, log string, start func() error) error {
 	return fmt.Errorf("%w; see %s", err, where)
 }
 
+// CheckVersion refuses a base backup that a newer server has made.
+func (h *Host) CheckVersion(ctx context.Context, sender string) error {
+	return drift.CheckCopy(series.FindString(sender), h.series(ctx), true)
+}
+
 // NameVersions calls rebuild, which sets sender to the version of the server that made the copy. An
-// error names both versions if they are of different release series.
+// error names both versions if this server would have had to upgrade the data.
 func NameVersions(ctx context.Context, h *Host, sender *string, rebuild func() error) error {
-	brief, cancel := Soon(ctx, 10*time.Second)
-	own, _ := Once(brief, h.Session, "SELECT @@version AS version") // the server may be down
-	cancel()
+	own := h.series(ctx)
 	err := rebuild()
-	if from, to := series.FindString(*sender), series.FindString(own["version"]); err != nil && from != "" && to != "" && from != to {
-		return fmt.Errorf("%w; the primary runs version %s and this server %s, which may be the cause", err, *sender, own["version"])
+	if from := series.FindString(*sender); err != nil && drift.Older(from, own) {
+		return fmt.Errorf("%w; the primary runs version %s and this server %s, which may be the cause", err, from, own)
 	}
 	return err
+}
+
+// series returns the server's major version, or "". If the server is down, it asks the unit's program.
+func (h *Host) series(ctx context.Context) string {
+	ctx, cancel := Soon(ctx, 10*time.Second)
+	defer cancel()
+	own, err := Once(ctx, h.Session, "SELECT @@version AS version")
+	if err == nil || h.o.Control != "" {
+		return series.FindString(own["version"])
+	}
+	return locate.ProgramSeries(h.Unit().Name)
 }

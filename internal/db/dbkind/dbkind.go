@@ -23,6 +23,8 @@ type Kind struct {
 	// VerifiesCAAlone says that a replica can verify the primary's CA without verifying its
 	// address. The mode verify-ca of replication_tls needs that.
 	VerifiesCAAlone bool
+	// UpgradesData says that a server can start with the data of an earlier major version.
+	UpgradesData bool
 	// Units has patterns for the units of the kind's packages, and DataDirs has the directories in
 	// which those keep their data. A group's services must leave both alone.
 	Units, DataDirs []string
@@ -38,11 +40,11 @@ func All() []Kind {
 	return []Kind{
 		{
 			Name: "mariadb", Title: "MariaDB", Port: 3306, User: "root", Units: units, DataDirs: dirs,
-			Tested: []string{"10.11", "11.8"}, TwoPartMajor: true,
+			Tested: []string{"10.11", "11.8"}, TwoPartMajor: true, UpgradesData: true,
 		},
 		{
 			Name: "mysql", Title: "MySQL", Port: 3306, User: "root", VerifiesCAAlone: true, Units: units, DataDirs: dirs,
-			Tested: []string{"8.0", "8.4", "9.7"}, TwoPartMajor: true,
+			Tested: []string{"8.0", "8.4", "9.7"}, TwoPartMajor: true, UpgradesData: true,
 		},
 		{
 			Name: "postgresql", Title: "PostgreSQL", Port: 5432, VerifiesCAAlone: true,

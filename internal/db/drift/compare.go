@@ -114,6 +114,13 @@ func Problems(group string, here Server, peers []Server) []database.Problem {
 			names = append(names, d.Name())
 		}
 		remedy := "to see the values and copy the primary's, run on each replica: solevip db init " + group
+		if ours, theirs := here.Version(), peer.Version(); ours != theirs && ours != "" && theirs != "" {
+			remedy = "new defaults may be the cause, so compare the settings again after the upgrade"
+			out = append(out, database.Problem{
+				Code: problem.VersionsDiffer, Remedy: `finish the steps of "A major upgrade" in docs/database-operation.md`,
+				Text: printable.Line(fmt.Sprintf("%s runs version %s, and %s version %s", here.Node, ours, peer.Node, theirs)),
+			})
+		}
 		out = slices.Concat(out, note(problem.SettingsDiffer, "settings differ between "+here.Node+" and "+peer.Node, names, remedy), pending(peer))
 	}
 	return out

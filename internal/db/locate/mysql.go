@@ -57,3 +57,15 @@ func optionFiles(sections ...string) func(_, _ string) (Place, error) {
 		return Place{Data: set["datadir"], Socket: match(`^(/.*)`, set["socket"]), Port: number(set["port"], 10)}, err
 	}
 }
+
+// ProgramSeries returns the major version of the MariaDB or MySQL program that a unit starts, or "".
+func ProgramSeries(unit string) string {
+	properties, _ := showUnit(Query{Keys: Place{Unit: unit}, Within: askWithin})
+	program := match(`\bpath=(/\S+/(mysqld|mariadbd)) `, properties) // a wrapper might start the server
+	as, err := confine.RunnerOf(unitUser(properties))
+	if err != nil || program == "" {
+		return ""
+	}
+	text, _ := ask(as, program, "--no-defaults", "--version")
+	return match(`\bVer (\d+\.\d+)`, text)
+}

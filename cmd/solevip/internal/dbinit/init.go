@@ -45,6 +45,8 @@ type Init struct {
 	Align func(ctx context.Context, writer string) (steps []database.Step, notes []string, err error)
 	// CheckLogins returns warnings about clients that could not log in after a move. It may be nil.
 	CheckLogins func(ctx context.Context, primary string) []string
+	// CheckCopy refuses a copy that this server can't use. It may be nil.
+	CheckCopy func(ctx context.Context, primary string) error
 	// Attach is asked only where the server was detached.
 	Attach func(context.Context, api.DetachRequest) error
 	// Vouch is set where the operator wants this replica's data kept, in place of a copy.
@@ -103,6 +105,11 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 		return Plan{}, notKept(d)
 	}
 	p.Replaced = !p.Data && !i.hasCopy(d) && !vouches
+	if p.Replaced && i.Backup == "" && i.CheckCopy != nil {
+		if err := i.CheckCopy(ctx, d.Writer); err != nil {
+			return Plan{}, hint.With(err, "nothing was changed")
+		}
+	}
 	plan := Plan{Node: p.Node, Writer: d.Writer, Next: nextStep(p, d), group: p.Group, explains: -1}
 	err = i.Runner.watch(ctx, "reading the server's settings: ", database.Step{Do: func(ctx context.Context) (err error) {
 		plan.steps, err = i.Server.Setup(ctx, p)

@@ -48,7 +48,8 @@ func (h Header) Write(to io.Writer) error {
 // Fits fails unless the data are for the server of a directory.
 func (h Header) Fits(data string) error {
 	if version, err := local.OwnerOf(data).ReadFile(filepath.Join(data, "PG_VERSION")); err == nil && string(version) != h.Version+"\n" {
-		return fmt.Errorf("the base backup is of PostgreSQL %s, and this server is another version", h.Version)
+		return fmt.Errorf("the base backup is of PostgreSQL version %s, and this server is version %.20s",
+			h.Version, strings.TrimSpace(string(version)))
 	}
 	return nil
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/install"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/internal/db/drift"
 )
 
 // local matches the settings that are not compared. Those in the first line belong to the machine,
@@ -49,7 +50,8 @@ const hidden = `source IN ('global', 'database', 'user', 'database user', 'clien
 // reload. current_setting hides TCP's values on a unix socket, and archive_command while it is off.
 const settingsQuery = `SELECT lower(name) AS name, setting FROM pg_file_settings WHERE name IS NOT NULL ORDER BY seqno;
 SELECT name, CASE WHEN name ~ '^(tcp_|archive_command)' THEN reset_val ELSE current_setting(name) END AS value,
-	boot_val, pending_restart, source, ` + hidden + ` AS hidden FROM pg_settings WHERE context <> 'internal' ORDER BY name`
+	boot_val, pending_restart, source, ` + hidden + ` AS hidden FROM pg_settings WHERE context <> 'internal' ORDER BY name;
+SELECT current_setting('server_version_num')::int / 10000 AS major`
 
 // hiddenQuery takes the hidden values from the files. It sets each for one statement, so that the
 // server spells it as usual: 300s becomes 5min.
@@ -74,7 +76,7 @@ func Read(ctx context.Context, c pgsql.Querier, files access.Rules, programs *in
 			values[r["name"]] = r["value"]
 		}
 	}
-	var out []database.Setting
+	out := []database.Setting{drift.Version(all[2][0]["major"])}
 	for _, r := range all[1] {
 		set := fromRow(r, values, written)
 		out = append(out, derived(set)...)

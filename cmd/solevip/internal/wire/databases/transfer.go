@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
+	"time"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
@@ -15,6 +16,7 @@ import (
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/transfer"
 	"github.com/solevip/solevip/internal/db/dbdriver"
+	"github.com/solevip/solevip/internal/db/dbkind"
 	"github.com/solevip/solevip/internal/db/drift"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -121,6 +123,22 @@ func SettingsOf(ctx context.Context, conf config.Config, self, node, group strin
 		err = peers.GetSettings(ctx, node, group, &out)
 	}
 	return out, err
+}
+
+// CheckVersions refuses a copy from a primary whose data this node's server can't use. If a version is
+// unknown, it is left to the driver, which checks the beginning of the copy.
+func CheckVersions(ctx context.Context, conf config.Config, self, primary string, g config.Group,
+	server database.Configurable) error {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	own, _ := server.Settings(ctx)
+	theirs, _ := SettingsOf(ctx, conf, self, primary, g.Name)
+	kind, _ := dbkind.Lookup(g.Database.Kind)
+	err := drift.CheckCopy(drift.Server{Settings: theirs}.Version(), drift.Server{Settings: own}.Version(), kind.UpgradesData)
+	if err != nil {
+		return fmt.Errorf(`%w; see "A major upgrade" in docs/database-operation.md`, err)
+	}
+	return nil
 }
 
 // peerClient returns a client for the other members' copy ports.
