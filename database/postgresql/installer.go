@@ -46,7 +46,8 @@ func (in *installer) contents(ctx context.Context) ([]database.Content, error) {
 }
 
 func (in *installer) cautions(ctx context.Context, p database.Plan) ([]database.Problem, error) {
-	out := in.pg.programs.Missing()
+	others, _ := in.pg.others(ctx)
+	out := append(in.pg.programs.Missing(), in.pg.conflicts(others, true)...)
 	if !p.Data {
 		return out, nil
 	}

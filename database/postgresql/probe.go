@@ -28,6 +28,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/locate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -46,6 +47,7 @@ type probe struct {
 	meter      meter
 	nameCheck  runner.Cache[nameCheck]
 	awaited    runner.Cache[netip.AddrPort]
+	others     runner.Cache[[]locate.Other]
 	exemptions settings.Exemptions
 	commits    replstate.CommitWatch
 	ran        atomic.Bool // the last check found a postmaster
@@ -77,7 +79,7 @@ func (p *probe) observe(ctx context.Context) database.State {
 		// A step restarts the server. If it counted as down, the node would give up the group.
 		state = database.State{Up: true, Life: p.pg.data().Note().Life, Lag: -1}
 	}
-	if !state.Up {
+	if state.Problems = p.withConflicts(ctx, state); !state.Up {
 		state.Problems = p.lifecycle.spaces.Explain(p.pg.exchange(), state.Problems)
 	}
 	if !state.Up && p.pg.data().Recovering() {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/db/locate"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -64,6 +66,10 @@ func (p *process) start(ctx context.Context, role database.Role) error {
 // prepare makes the server start as a standby.
 func (p *process) prepare(ctx context.Context, role database.Role) error {
 	if pgsql.Listens(p.pg.endpoint().Socket()) {
+		others, _ := p.pg.others(ctx)
+		if i := slices.IndexFunc(others, func(o locate.Other) bool { return o.Runs && o.Port == p.pg.o.Port }); i >= 0 {
+			return fmt.Errorf("%s has the server's port", others[i].Unit)
+		}
 		return errUnseen
 	}
 	if err := p.killListed(ctx, p.pg.processes); err != nil { // no server starts while the old shared memory is in use

@@ -37,7 +37,8 @@ func (k Kind) unit(q Query, recorded string) (string, error) {
 func showUnit(q Query) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(q.Within, time.Minute))
 	defer cancel()
-	return systemctl.Run(ctx, "show", "--property=LoadState,MainPID,User,Environment,ExecStart", "--", q.Keys.Unit)
+	const properties = "--property=LoadState,UnitFileState,MainPID,User,Environment,ExecStart"
+	return systemctl.Run(ctx, "show", properties, "--", q.Keys.Unit)
 }
 
 // prefer keeps the names that fit, or all of them if none does.
