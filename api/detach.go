@@ -29,7 +29,8 @@ type DetachRequest struct {
 
 // detached says how a detached database stands, and what to do next.
 func (g Group) detached() string {
-	return fmt.Sprintf("detached by %s: only %s may hold the group; when solevip db detach %s has run on every member, remove database: from every node's configuration, and run solevip reload",
+	return fmt.Sprintf("detached by %s: only %s may hold the group; run solevip db detach %s on every member; "+
+		"then, unless this is a major upgrade, remove database: from every node's configuration, and run solevip reload",
 		g.Database.DetachedBy, g.Database.Writer, g.Name)
 }
 

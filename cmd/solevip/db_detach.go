@@ -22,7 +22,8 @@ const dbDetachUsage = `detach stops managing this node's database server. The pr
 read-only, also after a restart. Clients keep writing. detach shows its plan and asks first.
 
 Run it on every member, in any order. From the first run on nothing fails over: the group stays with
-the primary. Then remove database: from the configuration. solevip db init attaches the servers again.
+the primary. To leave for good, then remove database: from the configuration. For a major upgrade, keep
+it. solevip db init attaches the servers again.
 
   solevip db detach orders
   solevip db detach orders --dry-run`
@@ -169,7 +170,8 @@ func (f *client) planDetach(ctx context.Context, s api.Status, p *detachPlan) er
 		is = "writable"
 	}
 	p.after = fmt.Sprintf("%s: the database server on %s is no longer managed by solevip, and is %s\n"+
-		"next: run this on every member; then remove database: from every node's configuration, and run solevip reload", group, s.Node, is)
+		"next: run this on every member; then remove database: from every node's configuration, and run solevip reload\n"+
+		"for a major upgrade, keep database: and see docs/database-operation.md", group, s.Node, is)
 	if slices.ContainsFunc(s.Groups, func(g api.Group) bool { return g.Name == group && g.NodePort != 0 }) {
 		p.after += "\nnode_port needs a database: first move the clients to the server's own port; see docs/node-port.md"
 	}

@@ -286,7 +286,7 @@ func halfDetached(snap *snapshot.Snapshot) (out []api.Problem) {
 		switch writer := data.Writer == cl.Self; {
 		case g.Server == nil && !data.IsOrdinary(cl.Self):
 			why, remedy = "still needs solevip to start", "put database: back into the configuration, run solevip reload, then"
-		case r.At == 0:
+		case r.At == 0 || DatabaseCase(cl, g).Side(cl.Self).NotFound != "":
 		case writer && !r.Writable:
 			why, remedy = "accepts no writes, and solevip will not promote it", "start the server if it is down, then"
 		case !writer && r.Writable:

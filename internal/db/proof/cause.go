@@ -99,6 +99,10 @@ func (c Case) down() cause {
 		return routine(c.serverDown(holder))
 	case holder.Stopped && holder.Up && holder.FullDisk == "": // its unit hands the group over first
 		return routine(c.unusable(holder))
+	case in.Data.IsDetached() && holder.NotFound != "": // an upgraded server may take writes
+		p := holder.lockedOut()
+		p.Remedy = "after a major upgrade, name the new server in database.unit, then"
+		return cause{Problem: p}
 	case managed && holder.RefusesEverybody() && !holder.Stopped:
 		return cause{Problem: holder.failedLogin()}
 	case managed && in.Writes() && holder.commits():

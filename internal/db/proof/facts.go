@@ -42,7 +42,7 @@ type Facts struct {
 	FullDisk   string       `json:"full_disk,omitempty"`  // a directory of the data or the log that has no room left
 	Runs       bool         `json:"runs,omitempty"`       // its process, although it doesn't answer
 	LockedOut  bool         `json:"locked_out,omitempty"` // a rejected login prevents its look or its heartbeat
-	NotFound   string       `json:"not_found,omitempty"`  // with LockedOut: why no login was tried
+	NotFound   string       `json:"not_found,omitempty"`  // why the server can't be used, or may not be the group's
 	Stopped    bool         `json:"stopped,omitempty"`    // by an operator
 	Start      string       `json:"start,omitempty"`      // the command that ends that stop
 	Extra      bool         `json:"extra,omitempty"`      // it has transactions that the writer lacks
