@@ -1,13 +1,14 @@
 #!/bin/sh
 # Makes the disks of the lab with systemd, once: a Debian 12 in "base", and a layer on top of it for
-# each kind that is named as an argument (default: all). A folder gets its name only
-# when it is whole, so an interrupted run leaves nothing that the next one trusts.
+# each kind that is named as an argument (default: all but storage and upgrades). A folder gets its
+# name only when it is whole, so an interrupted run leaves nothing that the next one trusts.
 set -eu
 umask 022
 . "$(dirname "$0")/setup-common.sh"
 
 folder=$cache/systemd-lab
 [ $# -gt 0 ] || set -- mariadb mysql postgresql firewalls ansible keepalived patroni
+case " $* " in *" upgrades "*) set -- mariadb postgresql "$@" ;; esac # they lie below its layers
 
 if [ -n "${SOLEVIP_DEBIAN_MIRROR:-}" ]; then
 	listed_mirror() { echo "$SOLEVIP_DEBIAN_MIRROR"; }
@@ -119,7 +120,7 @@ for kind; do
 		;;
 	mysql) make_mysql ;;
 	postgresql) make_layer postgresql postgresql ;;
-	upgrades) # needs mariadb and postgresql
+	upgrades)
 		(below=mariadb-tools:$folder/mariadb && make_upgrade mariadb-11.8 mariadb-server mariadb-backup)
 		(below=postgresql && make_upgrade postgresql-17 postgresql-17)
 		;;

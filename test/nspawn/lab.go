@@ -40,6 +40,9 @@ const (
 	// Keepalived and Patroni are extras, from which a pair can migrate. Patroni comes with vip-manager.
 	Keepalived Database = "keepalived"
 	Patroni    Database = "patroni"
+	// NewMariaDB and NewPostgreSQL are extras that have Debian 13's packages in /debs, for an upgrade.
+	NewMariaDB    Database = "mariadb-11.8"
+	NewPostgreSQL Database = "postgresql-17"
 )
 
 // The account of each BMC.
@@ -69,7 +72,8 @@ type Lab struct {
 
 // Available says why machines with that database can't run here, or nil.
 func Available(database Database) error {
-	if !slices.Contains([]Database{None, MariaDB, MySQL, PostgreSQL, Firewalls, Ansible, Keepalived, Patroni}, database) {
+	extras := []Database{Firewalls, Ansible, Keepalived, Patroni, NewMariaDB, NewPostgreSQL}
+	if !slices.Contains(append(extras, None, MariaDB, MySQL, PostgreSQL), database) {
 		return fmt.Errorf("database %q: there are mariadb, mysql and postgresql", database)
 	}
 	if err := rights.NetNamespaces(); err != nil {

@@ -18,7 +18,7 @@ var (
 	clusters     = []string{"test/netns", "test/db", "test/systemd"}
 )
 
-const guests = "^TestGuest"
+const guests, majorUpgrades = "^TestGuest", "^TestMajorUpgrade"
 
 var quick = suite{
 	name: "quick", about: "the tests that need only Go; nothing is installed", level: tier.LevelQuick,
@@ -69,7 +69,10 @@ func parts() []suite {
 			[]string{"setup-postgresql.sh 14", "setup-postgresql.sh 16", "setup-postgresql.sh 17"},
 			postgreSQLDriver("14"), postgreSQLDriver("16"), postgreSQLDriver("17")),
 		part("systemd", "the manual's steps under systemd", []string{"setup-systemd.sh"},
-			step{packages: []string{"test/systemd"}, flags: "-parallel=2"}),
+			step{packages: []string{"test/systemd"}, without: majorUpgrades, flags: "-parallel=2"}),
+		part("upgrades", "the manual's major upgrades of all three databases, across real versions",
+			[]string{"setup-systemd.sh upgrades", "setup-mysql.sh 8.0", "setup-mysql.sh 8.4", "setup-postgresql.sh"},
+			step{packages: []string{"test/systemd"}, only: majorUpgrades, flags: "-parallel=2"}),
 		part("lease-week", "the databases' ordinary weeks under protection lease", []string{"setup-systemd.sh"},
 			step{packages: []string{"test/systemd"}, only: "Week", flags: "-parallel=2 -systemd.lease"}),
 		part("release", "the .deb, the .rpm and the tarball", []string{"setup-root.sh", "setup-release.sh"},

@@ -159,7 +159,7 @@ func TestMariaDBWithItsPlaceOnTheCommandLine(t *testing.T) {
 	})
 }
 
-// TestAPairMovesToAnotherUnit follows the manual's major upgrade, with a copy in place of pg_upgrade.
+// TestAPairMovesToAnotherUnit has a second cluster of the same version on each member.
 func TestAPairMovesToAnotherUnit(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -60,6 +60,7 @@ type site struct {
 	last   pair    // the roles before the servers were detached
 
 	mayFence bool // the present step has a fault that calls for a fence
+	mayInit  bool // the present step calls for db init on a running cluster
 }
 
 // builtPackage is the content of the .deb. SOLEVIP_DEB names one that is built already.
@@ -124,7 +125,7 @@ func (s *site) play(t *testing.T, step func(*site)) {
 		}
 	}()
 	paired, cuts, known := s.client != nil, s.powerCuts(), s.nodes
-	s.mayFence = false
+	s.mayFence, s.mayInit = false, false
 	step(s)
 	if cuts = s.powerCuts() - cuts; cuts > 0 && !s.mayFence {
 		t.Errorf("a healthy machine's power was cut %d times", cuts)
@@ -134,7 +135,7 @@ func (s *site) play(t *testing.T, step func(*site)) {
 		if failed := s.run(node, "systemctl list-units --failed --plain --no-legend"); failed != "" {
 			t.Errorf("failed units on %s:\n%s", node, failed)
 		}
-		s.checkJournal(node, began, paired && slices.Contains(known, node)) // a new member does need db init
+		s.checkJournal(node, began, paired && !s.mayInit && slices.Contains(known, node)) // a new member does need db init
 	}
 }
 
