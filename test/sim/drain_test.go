@@ -9,6 +9,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/notify"
 )
 
 var (
@@ -24,6 +25,7 @@ var drainStories = []story{
 	{"all nodes of a plain address reboot", drainedAddress, allDrain},
 	{"all nodes of a pair with readers reboot", spoilable(observed, two, goesAlone, withReaders), allDrain},
 	{"a failback waits for the last node", spoilable(withFailback, observed, two, goesAlone), failbackAfterDrain},
+	{"slow reboots alert nobody", drainedPair, slowReboots},
 	{"only the primary asks", drainedPair, onlyPrimaryDrains},
 	{"an update breaks a server", drainedPair, updateBreaksServer},
 	{"an update breaks the third member's server", drainedThree, updateBreaksServer},
@@ -53,6 +55,9 @@ var drainMistakes = []mistake{
 	}},
 	{name: "a drained node takes an address first", in: drainedAddress, play: drainedComesLast, edits: []edit{
 		{"claim/facts.go", "{ return f.rec.Nodes[member].Drain", "{ return !planted && f.rec.Nodes[member].Drain"},
+	}},
+	{name: "a drained node's absence is announced", in: drainedPair, play: slowReboots, edits: []edit{
+		{"daemon/internal/alert/notifier.go", `planned := away != ""`, `planned := !planted && away != ""`},
 	}},
 	{name: "a drained node remains the synchronous standby", in: drainedThree, play: allDrain, edits: []edit{
 		{"daemon/internal/operator/drain_handover.go", "if g.Database != nil {", "if g.Database != nil && !planted {"},
@@ -121,7 +126,9 @@ func succeeds(c *drainClient) { c.ends("") }
 func runsOn(*drainClient)     {}
 
 // reboots is a command that the shutdown kills, so nothing is reported.
-func reboots(c *drainClient) {
+func reboots(c *drainClient) { c.rebootsIn(20 * time.Second) }
+
+func (c *drainClient) rebootsIn(away time.Duration) {
 	w := c.n.w
 	for _, d := range w.data {
 		if w.plan.Members > 2 && d.record.Data.Partner == c.n.name {
@@ -135,7 +142,7 @@ func reboots(c *drainClient) {
 	}
 	c.n.stop()
 	w.after(5*time.Second, func() { c.n.halt("operator restarts the machine") })
-	w.after(20*time.Second, c.n.boot)
+	w.after(away, c.n.boot)
 }
 
 // settled returns the holder of g1, once all is well.
@@ -197,6 +204,23 @@ func allDrain(w *World) {
 	w.awaitsWell()
 }
 
+// alerts counts the events that would wake an operator.
+func (w *World) alerts() (n int) {
+	for _, kind := range []notify.Kind{notify.NoFailover, notify.Down, notify.Alarm, notify.QuorumLost, notify.Failover} {
+		n += w.audit.chronicle.sent(kind)
+	}
+	return n
+}
+
+func slowReboots(w *World) {
+	w.settled()
+	before := w.alerts()
+	w.awaitsDrains(w.drainAll(func(c *drainClient) { c.rebootsIn(50 * time.Second) })...)
+	if w.alerts() != before {
+		w.fail("drain", "the nodes have sent the events %v", w.audit.chronicle.kinds)
+	}
+}
+
 func failbackAfterDrain(w *World) {
 	first, _ := w.onPreferred()
 	epoch := w.ledger.record.Groups["g1"].Epoch
@@ -255,7 +279,9 @@ func commandFails(w *World) {
 	if w.runTo(w.now + 40*time.Second); next.ran {
 		w.fail("drain", "the primary is updated after a failed command")
 	}
-	w.showsStuck(true)
+	if w.showsStuck(true); w.audit.chronicle.sent(notify.Alarm) != 1 {
+		w.fail("drain", "want one alarm among the events %v", w.audit.chronicle.kinds)
+	}
 	w.awaitsDrains(w.drain(standby, succeeds), next)
 }
 

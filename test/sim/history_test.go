@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -17,6 +18,7 @@ type chronicle struct {
 
 	mu     sync.Mutex // daemons notify from their own goroutines
 	events map[epochOf]int
+	kinds  []notify.Kind
 }
 
 // servedBy is the last node that answered for a group.
@@ -68,6 +70,14 @@ func (c *chronicle) notified(e notify.Event) {
 	if e.Kind == notify.Failover {
 		c.events[epochOf{plain(e.Group), e.Epoch}]++
 	}
+	c.kinds = append(c.kinds, e.Kind)
+}
+
+// sent counts the events of a kind that all nodes have sent.
+func (c *chronicle) sent(kind notify.Kind) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(slices.DeleteFunc(slices.Clone(c.kinds), func(k notify.Kind) bool { return k != kind }))
 }
 
 // agreed notes how a holder lost its group, and judges the changes that a node publishes.
