@@ -19,7 +19,7 @@ import (
 
 // drain runs a shell script under solevip node drain. The script has the run directory as $0.
 func (c *cluster) drain(node, script string, flags ...string) (string, error) {
-	args := slices.Concat([]string{"node", "drain", "--yield", "3s", "--run-dir", c.RunDir(node)}, flags)
+	args := slices.Concat([]string{"node", "drain", "--yield", "3s", "--timeout", "3m", "--run-dir", c.RunDir(node)}, flags)
 	args = append(args, "--", "sh", "-c", script, c.RunDir(node))
 	out, err := exec.CommandContext(c.t.Context(), c.Binary, args...).CombinedOutput()
 	c.t.Logf("node drain on %s: %v\n%s", node, err, out)
@@ -74,7 +74,7 @@ func TestDrainWithAVRRPGroupAndAFailedCommand(t *testing.T) {
 	c.must(err)
 	link := regexp.MustCompile(`interface: \w+`).Find(text)
 	c.edit("groups:\n", "groups:\n  plain:\n    protection: vrrp\n    priority: {db1: 200, db2: 100}\n"+
-		"    instances: [{"+string(link)+", vrid: 99, advert_interval: 250ms, addresses: [10.99.0.1/24]}]\n")
+		"    instances: [{"+string(link)+", vrid: 99, advert_interval: 250ms, addresses: [10.77.0.99/24]}]\n")
 	for _, node := range []string{"db1", "db2", "arb"} {
 		c.must(c.reload(node))
 	}
