@@ -45,7 +45,11 @@ func TestTheWritersSettingsAreTakenOver(t *testing.T) {
 	rules := a.pg.data().Path("pg_hba.conf")
 	text, err := os.ReadFile(rules)
 	must(t, err)
-	must(t, os.WriteFile(rules, append(text, "host shop app 10.0.0.0/24 ldap ldapserver=none.invalid ldapbasedn=o ldapbinddn=me ldapbindpasswd=hush\n"...), 0o600))
+	method := "ldap ldapserver=none.invalid ldapbasedn=o ldapbinddn=me ldapbindpasswd=hush"
+	if v := a.major(); v < 17 && v != 15 { // the builds that setup-postgresql.sh fetches have no LDAP
+		method = "radius radiusservers=127.0.0.1 radiussecrets=hush"
+	}
+	must(t, os.WriteFile(rules, append(text, "host shop app 10.0.0.0/24 "+method+"\n"...), 0o600))
 	a.open()
 	b.open()
 	names := []string{"max_connections", "TimeZone", "shared_preload_libraries", access.HBAName}
