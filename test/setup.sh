@@ -12,7 +12,7 @@ needs="ip=iproute2 nft=nftables fence_ipmilan=fence-agents ping=iputils-ping ps=
 	mkfs.ext4=e2fsprogs mkfs.xfs=xfsprogs mkfs.btrfs=btrfs-progs fuser=psmisc modprobe=kmod curl=curl"
 # The same, but only unpacked here, in bin/tools: to install it would start a service.
 unpacked="etcd=etcd-server etcdctl=etcd-client vrrpd=frr bird=bird2 initdb=postgresql pgbackrest=pgbackrest
-	pgbouncer=pgbouncer conntrackd=conntrackd nginx=nginx haproxy=haproxy"
+	pgbouncer=pgbouncer conntrackd=conntrackd nginx=nginx haproxy=haproxy mariadbd-safe=mariadb-server"
 # Only a run that has the lock changes bin/tools. One that was interrupted leaves bin/tools/deb.
 if [ "$(id -u)" = 0 ]; then
 	lock bin/tools
