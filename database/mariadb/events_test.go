@@ -4,9 +4,11 @@ package mariadb
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/drivertest"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/tier"
@@ -97,4 +99,41 @@ func TestAnAdoptedServerKeepsItsScheduler(t *testing.T) {
 			t.Errorf("the scheduler was %s, and is %s with %s rows recorded", scheduler.is, is, rows)
 		}
 	}
+}
+
+// The servers ignore the character set that a client asks for, as many do that serve old applications.
+func TestEventsInOtherCharacterSets(t *testing.T) {
+	tier.Lab(t)
+	a, b := newPair(t, "--character-set-server=gbk", "--skip-character-set-client-handshake")
+	const definer = "app@localhost"
+	a.do("SET GLOBAL event_scheduler = ON", "CREATE USER `jürgen`@localhost",
+		"CREATE DEFINER = `jürgen`@localhost EVENT shop.his ON SCHEDULE EVERY 1 DAY DO DO 1",
+		"CREATE DATABASE `店`", "USE `店`", "SET NAMES latin1", "CREATE EVENT far ON SCHEDULE EVERY 1 DAY DO DO 1",
+		"SET NAMES utf8mb4", "USE shop")
+	for _, e := range drivertest.ForeignEvents {
+		a.do(e.Create(definer)...)
+	}
+	a.upkeep.Stop()
+	must(t, a.Upkeep(a.ctx(), dbstate.RecordEvents))
+	recorded := a.get("SELECT @@gtid_binlog_pos")
+	if must(t, a.Upkeep(a.ctx(), dbstate.RecordEvents)); a.get("SELECT @@gtid_binlog_pos") != recorded {
+		t.Error("the same events were recorded again")
+	}
+	must(t, a.Close(a.ctx(), false))
+	_, err := b.Complete(b.ctx())
+	must(t, err)
+	must(t, b.Open(b.ctx(), false))
+	for _, e := range drivertest.ForeignEvents {
+		b.await(e.Name+" is enabled", func() bool { return b.get(e.Enabled(definer)) == "1" })
+	}
+	b.await("the definer stays", func() bool {
+		return b.get(drivertest.ForeignEvent{Charset: "utf8mb4", Name: "his"}.Enabled("jürgen@localhost")) == "1"
+	})
+	if found := text(b.surveyed()); !strings.Contains(found, "disabled on the primary: `店`.`far` ->") {
+		t.Errorf("an event whose schema latin1 can't name: %s", found)
+	}
+	must(t, a.Follow(a.ctx(), b.peer, true))
+	a.await("it has applied those statements", func() bool {
+		return a.get("SELECT @@gtid_slave_pos") == b.get("SELECT @@gtid_binlog_pos")
+	})
 }

@@ -30,6 +30,7 @@ func TestProblems(t *testing.T) {
 		{"SET GLOBAL slave_exec_mode = IDEMPOTENT", "slave_exec_mode is IDEMPOTENT", "SET GLOBAL slave_exec_mode = STRICT", true},
 		{"SET GLOBAL binlog_expire_logs_seconds = 3600", "expire after 1h0m0s", "SET GLOBAL binlog_expire_logs_seconds = 0", false},
 		{"CREATE TABLE shop.old (id INT) ENGINE = MyISAM", "shop.old (MyISAM)", "ALTER TABLE shop.old ENGINE = InnoDB", false},
+		{"CREATE TABLE shop.`ä; DO 1` (id INT) ENGINE = MyISAM", "`shop`.`ä; DO 1` (MyISAM)", "ALTER TABLE `shop`.`ä; DO 1` ENGINE = InnoDB", false},
 		{"CREATE TABLE shop.aria (id INT) ENGINE = Aria", "shop.aria (Aria)", "ALTER TABLE shop.aria ENGINE = InnoDB", false},
 		{"GRANT SUPER ON *.* TO boss@'%'", "'boss'@'%'", "REVOKE SUPER ON *.* FROM boss@'%'", false},
 	} {
@@ -48,7 +49,8 @@ func TestProblems(t *testing.T) {
 		}
 	}
 	a.do("CREATE EVENT shop.tick ON SCHEDULE EVERY 1 DAY DO SELECT 1", "ALTER EVENT shop.tick DISABLE ON SLAVE", "INSERT INTO solevip.event VALUES ('', ''), ('shop', 'tick')")
-	if found := text(a.surveyed()); !strings.Contains(found, "events are disabled on the primary: `shop`.`tick` -> ALTER EVENT") {
+	if found := text(a.surveyed()); !strings.Contains(found, "events are disabled on the primary: `shop`.`tick` -> "+
+		"ALTER DEFINER = `root`@`localhost` EVENT `shop`.`tick` ENABLE") {
 		t.Errorf("an event that doesn't run: %s", found)
 	}
 	b.do("STOP SLAVE", "SET GLOBAL replicate_ignore_db = 'shop'", "START SLAVE")

@@ -176,7 +176,7 @@ func (ro *role) promote(ctx context.Context, wait bool) error {
 		// writes, so that no event runs late.
 		events, err := c.EnableEvents(ctx)
 		if err != nil {
-			ro.o.Log.Warn("scheduled events of the previous primary are disabled; enable them with ALTER EVENT ... ENABLE", "err", err)
+			ro.o.Log.Warn("scheduled events of the previous primary are disabled; solevip db status shows how to enable them", "err", err)
 		}
 		if wait && f.timedOut() { // it would wait again only when a replica has caught up
 			if err := ro.db.setSemiSync(ctx, false); err != nil {

@@ -98,7 +98,7 @@ func (r *role) resumeEvents(ctx context.Context, c session) error {
 		err = errors.Join(err, c.Exec(ctx, "SET GLOBAL event_scheduler = ON"))
 	}
 	if err != nil {
-		r.log.Warn("scheduled events of the previous primary are disabled; enable them with ALTER EVENT ... ENABLE", "err", err)
+		r.log.Warn("scheduled events of the previous primary are disabled; solevip db status shows how to enable them", "err", err)
 	}
 	return nil
 }

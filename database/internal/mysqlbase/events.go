@@ -1,9 +1,11 @@
 package mysqlbase
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -50,14 +52,45 @@ func (c *Session) EnableEvents(ctx context.Context) (scheduler bool, err error) 
 		if !slices.Contains(noted, e) {
 			continue
 		}
-		// Without its definer and character set, the event would be ours and read its text by ours.
-		user, host := cutLast(row["definer"], "@")
-		one := c.Do(ctx, "SET NAMES "+row["charset"]+" COLLATE "+row["sorting"], fmt.Sprintf("ALTER DEFINER = %s@%s EVENT %s ENABLE", name(user), name(host), e))
-		if one != nil {
+		if one := c.execIn(ctx, row["charset"], row["sorting"], e.enable(row["definer"])); one != nil {
 			err = errors.Join(err, fmt.Errorf("event %s: %w", e, one))
 		}
 	}
-	return true, errors.Join(err, c.Exec(ctx, "SET NAMES utf8mb4"))
+	return true, err
+}
+
+// enable is the statement that enables an event. Without its definer, it would run as the session's user.
+func (e event) enable(definer string) string {
+	user, host := cutLast(definer, "@")
+	return fmt.Sprintf("ALTER DEFINER = %s@%s EVENT %s ENABLE", name(user), name(host), e)
+}
+
+// execIn runs a statement in another character set, because ALTER EVENT makes the session's that of
+// the event's body. The server converts the whole statement, so its quoting stays intact.
+func (c *Session) execIn(ctx context.Context, set, sorting, statement string) error {
+	row, err := c.Row(ctx, "SELECT CAST(t AS BINARY) AS there, CONVERT(t USING "+charset+") AS back "+
+		"FROM (SELECT CONVERT(? USING "+name(set)+") AS t) AS converted", statement)
+	if err != nil {
+		return err
+	}
+	// In a name with a backtick, the server takes a character's second byte for one, too.
+	ambiguous := strings.Contains(statement, "``") && strings.Count(row["there"], "`") != strings.Count(statement, "`")
+	if row["back"] != statement || ambiguous {
+		return fmt.Errorf("the names can't be written in the event's character set, %s", set)
+	}
+	const use = "SET character_set_client = ?, collation_connection = ?"
+	was := c.spent
+	c.spent = true // until its character set is back
+	if err := c.Exec(ctx, use, set, sorting); err != nil {
+		return err
+	}
+	err = c.Exec(ctx, row["there"])
+	if stays := c.Exec(ctx, use, charset, collation); stays != nil {
+		c.link.socket.Close() // the caller's next statement would be misread
+		return errors.Join(err, stays)
+	}
+	c.spent = was
+	return err
 }
 
 // ErrWouldWait postpones [Session.NoteEvents]. A commit that nobody acknowledges would block the base
@@ -89,7 +122,8 @@ func (c *Session) NoteEvents(ctx context.Context) error {
 			run = append(run, e)
 		}
 	}
-	if slices.Equal(run, noted) {
+	isNew := func(e event) bool { return !slices.Contains(noted, e) }
+	if len(run) == len(noted) && !slices.ContainsFunc(run, isNew) { // the two queries sort differently
 		return nil
 	}
 	if err := c.begin(ctx); err != nil {
@@ -108,6 +142,16 @@ func (c *Session) NoteEvents(ctx context.Context) error {
 
 func name(text string) string { return "`" + strings.ReplaceAll(text, "`", "``") + "`" }
 
+var plainName = regexp.MustCompile(`^[A-Za-z_]\w*$`)
+
+// tableName quotes a table's schema and name if they need it. Operators paste remedies as root.
+func tableName(row map[string]string) string {
+	if plainName.MatchString(row["place"]) && plainName.MatchString(row["name"]) {
+		return row["place"] + "." + row["name"]
+	}
+	return name(row["place"]) + "." + name(row["name"])
+}
+
 func cutLast(text, sep string) (before, after string) {
 	i := strings.LastIndex(text, sep)
 	if i < 0 {
@@ -122,16 +166,18 @@ func (c *Session) Asleep(ctx context.Context) ([]database.Problem, error) {
 	if err != nil {
 		return nil, err
 	}
-	rows, err := c.Rows(ctx, `SELECT event_schema AS place, event_name AS name FROM information_schema.events
-		WHERE status LIKE '%SIDE_DISABLED' AND `+Writable)
+	rows, err := c.Rows(ctx, `SELECT event_schema AS place, event_name AS name, definer
+		FROM information_schema.events WHERE status LIKE '%SIDE_DISABLED' AND `+Writable)
 	var names []string
+	var remedy string
 	for _, r := range rows {
 		if e := (event{r["place"], r["name"]}); slices.Contains(noted, e) {
-			names = append(names, e.String())
+			names, remedy = append(names, e.String()), cmp.Or(remedy, e.enable(r["definer"]))
 		}
 	}
 	if len(names) == 0 {
 		return nil, err
 	}
-	return []database.Problem{{Code: problem.EventsOff, Text: "scheduled events are disabled on the primary: " + Few(names), Remedy: "ALTER EVENT " + names[0] + " ENABLE"}}, err
+	return []database.Problem{{Code: problem.EventsOff, Remedy: remedy,
+		Text: "scheduled events are disabled on the primary: " + Few(names)}}, err
 }

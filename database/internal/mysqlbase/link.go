@@ -14,6 +14,9 @@ import (
 	"github.com/solevip/solevip/internal/network/rawio"
 )
 
+// All sessions send and receive UTF-8.
+const charset, collation = "utf8mb4", "utf8mb4_general_ci"
+
 // link is one connection to a server.
 type link struct {
 	socket net.Conn // to the local server; the driver can't check it, because it is wrapped
@@ -33,6 +36,9 @@ func (h *Host) connect(ctx context.Context, c *mysql.Config) (*link, error) {
 	// write by halves, and they may be idle for a year.
 	c.Params = map[string]string{"lock_wait_timeout": fmt.Sprint(lockWait), "innodb_lock_wait_timeout": fmt.Sprint(lockWait),
 		h.kind.TimeLimit: "0", "autocommit": "1", "wait_timeout": "31536000", "sql_mode": "''", "sql_safe_updates": "0", "sql_big_selects": "1"}
+	// A server may ignore the character set of a login. In one such as GBK, no quoting would be safe.
+	c.Params["character_set_client"], c.Params["character_set_results"] = charset, charset
+	c.Params["collation_connection"] = collation
 	if c.Net == "tcp" { // the server notices no machine that has lost its power
 		c.Params["wait_timeout"] = "600"
 	}

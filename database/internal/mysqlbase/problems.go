@@ -104,20 +104,20 @@ func LogFilters(status map[string]string, writer bool) []database.Problem {
 // OtherEngines finds tables that aren't InnoDB. A crash can damage them, but the partner has their
 // writes like any others.
 func (c *Session) OtherEngines(ctx context.Context) ([]database.Problem, error) {
-	rows, err := c.Rows(ctx, `SELECT CONCAT(table_schema, '.', table_name) AS name, engine FROM information_schema.tables
+	rows, err := c.Rows(ctx, `SELECT table_schema AS place, table_name AS name, engine FROM information_schema.tables
 		WHERE table_type = 'BASE TABLE' AND engine NOT IN ('InnoDB', 'MEMORY', 'BLACKHOLE')
-		AND table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema') ORDER BY 1 LIMIT 6`)
+		AND table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema') ORDER BY 1, 2 LIMIT 6`)
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}
 	var names []string
 	for _, r := range rows {
-		names = append(names, r["name"]+" ("+r["engine"]+")")
+		names = append(names, tableName(r)+" ("+r["engine"]+")")
 	}
 	return []database.Problem{{
 		Code:   problem.UnsafeTables,
 		Text:   "tables that aren't InnoDB can lose acknowledged writes: " + Few(names),
-		Remedy: "ALTER TABLE " + rows[0]["name"] + " ENGINE = InnoDB",
+		Remedy: "ALTER TABLE " + tableName(rows[0]) + " ENGINE = InnoDB",
 		Warns:  true,
 	}}, nil
 }

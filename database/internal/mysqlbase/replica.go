@@ -84,7 +84,7 @@ var failedTable = regexp.MustCompile(`^(?:Worker \d+ failed executing transactio
 var failedStatement = regexp.MustCompile(`(?s)Error '.*?' on query\. Default database: '[^']*'\. Query: '(.*)`)
 
 // changedTable matches the beginning of a statement up to its table's name.
-var changedTable = regexp.MustCompile("(?i)^\\s*(?:(?:INSERT|REPLACE)(?:\\s+IGNORE)?\\s+INTO|UPDATE|DELETE\\s+FROM|(?:CREATE|ALTER|DROP|TRUNCATE)\\s+TABLE(?:\\s+IF(?:\\s+NOT)?\\s+EXISTS)?)\\s+([\\w$.`]+)")
+var changedTable = regexp.MustCompile("(?i)^\\s*(?:(?:INSERT|REPLACE)(?:\\s+IGNORE)?\\s+INTO|UPDATE|DELETE\\s+FROM|(?:CREATE|ALTER|DROP|TRUNCATE)\\s+TABLE(?:\\s+IF(?:\\s+NOT)?\\s+EXISTS)?)\\s+([\\w$.`\\x{80}-\\x{FFFC}]+)")
 
 // TableOf is the table that a statement of the usual form changes, or "".
 func TableOf(statement string) string {

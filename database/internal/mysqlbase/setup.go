@@ -113,14 +113,14 @@ func (h *Host) MemoryTables(ctx context.Context, p database.Plan) ([]database.Pr
 
 // MemoryTables names the tables whose rows no restart keeps. That is a note, and changes no verdict.
 func (c *Session) MemoryTables(ctx context.Context) ([]database.Problem, error) {
-	rows, err := c.Rows(ctx, `SELECT CONCAT(table_schema, '.', table_name) AS name FROM information_schema.tables
-		WHERE engine = 'MEMORY' AND table_schema NOT IN `+ownSchemas+` ORDER BY 1 LIMIT 6`)
+	rows, err := c.Rows(ctx, `SELECT table_schema AS place, table_name AS name FROM information_schema.tables
+		WHERE engine = 'MEMORY' AND table_schema NOT IN `+ownSchemas+` ORDER BY 1, 2 LIMIT 6`)
 	if len(rows) == 0 {
 		return nil, err
 	}
 	var names []string
 	for _, r := range rows {
-		names = append(names, r["name"])
+		names = append(names, tableName(r))
 	}
 	return []database.Problem{{
 		Code:   problem.UnsafeTables,
