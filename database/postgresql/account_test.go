@@ -86,3 +86,36 @@ func TestTheSetupAdmitsTheAccountUnlessARuleNamesIt(t *testing.T) {
 		}
 	}
 }
+
+// The databases' owner has chosen yet another encoding for their sessions.
+func TestKeptRowsOfOtherEncodings(t *testing.T) {
+	tier.Lab(t)
+	a, b := newPair(t)
+	tables := map[string]string{"LATIN1": "gr\xf6\xdfe", "SQL_ASCII": "gr\xf6\xdfe", "UTF8": "größe"}
+	in := func(encoding string, statements ...string) {
+		c, err := a.pg.endpoint().Connect(a.ctx(), "bür"+encoding)
+		must(t, err)
+		defer c.Drop()
+		must(t, c.Do(a.ctx(), statements...))
+	}
+	for encoding, name := range tables {
+		a.do(`CREATE DATABASE "bür` + encoding + `" TEMPLATE template0 LOCALE 'C' ENCODING '` + encoding + `'`)
+		a.do(`ALTER DATABASE "bür` + encoding + `" SET client_encoding = 'SJIS'`)
+		in(encoding, `CREATE TABLE public."`+name+`" (t text)`)
+	}
+	a.do("INSERT INTO public.orders VALUES (1, 'old')")
+	b.leave()
+	for encoding, name := range tables {
+		in(encoding, "SET synchronous_commit = local", `INSERT INTO public."`+name+`" VALUES ('`+name+`')`)
+	}
+	must(t, a.Kill(a.ctx()))
+	must(t, b.Open(b.ctx(), false))
+	must(t, a.Start(a.ctx(), database.Replica))
+	a.rejoin(b)
+	for _, want := range []string{`bürLATIN1.public."größe" (größe)`, `bürUTF8.public."größe" (größe)`,
+		"bürSQL_ASCII.public.\"gr\xf6\xdfe\" (gr\xf6\xdfe)"} {
+		if rows := a.keptText("rows.txt"); !strings.Contains(rows, want) {
+			t.Errorf("%q is missing from the kept rows:\n%s", want, rows)
+		}
+	}
+}

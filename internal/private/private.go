@@ -7,6 +7,8 @@ package private
 
 import (
 	"errors"
+	"fmt"
+	"unicode/utf8"
 	"unique"
 )
 
@@ -19,12 +21,23 @@ type Text struct {
 	text unique.Handle[string]
 }
 
-// New makes a text private.
+// New makes a text private. A byte that isn't UTF-8 becomes an escape such as \xE4, because JSON
+// would lose it.
 func New(text string) Text {
 	if text == "" {
 		return Text{}
 	}
-	return Text{unique.Make(text)}
+	var valid []byte
+	for len(text) > 0 {
+		r, size := utf8.DecodeRuneInString(text)
+		if r == utf8.RuneError && size == 1 {
+			valid = fmt.Appendf(valid, `\x%X`, text[0])
+		} else {
+			valid = append(valid, text[:size]...)
+		}
+		text = text[size:]
+	}
+	return Text{unique.Make(string(valid))}
 }
 
 // Reveal is the text itself, for an answer on the control socket.

@@ -129,7 +129,11 @@ func (s Commits) rowsOf(ctx context.Context, at waldump.Table, writes []waldump.
 	if err := c.Do(ctx, "SET enable_seqscan = off", "SET jit = off", "SET constraint_exclusion = off", "SET extra_float_digits = 3"); err != nil {
 		return err
 	}
-	label := r["datname"] + "." + found["name"]
+	shown, err := inUTF8(ctx, c, "SELECT "+pgsql.Quote(found["name"])+" AS name")
+	if err != nil {
+		return err
+	}
+	label := r["datname"] + "." + shown[0]["name"]
 	if found["unsafe"] == "t" {
 		yield(Row{label, label + ": its rows are only in the WAL files, because a query would run a function of an index or of statistics as the superuser"})
 		return nil
@@ -149,7 +153,7 @@ func (s Commits) rowsOf(ctx context.Context, at waldump.Table, writes []waldump.
 		}
 		// A cast to text may be the owner's function; record_out is not.
 		// No row takes less than 28 bytes of a block. A search by ctid avoids a full scan.
-		rows, err := c.Rows(ctx, fmt.Sprintf(`SELECT textin(record_out(t.*)) AS text FROM ONLY %s AS t WHERE xmin::text = ANY('{%s}')
+		rows, err := inUTF8(ctx, c, fmt.Sprintf(`SELECT textin(record_out(t.*)) AS text FROM ONLY %s AS t WHERE xmin::text = ANY('{%s}')
 			AND ctid = ANY(ARRAY(SELECT format('(%%s,%%s)', b, i)::tid FROM unnest('{%s}'::bigint[]) AS b, generate_series(1, current_setting('block_size')::int / 28) AS i))`,
 			found["name"], strings.Join(xids, ","), strings.Join(blocks, ",")))
 		if err != nil {
@@ -162,4 +166,18 @@ func (s Commits) rowsOf(ctx context.Context, at waldump.Table, writes []waldump.
 		}
 	}
 	return nil
+}
+
+// The codes of text that the server can't convert.
+const errUntranslatable, errInvalidBytes = "22P05", "22021"
+
+// inUTF8 returns a query's rows in UTF-8, or as they are stored if the server can't convert them.
+func inUTF8(ctx context.Context, c *pgsql.Session, query string) ([]pgsql.Row, error) {
+	all, err := c.All(ctx, "SET LOCAL client_encoding = 'UTF8'; "+query)
+	if pgsql.HasCode(err, errUntranslatable) || pgsql.HasCode(err, errInvalidBytes) {
+		return c.Rows(ctx, query)
+	} else if err != nil {
+		return nil, err
+	}
+	return all[len(all)-1], nil
 }
