@@ -96,7 +96,7 @@ func (s *Store) LogIn(ctx context.Context, peer database.Peer, password string, 
 			continue
 		}
 		if err = try(known); !refused(err) {
-			return err
+			return explainTLS(err)
 		}
 	}
 	node, due := s.due(peer)
@@ -108,7 +108,7 @@ func (s *Store) LogIn(ctx context.Context, peer database.Peer, password string, 
 	}
 	if now := s.Secret().Password; now != "" {
 		if err = try(now); !refused(err) {
-			return err
+			return explainTLS(err)
 		}
 	}
 	if password != "" && password != s.Secret().Password { // that of a table, from an address that is admitted now

@@ -93,3 +93,15 @@ func verifyChain(chain []*x509.Certificate, roots *x509.CertPool) error {
 	_, err := chain[0].Verify(o)
 	return err
 }
+
+// explainTLS adds the remedy to the error of a login that refused the server's certificate.
+func explainTLS(err error) error {
+	if wrong, is := errors.AsType[x509.HostnameError](err); is {
+		return fmt.Errorf("%w; members connect by address, so verify-full needs IP:%s in that certificate's subjectAltName: "+
+			"have it added, or choose another replication_tls mode", err, wrong.Host)
+	}
+	if _, is := errors.AsType[x509.UnknownAuthorityError](err); is {
+		return fmt.Errorf("%w; put the root CA and all intermediate certificates into replication_tls.ca_file", err)
+	}
+	return err
+}

@@ -20,6 +20,9 @@ var fatalIOErrors = map[string]string{
 	"1045": "the primary refuses the login of the replication account",
 }
 
+// errTLS is the receiver's error for a failed handshake, or a certificate that it refuses.
+const errTLS = "2026"
+
 // errReplicaFiles is the answer of a server that can't read its relay log, or where it stood in it.
 const errReplicaFiles = 1201
 
@@ -83,7 +86,10 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 		}
 		return re.followAsIs(ctx, c, primary, standby)
 	}
-	if f.follows(primary) && !re.host.MustLogInAnew(ctx, c.Session, f.replica["last_io_errno"]) {
+	errno := f.replica["last_io_errno"]
+	// An earlier release, or an operator, may have left the server's default in force.
+	tooStrict := errno == errTLS && f.replica["master_ssl_verify_server_cert"] == "Yes" && !re.host.Verifies()
+	if f.follows(primary) && !tooStrict && !re.host.MustLogInAnew(ctx, c.Session, errno) {
 		if err := re.resume(ctx, c, f, primary, standby); !errors.Is(err, errOwnPending) {
 			return err
 		}
@@ -293,9 +299,6 @@ func (c *session) startReplica(ctx context.Context, primary database.Peer, l mys
 	change := fmt.Sprintf(`CHANGE MASTER TO MASTER_HOST = %s, MASTER_PORT = %d, MASTER_USE_GTID = slave_pos,
 		MASTER_CONNECT_RETRY = 1, MASTER_HEARTBEAT_PERIOD = 0.25, MASTER_SSL = %s`,
 		mysqlbase.Quote(primary.Address.Addr().String()), primary.Address.Port(), strconv.Itoa(map[bool]int{true: 1}[tls]))
-	if before["master_ssl_ca_file"] != "" && !c.db.host.Verifies() { // otherwise it keeps its default: 11.4 verifies without a CA
-		change += ", MASTER_SSL_VERIFY_SERVER_CERT = 0"
-	}
 	if err := c.db.host.ChangeSource(ctx, c.Session, change, "MASTER", l, ""); err != nil {
 		return err
 	}

@@ -8,12 +8,15 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"math/big"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/test/companyca"
 	"github.com/solevip/solevip/test/tier"
 )
 
@@ -37,6 +40,19 @@ func TestEncryptedReplication(t *testing.T) {
 	a.do("ALTER USER " + mysqlbase.Account + "@'%' REQUIRE SSL")
 	must(t, a.Pair(a.ctx(), b.peer))
 	b.do("STOP SLAVE", "RESET SLAVE ALL")
+	must(t, b.Follow(b.ctx(), a.peer, true))
+	must(t, a.Pair(a.ctx(), b.peer))
+}
+
+// Since 11.4 a replica checks by default that a certificate from a trusted CA names the address.
+func TestAReplicaNoLongerVerifiesWhatNobodyAskedFor(t *testing.T) {
+	tier.Lab(t)
+	dir := t.TempDir()
+	chain, key := companyca.New(t).Issue("db.example.net")
+	must(t, errors.Join(os.WriteFile(dir+"/cert.pem", chain, 0o600), os.WriteFile(dir+"/key.pem", key, 0o600)))
+	a, b := newPair(t, "--ssl-cert="+dir+"/cert.pem", "--ssl-key="+dir+"/key.pem")
+	b.do("STOP SLAVE", "CHANGE MASTER TO MASTER_SSL_VERIFY_SERVER_CERT = 1, MASTER_SSL_CA = '"+dir+"/cert.pem'", "START SLAVE")
+	b.await("the certificate is refused", func() bool { return strings.Contains(text(b.look()), "SSL") })
 	must(t, b.Follow(b.ctx(), a.peer, true))
 	must(t, a.Pair(a.ctx(), b.peer))
 }

@@ -224,9 +224,11 @@ func (h *Host) ChangeSource(ctx context.Context, c *Session, head, prefix string
 	for _, option := range [][2]string{{"USER", l.User}, {"PASSWORD", l.Password}, {"SSL_CA", t.CA}, {"SSL_CERT", t.Cert}, {"SSL_KEY", t.Key}} {
 		head += fmt.Sprintf(", %s_%s = %s", prefix, option[0], Quote(option[1]))
 	}
-	if t.Mode == account.VerifyFull {
-		head += ", " + prefix + "_SSL_VERIFY_SERVER_CERT = 1"
+	verify := "0" // since 11.4, MariaDB would check the address in any certificate whose CA the machine trusts
+	if h.Verifies() {
+		verify = "1"
 	}
+	head += ", " + prefix + "_SSL_VERIFY_SERVER_CERT = " + verify
 	if err := h.accounts.NoteGiven(l.Password); err != nil {
 		return err
 	}
@@ -235,6 +237,9 @@ func (h *Host) ChangeSource(ctx context.Context, c *Session, head, prefix string
 
 // Verifies reports whether a replica must check that its source's certificate names its address.
 func (h *Host) Verifies() bool { return h.accounts.TLS().Mode == account.VerifyFull }
+
+// errHostBlocked is a server's answer to a machine that has connected too often without logging in.
+const errHostBlocked = 1129
 
 // RemoteAs is a connection to another node's server, with any account.
 func (h *Host) RemoteAs(ctx context.Context, user, password string, peer database.Peer) (*Session, error) {
@@ -247,6 +252,10 @@ func (h *Host) RemoteAs(ctx context.Context, user, password string, peer databas
 	// The password isn't sent in the clear without TLS, either.
 	config.TLS, config.AllowFallbackToPlaintext = tls, !h.accounts.TLS().Required()
 	there, err := h.reach(ctx, peer, config)
+	if Is(err, errHostBlocked) {
+		err = fmt.Errorf("%w; TCP port checks from this machine cause that: on %s, run "+
+			"SET GLOBAL max_connect_errors = 4294967295, and add that setting to the option file", err, peer.Node)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("the database server on %s (%s): connect to %s: %w", peer.Node, peer.Address, h.kind.Name, err)
 	}
