@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -53,6 +54,25 @@ func (e Exchange) copyOwn(from string, into Exchange, to string, source func(str
 		}
 	}
 	return into.sync(to)
+}
+
+// Keep copies a file that isn't part of the data, such as a key, to its place among the new data. A
+// relative path begins in the data directory. A file that lies elsewhere needs no copy.
+func (e Exchange) Keep(path string) error {
+	name := e.Relative(path)
+	if data, err := filepath.EvalSymlinks(e.Data); err == nil && !filepath.IsLocal(name) {
+		name = e.other(data).Relative(path)
+	}
+	if !filepath.IsLocal(name) || name == "." || !exists(filepath.Join(e.Data, name)) {
+		return nil
+	}
+	for dir := filepath.Dir(name); dir != "."; dir = filepath.Dir(dir) {
+		if _, err := os.Readlink(filepath.Join(e.Data, dir)); err == nil { // the link is all that needs a copy
+			name = dir
+		}
+	}
+	to := filepath.Join(e.Fresh(), name)
+	return cmp.Or(e.mkdir(filepath.Dir(to)), e.removeAll(to), e.tree().Copy(filepath.Join(e.Data, name), e.tree(), to))
 }
 
 // SaveOwn copies the files that aren't part of the data into a new folder, where a rewind doesn't reach.

@@ -25,6 +25,7 @@ import (
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/failpoint"
 	"github.com/solevip/solevip/proc"
 )
@@ -44,6 +45,7 @@ type header struct {
 	State   string // its gtid_binlog_state: what its data hold, by server
 	Before  string // its gtid_binlog_pos before the backup began; older releases send none
 	Bytes   uint64 // about how large the data are
+	HasKeys bool   // a key management plugin is loaded
 
 	Upgraded map[string]string // see upgradeNotes
 }
@@ -53,14 +55,17 @@ func (se *seeder) send(ctx context.Context, to io.Writer) error {
 	if err != nil {
 		return errNoBackupProgram
 	}
-	row, err := mysqlbase.Once(ctx, se.host.Session, "SELECT @@version AS version, @@global.gtid_binlog_state AS state, @@global.gtid_binlog_pos AS at, @@datadir AS datadir")
+	row, err := mysqlbase.Once(ctx, se.host.Session, `SELECT @@version AS version, @@global.gtid_binlog_state AS state,
+		@@global.gtid_binlog_pos AS at, @@datadir AS datadir, COUNT(*) AS plugins FROM information_schema.plugins
+		WHERE plugin_type = 'ENCRYPTION' AND plugin_status = 'ACTIVE'`)
 	if err != nil {
 		return err
 	}
 	se.probe.forgetLogReset()
 	se.db.admitMembers(ctx)
 	out := &local.Framed{To: to}
-	h := header{row["version"], row["state"], row["at"], mysqlbase.SizeOf(se.o.Data), readUpgradeNotes(se.o.Data)}
+	h := header{row["version"], row["state"], row["at"], mysqlbase.SizeOf(se.o.Data), row["plugins"] != "0",
+		readUpgradeNotes(se.o.Data)}
 	if err := json.NewEncoder(out).Encode(h); err != nil {
 		return err
 	}
@@ -131,14 +136,15 @@ func (se *seeder) replace(ctx context.Context, server database.Server, from io.R
 			return err
 		}
 		failpoint.Reach("mariadb.rebuild.unpacked")
-		if err := prepare(ctx, swap); err != nil {
+		if err := se.prepare(ctx, swap); err != nil {
 			return err
 		}
 		return swap.InFresh(func(dir *os.Root) error {
 			return cmp.Or(dropLinks(dir), noteOrigin(dir, h.State, h.Before), writeUpgradeNotes(dir, h.Upgraded))
 		})
 	}
-	return mysqlbase.NameVersions(ctx, se.host, &h.Version, func() error { return se.host.Rebuilder.Replace(ctx, server, swap, fill) })
+	err := mysqlbase.NameVersions(ctx, se.host, &h.Version, func() error { return se.host.Rebuilder.Replace(ctx, server, swap, fill) })
+	return mysqlbase.NameKeys(err, h.HasKeys, "this server needs the primary's key file and key management options")
 }
 
 // beginExchange first records the binary log's location: the current one if the server responds, or
@@ -178,8 +184,12 @@ func (se *seeder) receive(ctx context.Context, swap local.Exchange, from io.Read
 	return h, swap.Unpack(ctx, gauge.Reader(ctx, from, local.ReceivingBackup, h.Bytes), unpack, "-x", "-C", swap.Fresh())
 }
 
+// backupOptions is the file in which a backup records its page size, its system tablespace and its
+// key management. It may name a plugin, so only a program of the server's user may read it.
+const backupOptions = "backup-my.cnf"
+
 // prepare makes a base backup consistent.
-func prepare(ctx context.Context, swap local.Exchange) error {
+func (se *seeder) prepare(ctx context.Context, swap local.Exchange) error {
 	program, err := exec.LookPath("mariadb-backup")
 	if err != nil {
 		return errNoBackupProgram
@@ -189,11 +199,36 @@ func prepare(ctx context.Context, swap local.Exchange) error {
 		return err
 	}
 	gauge.Work(ctx, "preparing the base backup with mariadb-backup")
-	command := proc.Command{Path: program, Args: []string{"--no-defaults", "--prepare", "--target-dir=" + swap.Fresh()}, User: owner}
-	if err := runBackup(ctx, command); err != nil {
+	args := []string{"--defaults-file=" + filepath.Join(swap.Fresh(), backupOptions), "--prepare", "--target-dir=" + swap.Fresh()}
+	if err = useOwnKeys(swap, se.host.Rebuilder.Settings(ctx)); err == nil {
+		err = runBackup(ctx, proc.Command{Path: program, Args: args, User: owner})
+	}
+	if err != nil {
 		return fmt.Errorf("prepare the base backup: %w", err)
 	}
-	return nil
+	return swap.InFresh(func(dir *os.Root) error { return dir.Remove(backupOptions) }) // it may have the key file's password
+}
+
+// useOwnKeys makes a backup's options name this server's plugins and key file, whose paths may differ
+// from the primary's. If they are unknown, the primary's paths stay.
+func useOwnKeys(swap local.Exchange, own map[string]string) error {
+	options := map[string]string{}
+	err := swap.InFresh(func(dir *os.Root) error {
+		text, err := confine.ReadIn(dir, backupOptions)
+		if err != nil {
+			return err
+		}
+		for line := range strings.Lines(string(text)) {
+			name, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "=")
+			options[name] = value
+			mine, known := own[name]
+			if known && (name == "plugin_dir" || strings.HasPrefix(name, "file_key_management_")) {
+				options[name], text = mine, fmt.Appendf(text, "\n%s=%s\n", name, optionValue(mine))
+			}
+		}
+		return dir.WriteFile(backupOptions, text, 0o600)
+	})
+	return cmp.Or(err, mysqlbase.KeepKeys(swap, options))
 }
 
 // dropLinks deletes the files that lead to tables with a DATA DIRECTORY. The backup has those tables
@@ -283,7 +318,7 @@ func (se *seeder) restore(ctx context.Context, server database.Server, b databas
 	swap := se.beginExchange(ctx)
 	ready := func(dir *os.Root, o mysqlbase.Origin) error {
 		if mysqlbase.Unprepared(dir) {
-			if err := prepare(ctx, swap); err != nil {
+			if err := se.prepare(ctx, swap); err != nil {
 				return err
 			}
 		}

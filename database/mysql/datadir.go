@@ -29,7 +29,8 @@ type dataDir struct {
 // exchange keeps the persisted settings, with server_id and super_read_only. It doesn't keep
 // auto.cnf: with a new UUID, the GTIDs of discarded transactions are never used again.
 func (d dataDir) exchange() local.Exchange {
-	return local.Exchange{Data: d.o.Data, Vital: "mysql.ibd", OnTrial: d.host.Rebuilder.OnTrial(), Index: d.index(), Logs: []string{"*.err"}, Own: []string{persistedFile, indexNote, "*.pem", "*.crt", "*.key", "*.flag"}}
+	return local.Exchange{Data: d.o.Data, Vital: "mysql.ibd", OnTrial: d.host.Rebuilder.OnTrial(), Index: d.index(), Logs: []string{"*.err"},
+		Own: []string{persistedFile, indexNote, "*.pem", "*.crt", "*.key", "*.flag", "mysqld.my", "component_*.cnf"}}
 }
 
 func (d dataDir) keptPath(name string) string { return local.KeptPath(d.o.Data, name) }

@@ -67,8 +67,9 @@ func (s *seeder) send(ctx context.Context, to io.Writer) error {
 		if err := s.refuseLoad(ctx, c); err != nil { // one may have begun during the clone
 			return err
 		}
-		err = confine.To(s.o.Data).Do(func() error { return pack(os.DirFS(dir), header{mysqlbase.SizeOf(dir), f.set["version"]}, to) })
-		if err != nil {
+		key, _ := c.Row(ctx, "SELECT 1 FROM performance_schema.keyring_keys LIMIT 1") // only for a message
+		h := header{mysqlbase.SizeOf(dir), f.set["version"], key != nil}
+		if err := confine.To(s.o.Data).Do(func() error { return pack(os.DirFS(dir), h, to) }); err != nil {
 			return fmt.Errorf("send the base backup: %w", err)
 		}
 		return nil
@@ -171,7 +172,8 @@ func (s *seeder) replace(ctx context.Context, server database.Server, from io.Re
 			return s.files.prepareFirstStart(dir)
 		})
 	}
-	return mysqlbase.NameVersions(ctx, s.host, &h.Version, func() error { return s.host.Rebuilder.Replace(ctx, server, swap, fill) })
+	err := mysqlbase.NameVersions(ctx, s.host, &h.Version, func() error { return s.host.Rebuilder.Replace(ctx, server, swap, fill) })
+	return mysqlbase.NameKeys(err, h.HasKeys, "this server needs a current copy of the primary's keyring file")
 }
 
 // beginExchange first records the binary log's current location, if the server answers.
@@ -221,6 +223,7 @@ func (s *seeder) renew(ctx context.Context, server database.Server, from io.Read
 type header struct {
 	Bytes   uint64 // about how large the data are
 	Version string // of the server that sends; older releases send none
+	HasKeys bool   // its keyring isn't empty
 }
 
 // pack writes a directory as a stream.

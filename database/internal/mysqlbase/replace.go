@@ -18,7 +18,6 @@ import (
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/failpoint"
-	"github.com/solevip/solevip/internal/db/locate"
 )
 
 // Rebuilder replaces a server's data with a copy or a backup. On the primary it keeps and describes
@@ -46,7 +45,7 @@ func (rb *Rebuilder) replace(ctx context.Context, server database.Server, swap l
 	if err := swap.Begin(); err != nil {
 		return err
 	}
-	set, _ := rb.places(ctx)
+	set := rb.Settings(ctx)
 	if set["log_error"] != "" {
 		swap.Logs = append(swap.Logs, swap.Relative(set["log_error"]))
 	}
@@ -55,7 +54,7 @@ func (rb *Rebuilder) replace(ctx context.Context, server database.Server, swap l
 	}
 	failpoint.Reach("mysqlbase.rebuild.received")
 	gauge.Wait(ctx, "syncing the base backup to disk")
-	if err := swap.AdoptOwned(); err != nil {
+	if err := cmp.Or(KeepKeys(swap, set), swap.AdoptOwned()); err != nil {
 		return errors.Join(err, swap.Discard())
 	}
 	ctx, finished := local.Finishing(ctx)
@@ -225,12 +224,7 @@ var enginePlaces = strings.Fields("innodb_data_home_dir innodb_log_group_home_di
 // FitsCopy refuses a server that would start with a copy's tables and its own old logs or system
 // tablespace. A server that doesn't answer is judged by its files.
 func (rb *Rebuilder) FitsCopy(ctx context.Context) error {
-	set, err := rb.places(ctx)
-	if err != nil && rb.host.o.Control == "" {
-		if as, err := confine.To(rb.host.o.Data).Runner(); err == nil {
-			set, _ = locate.Options(as, rb.host.kind.Sections, nil)
-		}
-	}
+	set := rb.Settings(ctx)
 	for _, name := range enginePlaces {
 		if dir := set[name]; !rb.isData(dir) {
 			return fmt.Errorf("%s is %s, but a rebuild only replaces the data directory; move those files into the data directory", name, dir)
@@ -239,10 +233,10 @@ func (rb *Rebuilder) FitsCopy(ctx context.Context) error {
 	return nil
 }
 
-func (rb *Rebuilder) places(ctx context.Context) (map[string]string, error) {
+func (rb *Rebuilder) variables(ctx context.Context) (map[string]string, error) {
 	ctx, cancel := Soon(ctx, 10*time.Second)
 	defer cancel()
-	rows, err := rb.host.rows(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('log_error', '"+strings.Join(enginePlaces, "', '")+"')")
+	rows, err := rb.host.rows(ctx, "SHOW GLOBAL VARIABLES")
 	set := map[string]string{}
 	for _, r := range rows {
 		set[r["variable_name"]] = r["value"]

@@ -201,7 +201,7 @@ func (c *Session) repeatIfCapped(ctx context.Context, scope string, set database
 // old data. They may be the cause, and the daemon could never start it.
 func (h *Host) IfItStaysDown(swap local.Exchange, restore func() error) func(context.Context) error {
 	return func(ctx context.Context) error {
-		if _, down := h.Rebuilder.places(ctx); down == nil || swap.Pending() {
+		if _, down := h.Rebuilder.variables(ctx); down == nil || swap.Pending() {
 			return database.ErrStays
 		}
 		return restore()

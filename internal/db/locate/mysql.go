@@ -41,7 +41,7 @@ func Options(as proc.User, args, commandLine []string) (_ map[string]string, err
 	}
 	for _, line := range append(strings.Split(text, "\n"), commandLine...) {
 		name, value, _ := strings.Cut(strings.TrimPrefix(line, "--"), "=")
-		out[strings.ReplaceAll(name, "-", "_")] = value
+		out[strings.TrimPrefix(strings.ReplaceAll(name, "-", "_"), "loose_")] = value
 	}
 	return out, err
 }
