@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/solevip/solevip/database"
@@ -32,6 +34,7 @@ type logged struct {
 	tables     []string
 	count      int  // of transactions
 	partial    bool // more may follow that were not read
+	encrypted  bool
 }
 
 // describeErrant describes the transactions of this server's log that a log with the other state
@@ -57,8 +60,9 @@ func (re *replication) describeErrant(ctx context.Context, c *session, which, th
 	if partial {
 		out.Detail = "at least " + out.Detail
 	}
-	file, err := re.saveErrant(ctx, parts)
-	if err != nil {
+	if slices.ContainsFunc(parts, func(p logged) bool { return p.encrypted }) {
+		out.Detail += "; " + mysqlbase.EncryptedLog("mariadb-binlog", "--to-last-log --start-position="+parts[0].from, parts[0].file)
+	} else if file, err := re.saveErrant(ctx, parts); err != nil {
 		re.o.Log.Warn("could not save the errant transactions", "err", err)
 	} else {
 		out.Detail += "; saved in full in " + file
@@ -79,13 +83,13 @@ func (c *session) errantParts(ctx context.Context, theirs position) ([]logged, e
 	var out []logged
 	for i := len(files) - 1; i >= 0; i-- {
 		name := files[i]["log_name"]
-		from := firstErrant(c.db.o.Data, filepath.Join(filepath.Dir(base["path"]), name), theirs)
+		from, encrypted := c.firstErrant(ctx, filepath.Join(filepath.Dir(base["path"]), name), theirs)
 		events, err := c.Rows(ctx, fmt.Sprintf("SHOW BINLOG EVENTS IN %s FROM %d LIMIT %d", mysqlbase.Quote(name), from, errantEvents))
 		if err != nil {
 			return nil, err
 		}
 		if part := errantOf(events, theirs); part.from != "" {
-			if part.file = name; len(events) == errantEvents { // more may follow
+			if part.file, part.encrypted = name, encrypted; len(events) == errantEvents { // more may follow
 				part.to, part.partial = files[i]["file_size"], true
 			}
 			out = append([]logged{part}, out...)
@@ -104,15 +108,23 @@ func (c *session) errantParts(ctx context.Context, theirs position) ([]logged, e
 	return out, nil
 }
 
-// firstErrant returns the offset of a log's first errant transaction. If the file can't be parsed,
-// it returns the log's beginning, and the server reads from there.
-func firstErrant(data, path string, theirs position) (offset int64) {
-	_, _ = logfile.Read(data, path, func(_ logfile.Log, t logfile.Transaction) {
+// firstErrant returns the offset of a log's first errant transaction. If it finds none, it returns the
+// log's beginning, and the server reads from there.
+func (c *session) firstErrant(ctx context.Context, path string, theirs position) (offset int64, encrypted bool) {
+	log, _ := logfile.Read(c.db.o.Data, path, func(_ logfile.Log, t logfile.Transaction) {
 		if offset == 0 && !theirs.has(gtidOf(t)) {
 			offset = t.Offset
 		}
 	})
-	return max(offset, 4)
+	if log.Encrypted {
+		_ = c.LogEvents(ctx, path, 4, func(e map[string]string) bool {
+			if g, is := gtidIn(e); is && !theirs.has(g) {
+				offset, _ = strconv.ParseInt(e["pos"], 10, 64)
+			}
+			return offset == 0
+		})
+	}
+	return max(offset, 4), log.Encrypted
 }
 
 // errantOf finds the transactions that a log with the other state lacks. The server notes the

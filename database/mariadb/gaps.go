@@ -185,7 +185,7 @@ func (pr *probe) noteApplier(f facts, log binlog) (search *runner.Job) {
 }
 
 // hasHole reports whether the log lacks a transaction that counts as applied since a position. In
-// doubt it reports false: a new primary may omit numbers, and a log may be encrypted.
+// doubt it reports false: a new primary may omit numbers, and only the end of an encrypted log is read.
 func (pr *probe) hasHole(ctx context.Context, from position) (bool, error) {
 	row, err := mysqlbase.Once(ctx, pr.host.Watch, "SELECT @@global.gtid_slave_pos AS at, @@log_bin_index AS logs, @@global.server_id AS id")
 	if err != nil {
@@ -201,7 +201,7 @@ func (pr *probe) hasHole(ctx context.Context, from position) (bool, error) {
 		i := slices.IndexFunc(to, func(g gtid) bool {
 			return g.domain == first.domain && g.server == first.server && g.number > first.number
 		})
-		if i >= 0 && lacksBetween(pr.o.Data, paths[max(0, len(paths)-searchedLogs):], first, to[i].number, uint32(own)) {
+		if i >= 0 && pr.db.lacksBetween(ctx, paths[max(0, len(paths)-searchedLogs):], first, to[i].number, uint32(own)) {
 			return true, nil
 		}
 	}
@@ -214,23 +214,43 @@ const searchedLogs = 3
 // lacksBetween reports whether some logs have a transaction, and not all of its server's that follow
 // it up to a number. It reports false if another server was primary meanwhile. This server's own
 // transactions are no excuse: one that took a number is the usual reason for a skip.
-func lacksBetween(data string, paths []string, first gtid, last uint64, own uint32) bool {
+func (db *connections) lacksBetween(ctx context.Context, paths []string, first gtid, last uint64, own uint32) bool {
 	begins, anotherWrote, found := false, false, uint64(0)
 	for _, path := range slices.Backward(paths) {
-		_, err := logfile.Read(data, path, func(_ logfile.Log, t logfile.Transaction) {
+		whole, err := db.readRecent(ctx, path, func(t gtid) {
 			switch {
-			case t.Domain != first.domain:
-			case t.Server != first.server:
-				anotherWrote = anotherWrote || t.Server != own && t.Number > first.number && t.Number <= last
-			case t.Number <= first.number:
+			case t.domain != first.domain:
+			case t.server != first.server:
+				anotherWrote = anotherWrote || t.server != own && t.number > first.number && t.number <= last
+			case t.number <= first.number:
 				begins = true
-			case t.Number <= last:
+			case t.number <= last:
 				found++
 			}
 		})
-		if err != nil || begins {
-			return err == nil && !anotherWrote && found < last-first.number
+		if err != nil || begins || !whole {
+			return err == nil && begins && !anotherWrote && found < last-first.number
 		}
 	}
 	return false
+}
+
+// readRecent calls a function for each transaction of a log. The server must list an encrypted log,
+// which is slow, so the beginning of a long one is left out.
+func (db *connections) readRecent(ctx context.Context, path string, each func(gtid)) (whole bool, err error) {
+	log, err := logfile.Read(db.o.Data, path, func(_ logfile.Log, t logfile.Transaction) { each(gtidOf(t)) })
+	if err != nil || !log.Encrypted {
+		return true, err
+	}
+	c, err := db.host.Watch(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer c.Close()
+	return log.Recent == 0, c.LogEvents(ctx, path, max(log.Recent, 4), func(e map[string]string) bool {
+		if g, is := gtidIn(e); is {
+			each(g)
+		}
+		return true
+	})
 }

@@ -3,9 +3,7 @@ package mariadb
 import (
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -33,31 +31,12 @@ type sqlThread struct {
 const (
 	errOutOfOrder = "1950"
 	stepTime      = 2 * time.Second
-	eventsAtOnce  = 1000
 	// passedNote is a file in the data directory with the last harmless transaction of each server that
 	// the applier went past. The log's state names them for ever, also when their file is gone.
 	passedNote = "solevip.passed"
 )
 
 var errHarmful = errors.New("the binary log has errant transactions that may have changed data")
-
-// maintenance matches statements that change no data. ANALYZE UPDATE does, and so may a comment
-// that the server executes.
-var maintenance = regexp.MustCompile("(?is)^(use `[^`]*`; )?(\\s|/\\*[^!M*][^*]*\\*/)*((ANALYZE|OPTIMIZE)\\s+TABLES?|FLUSH)\\b|" + mysqlbase.MemoryEmptied)
-
-// isHarmless classifies one event of SHOW BINLOG EVENTS. The primary's next heartbeat can overwrite
-// a row that was updated, but not one that was inserted.
-func isHarmless(kind, info string) bool {
-	switch kind {
-	case "Query":
-		return maintenance.MatchString(info) || strings.HasPrefix(info, mysqlbase.HeartbeatWrite)
-	case "Table_map":
-		return strings.HasSuffix(info, " ("+mysqlbase.HeartbeatTable+")")
-	case "Gtid", "Annotate_rows", "Update_rows", "Update_rows_v1", "Xid", "Rotate", "Stop", "Binlog_checkpoint":
-		return true
-	}
-	return false
-}
 
 // harmlessTail fails with errHarmful unless the log has all the given transactions, and each errant
 // one since the first is harmless. It returns where the log ends without them.
@@ -98,34 +77,30 @@ func (c *session) harmlessIn(ctx context.Context, path string, isErrant func(gti
 		}
 		*to = append(slices.DeleteFunc(*to, func(o gtid) bool { return o.domain == g.domain && o.server == g.server }), g)
 	}
-	from := ""
+	var from int64
 	log, err := logfile.Read(c.db.o.Data, path, func(_ logfile.Log, t logfile.Transaction) {
-		if note(gtidOf(t)); from == "" && len(errant) > 0 {
-			from = fmt.Sprint(t.Offset)
+		if note(gtidOf(t)); from == 0 && len(errant) > 0 {
+			from = t.Offset
 		}
 	})
 	if err != nil || log.Encrypted { // only the server can read it
-		from = "4"
+		from = 4
+	} else if from == 0 {
+		return others, nil
 	}
-	for inErrant := false; from != ""; {
-		events, err := c.Rows(ctx, fmt.Sprintf("SHOW BINLOG EVENTS IN %s FROM %s LIMIT %d", mysqlbase.Quote(filepath.Base(path)), from, eventsAtOnce))
-		if err != nil {
-			return nil, err
+	inErrant, harmless := false, true
+	err = c.LogEvents(ctx, path, from, func(e map[string]string) bool {
+		if g, is := gtidIn(e); is {
+			note(g)
+			inErrant = isErrant(g)
 		}
-		for _, e := range events {
-			if g, is := gtidIn(e); is {
-				note(g)
-				inErrant = isErrant(g)
-			}
-			if inErrant && !isHarmless(e["event_type"], e["info"]) {
-				return nil, errHarmful
-			}
-		}
-		if from = ""; len(events) == eventsAtOnce {
-			from = events[len(events)-1]["end_log_pos"]
-		}
+		harmless = !inErrant || mysqlbase.IsHarmless(e["event_type"], e["info"])
+		return harmless
+	})
+	if !harmless {
+		return nil, errHarmful
 	}
-	return append(errant, others...), nil
+	return append(errant, others...), err
 }
 
 // gtidIn reads a Gtid event, which is shown like "BEGIN GTID 0-1-9 cid=4".

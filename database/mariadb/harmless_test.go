@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/test/tier"
 )
 
@@ -25,9 +26,10 @@ func TestWhichEventsAreHarmless(t *testing.T) {
 		{"Query", "REPAIR TABLE orders", false},
 		{"Table_map", "table_id: 9 (solevip.heartbeat)", true},
 		{"Table_map", "table_id: 9 (notsolevip.heartbeat)", false},
+		{"Table_map", "table_id: 9 (shop.a (solevip.heartbeat)", false},
 		{"Write_rows_v1", "table_id: 9", false},
 	} {
-		if isHarmless(row.kind, row.info) != row.harmless {
+		if mysqlbase.IsHarmless(row.kind, row.info) != row.harmless {
 			t.Errorf("%+v", row)
 		}
 	}

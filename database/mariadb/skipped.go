@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/db/confine"
@@ -153,7 +152,7 @@ func (c *session) ownMissing(ctx context.Context, theirs position, search bool) 
 }
 
 // lastLogged returns the highest number, up to that of a transaction, which the logs show for its
-// domain and server. It is 0 if the logs are purged or encrypted.
+// domain and server. It is 0 if that part is purged, or far back in an encrypted log.
 func (c *session) lastLogged(ctx context.Context, g gtid) (uint64, error) {
 	files, err1 := c.Rows(ctx, "SHOW BINARY LOGS")
 	base, err2 := c.Row(ctx, "SELECT @@log_bin_basename AS path")
@@ -174,15 +173,16 @@ func (c *session) lastLogged(ctx context.Context, g gtid) (uint64, error) {
 			continue
 		}
 		path := filepath.Join(filepath.Dir(base["path"]), file["log_name"])
-		log, err := logfile.Read(c.db.o.Data, path, func(_ logfile.Log, t logfile.Transaction) {
-			if t.Domain == g.domain && t.Server == g.server && t.Number <= g.number {
-				last = max(last, t.Number)
+		var found uint64
+		whole, err := c.db.readRecent(ctx, path, func(t gtid) {
+			if t.domain == g.domain && t.server == g.server && t.number <= g.number {
+				found = max(found, t.number)
 			}
 		})
-		if log.Encrypted {
-			return 0, err
+		if !whole {
+			return found, err
 		}
-		return last, err
+		return max(last, found), err
 	}
 	return 0, nil
 }

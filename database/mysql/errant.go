@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/internal/tool"
@@ -40,6 +41,8 @@ const (
 	offerTime = 10 * time.Second
 	// recompareEvery is how often a replica with errant transactions is compared again.
 	recompareEvery = 5 * time.Second
+	// searchTime limits the search of encrypted logs, so that a comparison ends with a result.
+	searchTime = 20 * time.Second
 )
 
 // errantCheck compares a replica's GTIDs with its primary's, and remembers the result.
@@ -99,15 +102,16 @@ func (d dataDir) harmless(ctx context.Context, c session, set string) (bool, err
 		return false, nil
 	}
 	logs, err := c.logsWith(ctx, set)
-	count, within, harmless := left.size(), false, true
+	count, within, harmless, began := left.size(), false, true, time.Now()
 	for _, log := range logs {
-		err = cmp.Or(err, d.readLog(log, int64(len(logMagic)), func(e event) bool {
+		err = cmp.Or(err, d.readAnyLog(ctx, d.host.Watch, log, int64(len(logMagic)), func(e event) bool {
 			if e.begins() {
 				if within = e.kind == gtidEvent && left.has(e.uuid, e.number); within {
 					count--
 				}
 			}
-			harmless = harmless && (!within || e.harmless)
+			tooSlow := e.listed && time.Since(began) > searchTime
+			harmless = harmless && (!within || e.harmless) && !tooSlow
 			return harmless && ctx.Err() == nil
 		}), ctx.Err())
 	}
@@ -169,6 +173,11 @@ const errantWords = 150
 // describeErrant summarizes errant transactions, and saves them in full beside the data directory.
 func (d dataDir) describeErrant(ctx context.Context, c session, set string) *database.Extra {
 	out := &database.Extra{Positions: set}
+	logs, _ := c.logsWith(ctx, set)
+	if slices.ContainsFunc(logs, func(path string) bool { return logfile.IsEncrypted(d.o.Data, path) }) {
+		out.Detail = mysqlbase.EncryptedLog("mysqlbinlog", "--to-last-log --include-gtids="+set, filepath.Base(logs[0]))
+		return out
+	}
 	path := d.keptPath(fmt.Sprintf("%08x.sql", crc32.ChecksumIEEE([]byte(set))))
 	file, err := confine.To(d.o.Data).Beside().Open(path)
 	if err != nil && !exists(path) {

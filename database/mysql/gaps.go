@@ -24,6 +24,8 @@ const (
 	purgedEvery = 2500 * time.Millisecond
 	// scanPerCheck is how many bytes of a replica's log one check reads.
 	scanPerCheck = 32 << 20
+	// listPerCheck is how long it has the server list an encrypted log instead.
+	listPerCheck = 50 * time.Millisecond
 )
 
 // gaps remembers the last such gap, and how far a replica's own log was read.
@@ -108,7 +110,7 @@ func (p *probe) findBypassed(ctx context.Context, c session, f facts) (string, e
 //
 // A restart erases a filter that was set since the last check. A filtered transaction is logged as
 // an empty one, so the rest of the previous process's log must contain none.
-func (p *probe) findSkipped(f facts) string {
+func (p *probe) findSkipped(ctx context.Context, f facts) string {
 	g := &p.gaps
 	if !g.scanning.TryLock() {
 		return ""
@@ -129,13 +131,14 @@ func (p *probe) findSkipped(f facts) string {
 	}
 	id, _ := strconv.ParseUint(f.set["server_id"], 10, 32)
 	var found string
+	began := time.Now()
 	for _, log := range logs[i:] {
 		if log != g.log {
 			g.log, g.offset = log, int64(len(logMagic))
 		}
 		limit := g.offset + scanPerCheck
 		var first, previous event // of the transaction, and of the log
-		err := p.files.readLog(log, g.offset, func(e event) bool {
+		err := p.files.readAnyLog(ctx, p.host.Log, log, g.offset, func(e event) bool {
 			if e.begins() {
 				first = e
 			}
@@ -146,7 +149,9 @@ func (p *probe) findSkipped(f facts) string {
 			if e.kind == gtidEvent && e.server == uint32(id) && e.origin() != f.set["server_uuid"] {
 				found = "the primary's transaction " + e.gtid() + " was skipped by hand"
 			}
-			g.offset += e.size
+			if g.offset += e.size; e.listed && time.Since(began) > listPerCheck {
+				limit = 0
+			}
 			return g.offset < limit
 		})
 		if err != nil || g.offset >= limit {

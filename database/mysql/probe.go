@@ -192,7 +192,7 @@ func (p *probe) readFacts(ctx context.Context, was, f facts) (facts, error) {
 	if f.logKnown = err == nil; !f.logKnown && was.process == f.process { // the heartbeat shows a log that is off, too
 		f.log, f.logKnown = was.log, was.logKnown
 	}
-	p.gaps.note(f, cmp.Or(gap, p.findSkipped(f)))
+	p.gaps.note(f, cmp.Or(gap, p.findSkipped(brief, f)))
 	return f, nil
 }
 

@@ -37,6 +37,9 @@ const (
 	compressedQueryEvent = 165
 )
 
+// RecentBytes is about as much of an encrypted log as a server lists in a second.
+const RecentBytes = 8 << 20
+
 // Transaction is the head of one transaction in a log.
 type Transaction struct {
 	Offset int64
@@ -60,6 +63,9 @@ type Log struct {
 	AtStart bool
 	// Encrypted says that no transaction could be read.
 	Encrypted bool
+	// Recent is the offset of an event in MariaDB's encrypted log, such that at least [RecentBytes]
+	// follow. It is 0 for a shorter log.
+	Recent int64
 	// Checkpoint is the name of the oldest log that MariaDB's crash recovery reads.
 	Checkpoint string
 	head       int64 // where the first transaction begins
@@ -76,6 +82,17 @@ func Read(data, path string, each func(Log, Transaction)) (Log, error) {
 	return read(file, Log{Path: path}, each)
 }
 
+// IsEncrypted reports whether a log of MySQL is encrypted.
+func IsEncrypted(data, path string) bool {
+	file, err := local.OwnerOf(data).Open(path)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	log, _ := read(io.LimitReader(file, int64(len(magic))), Log{}, nil)
+	return log.Encrypted
+}
+
 func read(file io.Reader, log Log, each func(Log, Transaction)) (Log, error) {
 	r := bufio.NewReaderSize(file, 1<<16)
 	if first, err := r.Peek(len(magic)); string(first) != magic {
@@ -84,6 +101,7 @@ func read(file io.Reader, log Log, each func(Log, Transaction)) (Log, error) {
 	}
 	r.Discard(len(magic))
 	var t Transaction
+	var nextRecent int64
 	for at := int64(len(magic)); ; {
 		e, size, err := PeekEvent(r, readOfEvent)
 		if t.Offset != 0 && (err != nil || e.beginsTransaction()) {
@@ -92,12 +110,15 @@ func read(file io.Reader, log Log, each func(Log, Transaction)) (Log, error) {
 		switch {
 		case err != nil:
 			return log, UnlessEOF(err)
+		case log.Encrypted: // only the sizes of events are plain
+			if at-nextRecent >= RecentBytes {
+				log.Recent, nextRecent = nextRecent, at
+			}
 		case e.kind() == formatEvent && at == int64(len(magic)):
 			log.Server, log.InUse = e.uint32(5), e[17]&inUse != 0
 			log.AtStart = e.uint32(headerSize+2+50) != 0 // a time, after the versions of the format and the server
 		case e.kind() == encryptionEvent:
-			log.Encrypted = true
-			return log, nil
+			log.Encrypted, t = true, Transaction{}
 		case e.kind() == checkpointEvent:
 			log.Checkpoint = string(e.part(headerSize+4, int(e.uint32(headerSize))))
 		case e.beginsTransaction():
