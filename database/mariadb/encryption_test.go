@@ -10,7 +10,9 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/drivertest"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/mariadbd"
 	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/tier"
@@ -67,6 +69,30 @@ func TestACopyHasThePrimarysLayoutAndThisServersKeyFile(t *testing.T) {
 	if _, err := os.Stat(b.o.Data + "/" + backupOptions); err == nil {
 		t.Error("the file that may have the key file's password stays beside the data")
 	}
+}
+
+func TestAServerWithoutATablesKeyFailsItsRehearsal(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	options, keys := encrypting(t)
+	first, err := os.ReadFile(keys)
+	must(t, err)
+	n := newNode(t, "a", 1, append(options, "--innodb-fast-shutdown=0")...)
+	startWith := func(second string) {
+		must(t, os.WriteFile(keys, append(first, second...), 0o600))
+		must(t, n.Start(n.ctx(), database.Replica))
+	}
+	right := "2;" + strings.Repeat("6b", 32) + "\n"
+	startWith(right)
+	n.do("CREATE TABLE shop.cards ENCRYPTION_KEY_ID = 2 AS SELECT 'secret' AS card")
+	for _, second := range []string{"", "2;" + strings.Repeat("7c", 32) + "\n"} {
+		must(t, n.host.Stop(n.ctx()))
+		startWith(second)
+		drivertest.Finds(t, n, problem.DataUnreadable, "shop.cards")
+	}
+	must(t, n.host.Stop(n.ctx()))
+	startWith(right)
+	drivertest.Passes(t, n)
 }
 
 // A backup's options can name any library, so root must not run the program that reads them.

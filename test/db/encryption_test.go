@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -105,6 +106,8 @@ func rejoinsEncrypted(b *bed, primary, standby string) {
 	b.rejoins(primary, standby)
 }
 
+var readCommand = regexp.MustCompile(`\S+binlog --read-from-remote-server .*? binlog\.\d+`)
+
 func errantRowStaysSecret(b *bed, primary, standby string) {
 	write := []string{`INSERT INTO shop.cards VALUES (2, "` + plaintext + `")`}
 	if b.isMySQL() {
@@ -112,11 +115,15 @@ func errantRowStaysSecret(b *bed, primary, standby string) {
 		write = append([]string{"SET GLOBAL super_read_only = OFF"}, write...)
 	}
 	b.insist(standby, write)
+	b.must(b.PowerOff(standby)) // a replica's errant transactions are described when it reconnects
+	b.must(b.PowerOn(standby))
+	var command string
 	b.await("db extra says how to read the transaction", func() bool {
 		out, _ := b.ask(standby, "db", "extra", group)
-		return strings.Contains(out, "--read-from-remote-server")
+		command = readCommand.FindString(out)
+		return command != ""
 	})
-	b.t.Log(b.ask(standby, "db", "extra", group))
+	b.shell(standby, command+` --user=root --socket=/srv/mysqld.sock | grep -F "$0"`, plaintext[len("a customer's "):])
 	b.copyKeyring(primary, standby)
 	b.must(b.command(standby, "db", "rebuild", group, "--yes"))
 	b.whole()
