@@ -32,5 +32,6 @@ const (
 	LoneBMC           Code = "lone-bmc"
 	TTLShortForVM     Code = "ttl-short-for-vm"
 	PowerButton       Code = "power-button"
+	AutomaticUpdates  Code = "automatic-updates"
 	UnitSetting       Code = "unit-setting"
 )

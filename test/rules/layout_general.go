@@ -59,6 +59,7 @@ var generalArea = area{
 		"internal/db/drift":         {may: []string{"database", "internal/text/printable"}, why: "it compares settings, and knows no kind of server and no transport"},
 
 		"internal/cluster/rejection": {why: leaf},
+		"internal/host/autoupdate":   {why: leaf},
 		"internal/host/room":         {why: leaf},
 		"internal/host/sleep":        {why: leaf},
 		"internal/host/sockdiag":     {why: leaf},
