@@ -7,7 +7,7 @@ umask 022
 . "$(dirname "$0")/setup-common.sh"
 
 folder=$cache/systemd-lab
-[ $# -gt 0 ] || set -- mariadb mysql postgresql firewalls ansible keepalived patroni
+[ $# -gt 0 ] || set -- mariadb mysql postgresql firewalls ansible keepalived patroni prometheus updates
 case " $* " in *" upgrades "*) set -- mariadb postgresql "$@" ;; esac # they lie below its layers
 
 if [ -n "${SOLEVIP_DEBIAN_MIRROR:-}" ]; then
@@ -129,6 +129,8 @@ for kind; do
 	ansible) make_layer ansible ansible-core ;;
 	keepalived) make_layer keepalived keepalived ;;
 	patroni) (later=etcd-server && make_layer patroni patroni python3-etcd vip-manager) ;; # only one machine runs etcd
-	*) fail "there are none, mariadb, mysql, postgresql, upgrades, storage, firewalls, ansible, keepalived and patroni, but no $kind" ;;
+	prometheus) (later=prometheus && make_layer prometheus) ;; # only one machine runs it
+	updates) make_layer updates unattended-upgrades needrestart dnf rpm createrepo-c apt-utils ;;
+	*) fail "there is no kind $kind; the end of $0 lists them" ;;
 	esac
 done

@@ -43,6 +43,10 @@ const (
 	// NewMariaDB and NewPostgreSQL are extras that have Debian 13's packages in /debs, for an upgrade.
 	NewMariaDB    Database = "mariadb-11.8"
 	NewPostgreSQL Database = "postgresql-17"
+	// Prometheus is an extra that has its package in apt's cache.
+	Prometheus Database = "prometheus"
+	// Updates is an extra with unattended-upgrades, needrestart, dnf, and tools that make repositories.
+	Updates Database = "updates"
 )
 
 // The account of each BMC.
@@ -72,7 +76,7 @@ type Lab struct {
 
 // Available says why machines with that database can't run here, or nil.
 func Available(database Database) error {
-	extras := []Database{Firewalls, Ansible, Keepalived, Patroni, NewMariaDB, NewPostgreSQL}
+	extras := []Database{Firewalls, Ansible, Keepalived, Patroni, NewMariaDB, NewPostgreSQL, Prometheus, Updates}
 	if !slices.Contains(append(extras, None, MariaDB, MySQL, PostgreSQL), database) {
 		return fmt.Errorf("database %q: there are mariadb, mysql and postgresql", database)
 	}

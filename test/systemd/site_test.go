@@ -232,7 +232,12 @@ func (s *site) awaitBoot(machine string) {
 // await repeats a check until it finds nothing wrong.
 func (s *site) await(what string, check func() error) {
 	s.t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(500 * time.Millisecond) {
+	s.awaitWithin(patience, what, check)
+}
+
+func (s *site) awaitWithin(limit time.Duration, what string, check func() error) {
+	s.t.Helper()
+	for deadline := time.Now().Add(limit); ; time.Sleep(500 * time.Millisecond) {
 		err := check()
 		if err == nil {
 			return
