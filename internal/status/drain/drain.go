@@ -109,6 +109,11 @@ func ofMember(s api.Status, g api.Group, node string) Fault {
 func Obstacle(s api.Status, repeats bool) string {
 	if d := s.Drain; d != nil && d.Node != s.Node {
 		return d.Text()
+	} else if d != nil && d.State == api.DrainSwitching {
+		// The lock itself makes the node leave its vrrp groups, which were checked before it was taken.
+		s.Groups = slices.DeleteFunc(slices.Clone(s.Groups), func(g api.Group) bool {
+			return g.Protection == "vrrp" && slices.Contains(g.Members, s.Node)
+		})
 	}
 	excused := (repeats || machine(s, s.Node).Standby != "") && len(Held(s, s.Node)) == 0
 	for _, n := range s.Nodes {

@@ -101,6 +101,25 @@ func TestARepeatedDrainIsExcusedOnlyForItsOwnNode(t *testing.T) {
 	}
 }
 
+func TestLeavingAVRRPGroupIsNoObstacleToTheSameDrain(t *testing.T) {
+	s := healthy("db2")
+	s.Groups = append(s.Groups, api.Group{
+		Name: "plain", Protection: "vrrp", Holder: "db1", Members: []string{"db1", "db2"},
+		Verdict:    api.Verdict{State: api.StateNoFailover},
+		Candidates: []api.Candidate{{Node: "db2", HandoverObstacle: api.Problem{What: "db2 can't hold the group"}}},
+	})
+	if drain.Obstacle(s, false) == "" {
+		t.Error("db2 may take the lock although a group has no failover")
+	}
+	s.Drain = &api.Drain{Node: "db2", State: api.DrainSwitching}
+	if why := drain.Obstacle(s, false); why != "" {
+		t.Errorf("db2 gives the lock back: %s", why)
+	}
+	if s.Nodes[primary].Silent = true; drain.Obstacle(s, false) == "" {
+		t.Error("db2 may reboot while db1 is away")
+	}
+}
+
 // Of any set of waiting nodes one goes, and it is the primary only if no other has asked.
 func TestWaitingNodesNeverDeadlock(t *testing.T) {
 	for asked := 1; asked < 1<<4; asked++ {
