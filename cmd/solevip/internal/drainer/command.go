@@ -16,7 +16,10 @@ import (
 func RunCommand(cmd *exec.Cmd) Outcome {
 	signals := make(chan os.Signal, 4)
 	// They stay caught, so that the end is reported even after a lost ssh session.
-	signal.Notify(signals, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
+	signal.Notify(signals, syscall.SIGTERM, syscall.SIGPIPE)
+	if !signal.Ignored(syscall.SIGHUP) { // under nohup, the command must inherit that
+		signal.Notify(signals, syscall.SIGHUP)
+	}
 	if err := cmd.Start(); err != nil {
 		return Outcome{Failure: err.Error()}
 	}

@@ -47,8 +47,9 @@ const (
 	pollInterval = time.Second
 	// sayEvery limits the progress lines, whose texts may have numbers that keep changing.
 	sayEvery = 5 * time.Second
-	// Clients may notice a failed hand-over, so it is tried only a few times.
-	mostAttempts, attemptPause = 3, 30 * time.Second
+	// Clients may notice a failed hand-over, so it is tried only a few times. The request must not lapse
+	// during the pause, or the primary would go first.
+	mostAttempts, attemptPause = 3, 10 * time.Second
 	// daemonTime is how long the daemon may be away or without a quorum after the command.
 	daemonTime = 2 * time.Minute
 	// lastWords is the time for a request after a signal, or during a shutdown.
@@ -64,6 +65,9 @@ func (d *Drain) Run(ctx context.Context) error {
 	outcome := d.Command()
 	reported := d.finish(ctx, outcome)
 	switch {
+	case outcome.Failure != "" && reported != nil:
+		return hint.With(fmt.Errorf("the command has failed: %s; the failure is not recorded: %w", outcome.Failure, reported),
+			"a reboot would let the other nodes go on; fix the cause, and run the same solevip node drain again")
 	case outcome.Failure != "":
 		return hint.With(fmt.Errorf("the command has failed: %s; this node keeps the drain lock", outcome.Failure),
 			"fix the cause, and run the same solevip node drain again; to end the lock: solevip node drain --release")

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"io"
 	"os/exec"
+	"os/signal"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -146,6 +148,15 @@ func TestAShutdownIsNoFailure(t *testing.T) {
 func TestACommandThatCannotStartFails(t *testing.T) {
 	if got := RunCommand(exec.Command(t.TempDir())); got.Failure == "" {
 		t.Errorf("%+v", got)
+	}
+}
+
+func TestACommandUnderNohupSurvivesAHangup(t *testing.T) {
+	signal.Ignore(syscall.SIGHUP)
+	defer signal.Reset(syscall.SIGHUP)
+	cmd := exec.Command("sh", "-c", "kill -HUP $$")
+	if RunCommand(cmd); !cmd.ProcessState.Success() {
+		t.Error(cmd.ProcessState)
 	}
 }
 
