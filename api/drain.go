@@ -80,6 +80,8 @@ type DrainRequest struct {
 	// Failure says how the command has failed. Reboots says that it has begun or scheduled a reboot.
 	Failure string `json:"failure,omitempty"`
 	Reboots bool   `json:"reboots,omitempty"`
+	// Force releases the lock of a node whose command may still run.
+	Force bool `json:"force,omitempty"`
 }
 
 // DrainAnswer is the result of a step.

@@ -85,6 +85,8 @@ type Drain struct {
 	Operator string `json:"operator,omitempty"`
 	Reason   string `json:"reason,omitempty"`
 	Failure  string `json:"failure,omitempty"` // why it is failed or unhealthy
+	// Failing is how many of the node's checks with a weight failed before it took the lock.
+	Failing int `json:"failing,omitempty"`
 	// At is when the state began, by the proposer's wall clock in Unix milliseconds: for alerts only.
 	At int64 `json:"at,omitempty"`
 }
@@ -108,6 +110,7 @@ type SetDrain struct {
 	Operator string     `json:"operator,omitempty"`
 	Reason   string     `json:"reason,omitempty"`
 	Failure  string     `json:"failure,omitempty"`
+	Failing  int        `json:"failing,omitempty"`
 	At       int64      `json:"at,omitempty"`
 }
 
@@ -132,7 +135,7 @@ func (c SetDrain) apply(r Record) (Record, error) {
 	}
 	n.Drain = Drain{Serial: c.Seen + 1}
 	if d := &n.Drain; c.State != "" {
-		d.State, d.Kernel, d.At = c.State, n.Boot.Kernel, c.At
+		d.State, d.Kernel, d.Failing, d.At = c.State, n.Boot.Kernel, c.Failing, c.At
 		d.Operator, d.Reason, d.Failure = Brief(c.Operator), Brief(c.Reason), Brief(c.Failure)
 	}
 	return r.withNode(c.Target, n), nil

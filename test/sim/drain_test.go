@@ -23,7 +23,9 @@ var drainStories = []story{
 	{"all of three members reboot", drainedThree, allDrain},
 	{"three members reboot whose commits always wait", threeMembers(never), allDrain},
 	{"all nodes of a plain address reboot", drainedAddress, allDrain},
-	{"all nodes of a pair with readers reboot", spoilable(observed, two, goesAlone, withReaders), allDrain},
+	{"all nodes of a pair with readers reboot", spoilable(observed, two, goesAlone, withReaders), readersDrain},
+	{"an update makes a check with a weight fail", failbackPair, updateFailsWeightedCheck},
+	{"the lock of a running command is released only by force", drainedPair, releaseNeedsForce},
 	{"a failback waits for the last node", spoilable(withFailback, observed, two, goesAlone), failbackAfterDrain},
 	{"slow reboots alert nobody", drainedPair, slowReboots},
 	{"only the primary asks", drainedPair, onlyPrimaryDrains},
@@ -58,6 +60,12 @@ var drainMistakes = []mistake{
 	}},
 	{name: "a drained node's absence is announced", in: drainedPair, play: slowReboots, edits: []edit{
 		{"daemon/internal/alert/notifier.go", `planned := away != ""`, `planned := !planted && away != ""`},
+	}},
+	{name: "the drain lock ends although a check with a weight fails", in: failbackPair, play: updateFailsWeightedCheck, edits: []edit{
+		{"daemon/internal/operator/drain.go", "len(failing) > own.Failing {", "len(failing) > own.Failing && !planted {"},
+	}},
+	{name: "a drain's command interrupts the former primary's rejoin", in: drainedPair, play: onlyPrimaryDrains, edits: []edit{
+		{"daemon/internal/operator/drain_handover.go", "for _, m := range moves {", "for _, m := range map[bool][]api.SwitchoverAnswer{false: moves}[planted] {"},
 	}},
 	{name: "a drained node remains the synchronous standby", in: drainedThree, play: allDrain, edits: []edit{
 		{"daemon/internal/operator/drain_handover.go", "if g.Database != nil {", "if g.Database != nil && !planted {"},
@@ -236,8 +244,64 @@ func failbackAfterDrain(w *World) {
 func onlyPrimaryDrains(w *World) {
 	primary := w.settled()
 	epoch := w.ledger.record.Groups["g1"].Epoch
-	w.awaitsDrains(w.drain(primary, succeeds))
+	w.awaitsDrains(w.drain(primary, func(c *drainClient) {
+		if s := w.serverOf(primary, "g1"); !s.connected() {
+			w.fail("drain", "the command begins before %s replicates", primary.name)
+		}
+		succeeds(c)
+	}))
 	w.wantMoves(epoch, 1)
+}
+
+// readersDrain wants no move of the readers' VIP but to leave a drained node, or to return to the standby.
+func readersDrain(w *World) {
+	w.settled()
+	standby, epoch := w.standbyNode(), w.ledger.record.Groups["g2"].Epoch
+	c := w.drain(standby, runsOn)
+	w.runTo(w.now + 15*time.Second)
+	if moves := w.ledger.record.Groups["g2"].Epoch - epoch; !c.ran || moves != 1 {
+		w.fail("drain", "the standby's command runs: %v, and the readers have moved %d times: %+v", c.ran, moves, c.last)
+	}
+	c.ends("")
+	w.awaitsDrains(c)
+	allDrain(w)
+}
+
+func updateFailsWeightedCheck(w *World) {
+	first, second := w.onPreferred()
+	c := w.drain(second, func(c *drainClient) { w.weigh(second, "g1", false); succeeds(c) })
+	next := w.drain(first, succeeds)
+	if w.runTo(w.now + 2*time.Minute); !c.ran || next.ran || w.lockHolder() != second.name {
+		w.fail("drain", "the commands ran: %v, %v; the lock is with %q", c.ran, next.ran, w.lockHolder())
+		return
+	}
+	w.showsStuck(true)
+	w.release(first, false)
+	if w.runTo(w.now + time.Minute); next.ran {
+		w.fail("drain", "g1 is handed to a member whose check fails")
+	}
+	w.weigh(second, "g1", true)
+	w.awaitsDrains(next)
+}
+
+// release returns the answer to solevip node drain --release.
+func (w *World) release(on *Node, force bool) api.DrainAnswer {
+	operator := &drainClient{n: on}
+	operator.step(api.DrainRequest{Step: api.DrainRelease, Force: force}, func(a api.DrainAnswer) { operator.last = a })
+	w.runTo(w.now + time.Second)
+	return operator.last
+}
+
+func releaseNeedsForce(w *World) {
+	primary := w.settled()
+	c := w.drain(w.standbyNode(), runsOn)
+	w.awaits("the command runs", func() bool { return c.ran })
+	if a := w.release(primary, false); a.Refusal == nil || w.lockHolder() != c.n.name {
+		w.fail("drain", "the release is answered with %+v, and the lock is with %q", a, w.lockHolder())
+	}
+	if a := w.release(primary, true); a.Released == nil || w.lockHolder() != "" {
+		w.fail("drain", "the forced release is answered with %+v, and the lock is with %q", a, w.lockHolder())
+	}
 }
 
 func updateBreaksServer(w *World) {
@@ -345,10 +409,7 @@ func drainedNodeStaysOff(w *World) {
 	w.showsStuck(false)
 	w.runTo(w.now + 3*time.Minute)
 	w.showsStuck(true)
-	operator := &drainClient{n: primary}
-	operator.step(api.DrainRequest{Step: api.DrainRelease}, func(a api.DrainAnswer) { operator.last = a })
-	w.runTo(w.now + time.Second)
-	if lock := operator.last.Released; lock == nil || lock.Node != c.n.name || w.lockHolder() != "" {
+	if lock := w.release(primary, false).Released; lock == nil || lock.Node != c.n.name || w.lockHolder() != "" {
 		w.fail("drain", "the release has ended %+v, and the lock is with %q", lock, w.lockHolder())
 	}
 }

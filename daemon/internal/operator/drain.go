@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/solevip/solevip/api"
@@ -65,7 +66,7 @@ func (q *Drains) Serve(ctx context.Context, req api.DrainRequest) (api.DrainAnsw
 		q.unasked = 0
 		return q.acquire(ctx, own, req)
 	case req.Step == api.DrainRelease:
-		return q.release(ctx, r, req.Operator)
+		return q.release(ctx, r, req)
 	case req.Step == api.DrainWithdraw && own.State == arbiter.DrainWaiting:
 		err = q.set(ctx, &own, "")
 	case req.Step == api.DrainFinish && own.State == arbiter.DrainRunning: // unless an operator has released it
@@ -92,7 +93,7 @@ func stateAfter(req api.DrainRequest) arbiter.DrainState {
 func (q *Drains) set(ctx context.Context, own *arbiter.Drain, state arbiter.DrainState) error {
 	c := arbiter.SetDrain{
 		Node: q.Self, Target: q.Self, Seen: own.Serial, State: state,
-		Operator: own.Operator, Reason: own.Reason, Failure: own.Failure,
+		Operator: own.Operator, Reason: own.Reason, Failure: own.Failure, Failing: own.Failing,
 	}
 	if err := q.Client.Agree(ctx, c); err != nil {
 		return ledger.Explain(err)
@@ -124,6 +125,9 @@ func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRe
 	if err != nil {
 		return a, err
 	}
+	if a.Refusal = refuseHolder(s); a.Refusal != nil {
+		return a, nil
+	}
 	if a.Why = whyNotSpared(snap, s, repeats); a.Why == "" && !repeats {
 		a.Why = drain.Yields(s, req.Yield)
 	}
@@ -131,6 +135,9 @@ func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRe
 		return a, nil
 	}
 	own.Operator, own.Reason, own.Failure = req.Operator, req.Reason, ""
+	if !repeats {
+		own.Failing = len(drain.FailingChecks(s))
+	}
 	if err := q.set(ctx, &own, arbiter.DrainSwitching); err != nil {
 		return a, err
 	}
@@ -148,7 +155,7 @@ func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRe
 }
 
 // release ends the lock on an operator's order.
-func (q *Drains) release(ctx context.Context, r arbiter.Record, operator string) (a api.DrainAnswer, err error) {
+func (q *Drains) release(ctx context.Context, r arbiter.Record, req api.DrainRequest) (a api.DrainAnswer, err error) {
 	node, lock := r.DrainLock()
 	if node == "" {
 		return a, nil
@@ -159,10 +166,16 @@ func (q *Drains) release(ctx context.Context, r arbiter.Record, operator string)
 	}
 	seen := *snap.Cluster
 	seen.Record = r
+	if status.DrainMayDisrupt(&seen) && !req.Force { // it looks healthy, so the next node would go at once
+		return api.DrainAnswer{Refusal: &api.Error{
+			What: status.Drain(&seen).Text() + ", so two nodes could be down at once",
+			Hint: "if the command has ended on " + node + ", and no reboot is pending there, add --force",
+		}}, nil
+	}
 	if err := q.Client.Agree(ctx, arbiter.SetDrain{Node: q.Self, Target: node, Seen: lock.Serial}); err != nil {
 		return a, ledger.Explain(err)
 	}
-	q.Log.Warn("an operator has released the drain lock", "holder", node, "state", lock.State, "operator", operator)
+	q.Log.Warn("an operator has released the drain lock", "holder", node, "state", lock.State, "operator", req.Operator)
 	return api.DrainAnswer{Released: status.Drain(&seen)}, nil
 }
 
@@ -203,7 +216,11 @@ func (q *Drains) checkHealth(ctx context.Context, own arbiter.Drain) error {
 	if err != nil {
 		return err
 	}
-	switch fault := drain.Health(s, q.Self); {
+	fault := drain.Health(s, q.Self)
+	if failing := drain.FailingChecks(s); fault.What == "" && len(failing) > own.Failing {
+		fault.What = "these checks with a weight fail: " + strings.Join(failing, ", ")
+	}
+	switch {
 	case fault.What == "":
 		if q.healthy++; q.healthy >= healthyChecks {
 			return q.set(ctx, &own, "")

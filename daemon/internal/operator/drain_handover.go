@@ -47,6 +47,24 @@ func refuseDrain(snap *snapshot.Snapshot) *api.Error {
 	return nil
 }
 
+// refuseHolder says why only an operator can move one of this node's groups, or is nil.
+func refuseHolder(s api.Status) *api.Error {
+	for _, g := range drain.Held(s, s.Node) {
+		if d := g.Database; d != nil && d.LostByMove != "" {
+			return &api.Error{What: g.Name + ": " + d.LostByMove, Hint: "run solevip switchover " + g.Name + " yourself, and then the drain again"}
+		}
+		for _, n := range s.Nodes {
+			if manager := n.Managers[g.Name]; manager != "" && n.Name != s.Node {
+				return &api.Error{
+					What: fmt.Sprintf("%s is the primary of %s, which only %s can change", s.Node, g.Name, manager),
+					Hint: "switch over with " + manager + ", and run the drain again",
+				}
+			}
+		}
+	}
+	return nil
+}
+
 // successors counts the other members that the configuration lets hold a group.
 func successors(c *snapshot.GroupConfig, self string) (n int) {
 	for _, member := range c.Members {
@@ -69,6 +87,10 @@ func whyNotSpared(snap *snapshot.Snapshot, s api.Status, repeats bool) string {
 		return why
 	}
 	forecaster := status.Forecaster(snap)
+	failing := func(node, group string) int {
+		rank, _ := snap.Cluster.Record.Nodes[node].Rank(group)
+		return rank.Failing
+	}
 	for _, held := range drain.Held(s, s.Node) {
 		g := snap.Group(held.Name)
 		if g == nil || !switchesOver(held) {
@@ -80,8 +102,8 @@ func whyNotSpared(snap *snapshot.Snapshot, s api.Status, repeats bool) string {
 			return err.Error()
 		case !p.warning.IsZero():
 			return fmt.Sprintf("%s may fail to take over %s: %s", p.to, g.Name, p.warning.What)
-		case p.writer.LeavesBehind != "":
-			return fmt.Sprintf("an operator must switch %s over: %s", g.Name, p.writer.LeavesBehind)
+		case failing(p.to, g.Name) > failing(s.Node, g.Name):
+			return fmt.Sprintf("%s would take over %s, but more checks with a weight fail there than here", p.to, g.Name)
 		}
 	}
 	return ""
@@ -104,6 +126,9 @@ func (q *Drains) confirmSpared(ctx context.Context, repeats bool) error {
 	})
 }
 
+// rejoinTime is how long a former primary may take to replicate before the command runs.
+const rejoinTime = 2 * time.Minute
+
 // handOver moves this node's groups to other members. Where a third member can be the synchronous
 // standby, that replaces this node, so commits stay protected.
 func (q *Drains) handOver(ctx context.Context) (moves []api.SwitchoverAnswer, err error) {
@@ -120,6 +145,11 @@ func (q *Drains) handOver(ctx context.Context) (moves []api.SwitchoverAnswer, er
 			return moves, err
 		}
 		moves = append(moves, moved)
+	}
+	// A former primary is restarted or rewound, which the command must not interrupt. One that doesn't
+	// come back is updated all the same, and then keeps the lock.
+	for _, m := range moves {
+		_ = q.await(ctx, rejoinTime, func(s api.Status) string { return drain.Rejoining(s, m.Group) })
 	}
 	for _, g := range s.Groups {
 		if g.Database != nil {

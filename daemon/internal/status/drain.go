@@ -45,14 +45,24 @@ func DrainStuck(cl *snapshot.Cluster) api.Problem {
 	if d == nil || !d.Stuck {
 		return api.Problem{}
 	}
-	remedy := "no other node is drained until " + d.Node + " is repaired"
-	if d.State == api.DrainFailed {
-		remedy = "no other node is drained until solevip node drain succeeds on " + d.Node
+	p := api.Problem{
+		Code: problem.DrainStuck, Node: d.Node, What: d.Text() + overdue, Command: problem.Solevip("node", "drain", "--release"),
+		Remedy: "no other node is drained until " + d.Node + " is repaired; to end the lock without that",
 	}
-	return api.Problem{
-		Code: problem.DrainStuck, Node: d.Node, What: d.Text() + overdue,
-		Remedy: remedy + "; to end the lock without that", Command: problem.Solevip("node", "drain", "--release"),
+	switch {
+	case DrainMayDisrupt(cl):
+		p.Remedy = "only if the command has ended on " + d.Node + ", and no reboot is pending there"
+		p.Command = problem.Solevip("node", "drain", "--release", "--force")
+	case d.State == api.DrainFailed:
+		p.Remedy = "no other node is drained until solevip node drain succeeds on " + d.Node + "; to end the lock without that"
 	}
+	return p
+}
+
+// DrainMayDisrupt reports whether the node with the lock is up, and may yet be stopped by its command.
+func DrainMayDisrupt(cl *snapshot.Cluster) bool {
+	node, d := cl.Record.DrainLock()
+	return d.State.Disrupts() && !cl.Silent(node)
 }
 
 // ExpectedAway names the node whose drain goes as planned, so that its absence is no news; or "".

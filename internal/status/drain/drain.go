@@ -50,6 +50,27 @@ func Health(s api.Status, node string) Fault {
 	return Fault{}
 }
 
+// FailingChecks names the checks with a weight that fail on the node of a status. They only lower its
+// priority, so [Health] doesn't count them.
+func FailingChecks(s api.Status) (names []string) {
+	for _, g := range s.Groups {
+		for _, c := range g.Checks {
+			if c.Weight != 0 && c.State != "good" && !c.Replica {
+				names = append(names, c.Name)
+			}
+		}
+	}
+	return names
+}
+
+// Rejoining says why the node of a status doesn't replicate in a group yet, or "".
+func Rejoining(s api.Status, group string) string {
+	if i := slices.IndexFunc(s.Groups, func(g api.Group) bool { return g.Name == group }); i >= 0 {
+		return ofServer(s.Groups[i], s.Node).What
+	}
+	return ""
+}
+
 // ofServer is the fault of a member's database server.
 func ofServer(g api.Group, node string) Fault {
 	d := g.Database
@@ -57,7 +78,7 @@ func ofServer(g api.Group, node string) Fault {
 		return Fault{}
 	}
 	for _, p := range d.ReplicaProblems {
-		if p.Node == node {
+		if delayed := p.Code == problem.Behind && server(d, node).Async; p.Node == node && !delayed {
 			return Fault{What: p.What, Passing: isOnItsWay(server(d, node).State)}
 		}
 	}
@@ -110,9 +131,10 @@ func Obstacle(s api.Status, repeats bool) string {
 	if d := s.Drain; d != nil && d.Node != s.Node {
 		return d.Text()
 	} else if d != nil && d.State == api.DrainSwitching {
-		// The lock itself makes the node leave its vrrp groups, which were checked before it was taken.
+		// The lock itself makes the node leave its vrrp groups and its readers' VIPs. Those were checked
+		// before it was taken.
 		s.Groups = slices.DeleteFunc(slices.Clone(s.Groups), func(g api.Group) bool {
-			return g.Protection == "vrrp" && slices.Contains(g.Members, s.Node)
+			return (g.Protection == "vrrp" || g.Reads != "") && slices.Contains(g.Members, s.Node)
 		})
 	}
 	excused := (repeats || machine(s, s.Node).Standby != "") && len(Held(s, s.Node)) == 0
@@ -161,6 +183,10 @@ func rank(s api.Status, node string) (highest int) {
 			return rankPrimary
 		case g.Holder == node && g.Reads == "":
 			highest = rankHolder
+		case g.Protection == "vrrp" && g.Holder == "": // only its members hear the adverts
+			if node != s.Node && slices.Contains(g.Members, node) { // or two holders would wait for each other
+				highest = rankHolder
+			}
 		case d != nil && d.Partner == node:
 			highest = max(highest, rankStandby)
 		}

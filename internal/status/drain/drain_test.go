@@ -84,6 +84,7 @@ func TestAFaultKeepsTheLockAndStopsEveryOtherDrain(t *testing.T) {
 func TestAnAsyncMemberMayLag(t *testing.T) {
 	s, hour := healthy("db3"), int64(3_600_000)
 	server(&s, replica).Async, server(&s, replica).LagMS = true, &hour
+	s.Groups[0].Database.ReplicaProblems = []api.Problem{{Code: problem.Behind, Node: "db3", What: "db3 is delayed on purpose"}}
 	if f := drain.Health(s, "db3"); f.What != "" {
 		t.Error(f.What)
 	}
@@ -117,6 +118,15 @@ func TestLeavingAVRRPGroupIsNoObstacleToTheSameDrain(t *testing.T) {
 	}
 	if s.Nodes[primary].Silent = true; drain.Obstacle(s, false) == "" {
 		t.Error("db2 may reboot while db1 is away")
+	}
+}
+
+func TestHoldersOfVRRPGroupsThatDontHearEachOtherDontBothWait(t *testing.T) {
+	s := api.Status{Node: "a", Nodes: []api.Machine{{Name: "a"}, {Name: "b", Drain: api.DrainWaiting}}, Groups: []api.Group{
+		{Protection: "vrrp", Members: []string{"a", "c"}, Holder: "a"}, {Protection: "vrrp", Members: []string{"b", "c"}},
+	}}
+	if why := drain.Yields(s, false); why != "" {
+		t.Error(why)
 	}
 }
 
