@@ -34,7 +34,11 @@ type Notifier struct {
 	ended    api.Problem
 	stuck    api.Problem   // of the drain lock
 	judgeAt  time.Duration // when the verdicts are due next
+	quorumAt time.Duration // when the quorum was last seen
 }
+
+// electionTime is how long the quorum may be missing without an event, so that an election pages nobody.
+const electionTime = 5 * time.Second
 
 // NewNotifier returns a notifier that continues a former process's open incidents. deliver must not
 // block.
@@ -145,7 +149,10 @@ func (n *Notifier) Poll(cl *snapshot.Cluster, groups iter.Seq[string], found *Da
 	for name := range groups {
 		n.send(n.events.Unprotected(time.Now(), name, found.unprotected(name, cl.Nodes))...)
 	}
-	if hasLedger {
+	if cl.Health.Quorum {
+		n.quorumAt = cl.Now
+	}
+	if hasLedger && (cl.Health.Quorum || cl.Now-n.quorumAt > electionTime) {
 		n.send(n.events.Quorum(time.Now(), cl.Health.Quorum, cl.Health.WhyNoQuorum())...)
 	}
 	if n.holds && !cl.Renewal.Asking && !cl.Renews(cl.Self) {
