@@ -70,10 +70,11 @@ func (c companyTLS) prepare(b *bed) error {
 		b.must(os.WriteFile(b.file(node, "ca.crt"), slices.Concat(ca.Root, ca.Intermediate), 0o644))
 		b.shell("", `sed -i '1a export SSL_CERT_FILE=/srv/ca.crt' "$0"`, b.file(node, "server")) // the trust store
 		n, _ := lab.NodeNamed(node)
-		for suffix, addresses := range map[string][]netip.Addr{"": nil, ".addressed": {n.Addr}} {
+		// The later certificate waits outside the data, of which a rebuild keeps only the files in use.
+		for dir, addresses := range map[string][]netip.Addr{certificateDir(b.engine): nil, ".": {n.Addr}} {
 			chain, key := ca.Issue(node+".example.net", addresses...)
-			b.must(os.WriteFile(b.file(node, certificateDir(b.engine), "server.crt"+suffix), chain, 0o644))
-			b.must(os.WriteFile(b.file(node, certificateDir(b.engine), "server.key"+suffix), key, 0o600))
+			b.must(os.WriteFile(b.file(node, dir, "server.crt"), chain, 0o644))
+			b.must(os.WriteFile(b.file(node, dir, "server.key"), key, 0o600))
 		}
 		if b.isPostgreSQL() {
 			b.shell("", `chown -R "$1" "$0"`, b.file(node, certificateDir(b.engine)), postgres.Owner())
@@ -91,8 +92,7 @@ func (c companyTLS) pair(b *bed) error {
 	b.t.Log(b.ask(b.servers[1], "db", "init", group, "--yes"))
 	b.tells(b.servers[1], "verify-full needs IP:"+lab.Nodes[0].Addr.String())
 	for _, node := range b.servers {
-		b.shell(node, `cd "/srv/$0"; mv server.crt.addressed server.crt; mv server.key.addressed server.key`,
-			certificateDir(b.engine))
+		b.shell(node, `cd /srv; cp server.crt server.key "$0"`, certificateDir(b.engine))
 		b.mustDo(node, reloadTLS(b))
 	}
 	return b.command(b.servers[1], "db", "init", group, "--yes")
