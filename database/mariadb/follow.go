@@ -87,7 +87,7 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 		return re.followAsIs(ctx, c, primary, standby)
 	}
 	errno := f.replica["last_io_errno"]
-	// An earlier release, or an operator, may have left the server's default in force.
+	// The primary may have got a certificate since this replica was set up.
 	tooStrict := errno == errTLS && f.replica["master_ssl_verify_server_cert"] == "Yes" && !re.host.Verifies()
 	if f.follows(primary) && !tooStrict && !re.host.MustLogInAnew(ctx, c.Session, errno) {
 		if err := re.resume(ctx, c, f, primary, standby); !errors.Is(err, errOwnPending) {
@@ -110,7 +110,7 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 		return err
 	}
 	defer there.Close()
-	source, err := there.Row(ctx, "SELECT @@global.server_id AS id, @@have_ssl AS tls")
+	source, err := there.Row(ctx, "SELECT @@global.server_id AS id, @@have_ssl AS tls, @@ssl_cert AS cert")
 	if err != nil {
 		return err
 	}
@@ -134,7 +134,11 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 		return err
 	}
 	failpoint.Reach("mariadb.follow.position-set")
-	tls := source["tls"] == "YES"
+	// Since 11.4 a replica verifies by default. The password proves a server's automatic certificate,
+	// but a configured one would need the primary's address.
+	tls := sourceTLS{offered: source["tls"] == "YES"}
+	tls.provable = tls.offered && source["cert"] == "" && f.replica["master_ssl_ca_file"] == "" &&
+		!(tooStrict && f.replica.source() == primary.Address)
 	fetch := func() error { return c.startReplica(ctx, primary, there.Login, false, tls) }
 	if err := re.refetch(ctx, c, there, primary, fetch); err != nil {
 		return err
@@ -289,17 +293,20 @@ func (c *session) beginAt(ctx context.Context, from position, passes bool) error
 	return set(from)
 }
 
+// sourceTLS says whether a primary offers TLS, and whether a replica can verify that without a CA.
+type sourceTLS struct{ offered, provable bool }
+
 // startReplica configures and starts a stopped replica. Its receiver announces whether it
 // acknowledges when it connects, so that is set first.
-func (c *session) startReplica(ctx context.Context, primary database.Peer, l mysqlbase.Login, standby, tls bool) error {
+func (c *session) startReplica(ctx context.Context, primary database.Peer, l mysqlbase.Login, standby bool, tls sourceTLS) error {
 	before, err := c.replica(ctx)
 	if err != nil {
 		return err
 	}
 	change := fmt.Sprintf(`CHANGE MASTER TO MASTER_HOST = %s, MASTER_PORT = %d, MASTER_USE_GTID = slave_pos,
 		MASTER_CONNECT_RETRY = 1, MASTER_HEARTBEAT_PERIOD = 0.25, MASTER_SSL = %s`,
-		mysqlbase.Quote(primary.Address.Addr().String()), primary.Address.Port(), strconv.Itoa(map[bool]int{true: 1}[tls]))
-	if err := c.db.host.ChangeSource(ctx, c.Session, change, "MASTER", l, ""); err != nil {
+		mysqlbase.Quote(primary.Address.Addr().String()), primary.Address.Port(), strconv.Itoa(map[bool]int{true: 1}[tls.offered]))
+	if err := c.db.host.ChangeSource(ctx, c.Session, change, "MASTER", l, tls.provable, ""); err != nil {
 		return err
 	}
 	failpoint.Reach("mariadb.follow.source-set")

@@ -56,3 +56,24 @@ func TestAReplicaNoLongerVerifiesWhatNobodyAskedFor(t *testing.T) {
 	must(t, b.Follow(b.ctx(), a.peer, true))
 	must(t, a.Pair(a.ctx(), b.peer))
 }
+
+// Since 11.4 the password proves a server's automatic certificate.
+func TestAReplicaVerifiesAnAutomaticCertificate(t *testing.T) {
+	tier.Lab(t)
+	a, b := newPair(t)
+	if a.get("SELECT @@have_ssl") != "YES" {
+		tier.Skip(t, tier.Inapplicable, "this release makes no certificate")
+	}
+	verifies := func(n *node) {
+		t.Helper()
+		row, err := mysqlbase.Once(n.ctx(), n.host.Session, "SHOW SLAVE STATUS")
+		if err != nil || row["master_ssl_verify_server_cert"] != "Yes" || row["slave_io_running"] != "Yes" {
+			t.Errorf("%v: %v", row, err)
+		}
+	}
+	verifies(b)
+	must(t, a.Close(a.ctx(), false))
+	_, err := b.Complete(b.ctx())
+	must(t, errors.Join(err, b.Open(b.ctx(), false), a.Follow(a.ctx(), b.peer, true)))
+	verifies(a)
+}

@@ -172,7 +172,7 @@ func (r *replication) changeSource(ctx context.Context, c, there session, f fact
 	failpoint.Reach("mysql.follow.source-removed")
 	return r.host.ChangeSource(ctx, c.Session, fmt.Sprintf(`CHANGE REPLICATION SOURCE TO SOURCE_HOST = %s, SOURCE_PORT = %d, SOURCE_SSL = %d,
 		GET_SOURCE_PUBLIC_KEY = 1, SOURCE_AUTO_POSITION = 1, SOURCE_CONNECT_RETRY = 1, SOURCE_RETRY_COUNT = 31536000, SOURCE_HEARTBEAT_PERIOD = 0.25`,
-		mysqlbase.Quote(primary.Address.Addr().String()), primary.Address.Port(), tls), "SOURCE", there.Login, " FOR CHANNEL ''")
+		mysqlbase.Quote(primary.Address.Addr().String()), primary.Address.Port(), tls), "SOURCE", there.Login, false, " FOR CHANNEL ''")
 }
 
 // startReplica starts what is stopped, and waits for the connection. The receiver says whether it

@@ -219,16 +219,17 @@ func (h *Host) MustLogInAnew(ctx context.Context, c *Session, errno string) bool
 
 // ChangeSource runs the statement that gives a replica its source, which begins with a head. It adds
 // the login and the files for TLS, under the names that begin with a prefix, and then a tail.
-func (h *Host) ChangeSource(ctx context.Context, c *Session, head, prefix string, l Login, tail string) error {
+// Unless verify-full is configured, it turns the check of certificates off, or with asIs leaves it alone.
+func (h *Host) ChangeSource(ctx context.Context, c *Session, head, prefix string, l Login, asIs bool, tail string) error {
 	t := h.accounts.TLS()
 	for _, option := range [][2]string{{"USER", l.User}, {"PASSWORD", l.Password}, {"SSL_CA", t.CA}, {"SSL_CERT", t.Cert}, {"SSL_KEY", t.Key}} {
 		head += fmt.Sprintf(", %s_%s = %s", prefix, option[0], Quote(option[1]))
 	}
-	verify := "0" // since 11.4, MariaDB would check the address in any certificate whose CA the machine trusts
 	if h.Verifies() {
-		verify = "1"
+		head += ", " + prefix + "_SSL_VERIFY_SERVER_CERT = 1"
+	} else if !asIs || t.CA != "" {
+		head += ", " + prefix + "_SSL_VERIFY_SERVER_CERT = 0"
 	}
-	head += ", " + prefix + "_SSL_VERIFY_SERVER_CERT = " + verify
 	if err := h.accounts.NoteGiven(l.Password); err != nil {
 		return err
 	}
