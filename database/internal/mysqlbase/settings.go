@@ -22,6 +22,8 @@ var uncompared = regexp.MustCompile(`^(` +
 	// The machine's paths, addresses and identity.
 	`\w*(dir|directory|directories|_path|(pid|log|query|info)_file|socket|_address|ssl_(ca|capath|cert|key|crl|crlpath))|(\w+_)?port|` +
 	`log_error|(log_bin|relay_log)(_basename|_index)?|server_u*id|report_\w+|version\w*|auto_increment_offset|open_files_limit|` +
+	// A password, which must not leave the machine.
+	`file_key_management_filekey|` +
 	// The role, and what solevip sets or checks itself.
 	`(super_|tx_|transaction_)?read_only|offline_mode|event_scheduler|(enforce_gtid|gtid|rpl_semi_sync|replicate|wsrep)_\w+|` +
 	`\w*(slave|replica)_(start|updates|net_timeout|exec_mode|skip_\w+)|sync_(binlog|relay_log)|innodb_flush_log_at_trx_commit|binlog_error_action|` +

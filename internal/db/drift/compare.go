@@ -90,7 +90,7 @@ func onlyOn(node string, rules, others []string) []string {
 }
 
 // confidential matches the names of settings that may hold a secret. A dot marks a custom setting.
-var confidential = regexp.MustCompile(`\.|^init_|command|conninfo|passw(or)?d$|pwd|secret|token$|(api|access|private)_key$|auth$|url$`)
+var confidential = regexp.MustCompile(`\.|^init_|command|conninfo|passw(or)?d$|pwd|secret|token$|(api|access|private)_key$|filekey$|auth$|url$`)
 
 func shown(set database.Setting) string {
 	switch {
