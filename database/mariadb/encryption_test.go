@@ -53,10 +53,18 @@ func TestACopyHasThePrimarysLayoutAndThisServersKeyFile(t *testing.T) {
 	a, b := start("a", 1, ofA), start("b", 2, ofB)
 	a.do("CREATE DATABASE shop", "CREATE TABLE shop.cards AS SELECT 'secret' AS card",
 		"CREATE TABLE shop.aria ENGINE = Aria AS SELECT 'secret' AS card")
+	settings, err := a.Settings(a.ctx())
+	if err != nil || strings.Contains(fmt.Sprint(settings), "file_key_management_filekey") {
+		t.Errorf("the key file's password is among the settings for peers, or: %v", err)
+	}
 	var copied strings.Builder
 	must(t, a.Send(a.ctx(), &copied))
 	must(t, os.Remove(keysOfA)) // as on another machine
 
+	half := strings.NewReader(copied.String()[:copied.Len()/2])
+	if err := b.Replace(b.ctx(), half); err == nil || strings.Contains(err.Error(), "key file") {
+		t.Errorf("a broken connection: %v", err)
+	}
 	must(t, os.Rename(keysOfB, keysOfB+".away"))
 	if err := b.Replace(b.ctx(), strings.NewReader(copied.String())); !strings.Contains(fmt.Sprint(err), "primary's key file") {
 		t.Errorf("without the keys: %v", err)

@@ -144,7 +144,7 @@ func (se *seeder) replace(ctx context.Context, server database.Server, from io.R
 		})
 	}
 	err := mysqlbase.NameVersions(ctx, se.host, &h.Version, func() error { return se.host.Rebuilder.Replace(ctx, server, swap, fill) })
-	return mysqlbase.NameKeys(err, h.HasKeys, "this server needs the primary's key file and key management options")
+	return mysqlbase.NameKeys(err, h.HasKeys, "the primary's key file and key management options")
 }
 
 // beginExchange first records the binary log's location: the current one if the server responds, or
@@ -204,7 +204,7 @@ func (se *seeder) prepare(ctx context.Context, swap local.Exchange) error {
 		err = runBackup(ctx, proc.Command{Path: program, Args: args, User: owner})
 	}
 	if err != nil {
-		return fmt.Errorf("prepare the base backup: %w", err)
+		return fmt.Errorf("prepare the base backup: %w", mysqlbase.Unopened{Err: err})
 	}
 	return swap.InFresh(func(dir *os.Root) error { return dir.Remove(backupOptions) }) // it may have the key file's password
 }

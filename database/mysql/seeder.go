@@ -173,7 +173,7 @@ func (s *seeder) replace(ctx context.Context, server database.Server, from io.Re
 		})
 	}
 	err := mysqlbase.NameVersions(ctx, s.host, &h.Version, func() error { return s.host.Rebuilder.Replace(ctx, server, swap, fill) })
-	return mysqlbase.NameKeys(err, h.HasKeys, "this server needs a current copy of the primary's keyring file")
+	return mysqlbase.NameKeys(err, h.HasKeys, "a current copy of the primary's keyring file")
 }
 
 // beginExchange first records the binary log's current location, if the server answers.

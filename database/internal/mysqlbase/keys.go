@@ -1,8 +1,13 @@
 package mysqlbase
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"time"
@@ -39,7 +44,10 @@ func (rb *Rebuilder) Settings(ctx context.Context) map[string]string {
 		if as, err := confine.To(rb.host.o.Data).Runner(); err == nil {
 			set, _ = locate.Options(as, rb.host.kind.Sections, nil)
 		}
-	} else if err == nil { // MySQL's keyring component has no variables
+	}
+	if err != nil {
+		rb.addKeyrings(set)
+	} else { // MySQL's keyring component has no variables
 		rows, _ := rb.host.rows(ctx, `SELECT status_value AS path FROM performance_schema.keyring_component_status
 			WHERE status_key = 'Data_file'`)
 		for _, row := range rows {
@@ -49,10 +57,30 @@ func (rb *Rebuilder) Settings(ctx context.Context) map[string]string {
 	return set
 }
 
-// NameKeys adds a remedy to the error of a rebuild from a server that has encryption keys.
-func NameKeys(err error, encrypted bool, remedy string) error {
-	if err == nil || !encrypted {
+// addKeyrings adds the files that the configuration of MySQL's keyring component names. It lies beside
+// the plugins, whose directory is rarely among the options, or in the data directory.
+func (rb *Rebuilder) addKeyrings(set map[string]string) {
+	data := rb.host.o.Data
+	for i, dir := range []string{data, cmp.Or(set["plugin_dir"], data), "/usr/lib/mysql/plugin", "/usr/lib64/mysql/plugin"} {
+		if file, err := local.OwnerOf(data).Open(filepath.Join(dir, "component_keyring_file.cnf")); err == nil {
+			var config struct{ Path string }
+			_ = json.NewDecoder(io.LimitReader(file, 1<<16)).Decode(&config) // the server would refuse it, too
+			file.Close()
+			set[fmt.Sprintf("keyring_%d_file_data", i)] = config.Path
+		}
+	}
+}
+
+// Unopened is the error of a program that could not open a complete base backup.
+type Unopened struct{ Err error }
+
+func (u Unopened) Error() string { return u.Err.Error() }
+func (u Unopened) Unwrap() error { return u.Err }
+
+// NameKeys adds a possible remedy to an [Unopened] backup from a server that has encryption keys.
+func NameKeys(err error, encrypted bool, needed string) error {
+	if _, is := errors.AsType[Unopened](err); !is || !encrypted {
 		return err
 	}
-	return fmt.Errorf("%w; the primary uses encryption, so %s", err, remedy)
+	return fmt.Errorf("%w; the primary uses encryption, so this server may need %s", err, needed)
 }

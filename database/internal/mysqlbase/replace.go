@@ -94,7 +94,7 @@ func (rb *Rebuilder) replace(ctx context.Context, server database.Server, swap l
 	defer gauge.Watch(ctx, func() uint64 { return gauge.DiskWork(rb.host.Find().ID) })()
 	if trial == nil {
 		if err := explainStart(rb.host.o, set["log_error"], func() error { return server.Start(ctx, database.Replica) }); err != nil {
-			return errors.Join(fmt.Errorf("the server failed to start from the base backup, so its old data were restored: %w", err), rb.takeBack(ctx, server, swap, logs))
+			return errors.Join(fmt.Errorf("the server failed to start from the base backup, so its old data were restored: %w", Unopened{err}), rb.takeBack(ctx, server, swap, logs))
 		}
 		return nil
 	}
