@@ -111,7 +111,6 @@ type event struct {
 	// harmless says that it changes no client's data, and that later transactions apply with or
 	// without it.
 	harmless bool
-	listed   bool // by the server, because the log is encrypted
 }
 
 // begins reports whether it is the first event of a transaction.

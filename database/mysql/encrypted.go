@@ -4,15 +4,16 @@ import (
 	"context"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
 // readAnyLog is like [dataDir.readLog], but has the server list an encrypted log, on a
-// connection that it takes.
+// connection that it takes. Only that has a time limit.
 func (d dataDir) readAnyLog(ctx context.Context, take func(context.Context) (*mysqlbase.Session, error),
-	path string, offset int64, next func(event) bool) error {
+	path string, offset int64, until time.Time, next func(event) bool) error {
 	if !logfile.IsEncrypted(d.o.Data, path) {
 		return d.readLog(path, offset, next)
 	}
@@ -22,7 +23,7 @@ func (d dataDir) readAnyLog(ctx context.Context, take func(context.Context) (*my
 	}
 	defer c.Close()
 	var previous string
-	return c.LogEvents(ctx, path, offset, func(row map[string]string) bool {
+	return c.LogEventsUntil(ctx, path, offset, until, func(row map[string]string) bool {
 		inner := row["pos"] == previous // of a compressed transaction
 		previous = row["pos"]
 		return inner || next(listedEvent(row))
@@ -37,7 +38,7 @@ func listedEvent(row map[string]string) event {
 	}
 	kind, info := row["event_type"], row["info"]
 	e := event{kind: commentEvent, size: int64(number("end_log_pos") - number("pos")), server: number("server_id"),
-		harmless: mysqlbase.IsHarmless(kind, info), listed: true}
+		harmless: mysqlbase.IsHarmless(kind, info)}
 	switch {
 	case kind == "Query" && info == "BEGIN":
 		e.kind = beginEvent

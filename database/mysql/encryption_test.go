@@ -3,31 +3,119 @@
 package mysql
 
 import (
+	"bytes"
+	"cmp"
+	"errors"
 	"os"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/drivertest"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/mysqld"
 	"github.com/solevip/solevip/test/tier"
 )
 
-func TestAnEncryptedLogIsChecked(t *testing.T) {
+// newEncrypting is a server with an encrypted log, and its keyring among the data.
+func newEncrypting(t *testing.T) *node {
+	n := newNode(t, "binlog_encryption = ON\nplugin_dir = DIR/plugin")
+	must(t, os.CopyFS(n.o.Data, os.DirFS(template(t))))
+	mysqld.UseKeyring(t, n.dir, n.dir, n.dir+"/control", n.o.Data+"/keys")
+	n.start()
+	return n
+}
+
+// newEncryptingReplica has more events in its log than one listing has.
+func newEncryptingReplica(t *testing.T) (a, b *node) {
 	tier.Long(t)
 	t.Parallel()
-	a, b := newServer(t, ""), newNode(t, "binlog_encryption = ON\nplugin_dir = DIR/plugin")
-	must(t, os.CopyFS(b.o.Data, os.DirFS(template(t))))
-	mysqld.UseKeyring(t, b.dir, b.dir, b.dir+"/control", b.dir+"/keys")
-	b.start()
+	a, b = newServer(t, ""), newEncrypting(t)
 	must(t, a.Open(a.ctx, false))
 	must(t, b.Follow(b.ctx, a.peer, false))
-	for range 300 { // more events than one listing has
+	for range 300 {
 		a.do("INSERT INTO shop.orders SELECT COUNT(*), '' FROM shop.orders")
 	}
 	b.await("it has applied everything", func() bool { return b.get("SELECT COUNT(*) FROM shop.orders") == "300" })
+	return a, b
+}
+
+func TestAHarmlessTransactionAtTheEndOfAnEncryptedLog(t *testing.T) {
+	a, b := newEncryptingReplica(t)
+	b.do("STOP REPLICA", "SET GLOBAL super_read_only = OFF", "FLUSH PRIVILEGES")
+	must(t, b.Kill(b.ctx))
+	b.start()
+	must(t, b.Follow(b.ctx, a.peer, false))
+}
+
+func TestASlowSearchOfAnEncryptedLogContinues(t *testing.T) {
+	a, b := newEncryptingReplica(t)
+	b.probe.lane.Close()                        // no comparison runs in the background
+	b.probe.errant.searchTime = time.Nanosecond // one listing for each comparison
+	search := func() (pauses int, err error) {
+		for ; pauses < 100; pauses++ {
+			if err = b.Follow(b.ctx, a.peer, false); !errors.Is(err, mysqlbase.ErrUnfinished) {
+				break
+			}
+		}
+		return pauses, err
+	}
+	b.do("SET GLOBAL super_read_only = OFF", "FLUSH PRIVILEGES")
+	first, err := search()
+	if err != nil || first == 0 {
+		t.Fatalf("after %d pauses: %v", first, err)
+	}
+
+	b.do("SET GLOBAL super_read_only = OFF", "FLUSH PRIVILEGES")
+	for range 300 {
+		a.do("INSERT INTO shop.orders SELECT COUNT(*), '' FROM shop.orders")
+	}
+	b.await("it has applied everything", func() bool { return b.get("SELECT COUNT(*) FROM shop.orders") == "600" })
+	if pauses, err := search(); err != nil || pauses > first+1 {
+		t.Errorf("the search went on after the last errant transaction: %d pauses, not %d: %v", pauses, first, err)
+	}
+
+	b.do("SET GLOBAL super_read_only = OFF", "DELETE FROM shop.orders WHERE id = 1")
+	_, err = search()
+	fails(t, err, "mysqlbinlog --read-from-remote-server")
+}
+
+func TestALateListingIsUsedUp(t *testing.T) {
+	_, b := newEncryptingReplica(t)
+	logs, err := b.files.logs(b.get("@@log_bin_index"))
+	must(t, err)
+	events := 0
+	err = b.files.readAnyLog(b.ctx, b.files.host.Watch, logs[len(logs)-1], 4, time.Now(), func(event) bool { events++; return true })
+	if !errors.Is(err, mysqlbase.ErrUnfinished) || events < 100 {
+		t.Errorf("%d events, and then: %v", events, err)
+	}
+}
+
+func TestARebuildOfAStoppedServerKeepsItsKeyring(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	a, b := newEncrypting(t), newEncrypting(t)
+	must(t, a.Open(a.ctx, false))
+	a.do("CREATE TABLE shop.cards (card INT PRIMARY KEY) ENCRYPTION = 'Y'", "INSERT INTO shop.cards VALUES (7)")
+	var stream bytes.Buffer
+	must(t, a.Send(a.ctx, &stream))
+	if err := b.Replace(b.ctx, bytes.NewReader(stream.Bytes()[:stream.Len()/2])); err == nil || strings.Contains(err.Error(), "keyring") {
+		t.Errorf("a broken connection: %v", err)
+	}
+	must(t, b.Kill(b.ctx))
+	keys, err := os.ReadFile(a.o.Data + "/keys")
+	must(t, cmp.Or(err, os.WriteFile(b.o.Data+"/keys", keys, 0o600)))
+	must(t, b.Replace(b.ctx, &stream))
+	if card := b.get("SELECT card FROM shop.cards"); card != "7" {
+		t.Errorf("the copy has %q", card)
+	}
+}
+
+func TestAnEncryptedLogIsChecked(t *testing.T) {
+	a, b := newEncryptingReplica(t)
 	b.do("STOP REPLICA", "SET GLOBAL super_read_only = OFF", "ANALYZE TABLE shop.orders", "FLUSH PRIVILEGES")
 	must(t, b.Follow(b.ctx, a.peer, false))
 	isSkip := func(p database.Problem) bool { return strings.Contains(p.Text, "skipped by hand") }

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/solevip/solevip/database"
@@ -41,7 +42,7 @@ const (
 	offerTime = 10 * time.Second
 	// recompareEvery is how often a replica with errant transactions is compared again.
 	recompareEvery = 5 * time.Second
-	// searchTime limits the search of encrypted logs, so that a comparison ends with a result.
+	// searchTime is how long one comparison searches encrypted logs.
 	searchTime = 20 * time.Second
 )
 
@@ -51,6 +52,9 @@ type errantCheck struct {
 	files dataDir
 	mu    sync.Mutex
 	last  comparison
+
+	paused     atomic.Pointer[search]
+	searchTime time.Duration // replaces the constant in tests
 }
 
 func (e *errantCheck) result() comparison {
@@ -84,7 +88,7 @@ func (e *errantCheck) compare(ctx context.Context, c, there session, f facts) (c
 	is := comparison{copy: f.copy, own: partOf(own, f.set["server_uuid"]), errant: errant, unlogged: strings.ReplaceAll(unlogged, "\n", ""), harmless: was.harmless}
 	if errant != "" && (errant != was.errant || f.copy != was.copy) {
 		// The primary would reuse GTIDs with its own UUID, and this server would skip them.
-		harmless, err := e.files.harmless(ctx, c, errant)
+		harmless, err := e.harmless(ctx, c, is)
 		if is.harmless = harmless && partOf(errant, primary) == ""; err != nil {
 			return is, err
 		}
@@ -95,27 +99,57 @@ func (e *errantCheck) compare(ctx context.Context, c, there session, f facts) (c
 	return is, nil
 }
 
+// search is how far the logs were read for a set of errant transactions.
+type search struct {
+	copy, set string
+	log       string // its path
+	offset    int64
+	found     uint64 // transactions of the set
+	within    bool   // the last transaction is one of them
+}
+
 // harmless reports whether all transactions of a set are in the log, and change no client's data.
-func (d dataDir) harmless(ctx context.Context, c session, set string) (bool, error) {
-	left, plain := parseSet(set)
-	if !plain {
+// If its time runs out, it fails, and the next call continues there.
+func (e *errantCheck) harmless(ctx context.Context, c session, is comparison) (bool, error) {
+	set, plain := parseSet(is.errant)
+	if !plain || is.unlogged != "" {
 		return false, nil
 	}
-	logs, err := c.logsWith(ctx, set)
-	count, within, harmless, began := left.size(), false, true, time.Now()
+	logs, err := c.logsWith(ctx, is.errant)
+	if err != nil || len(logs) == 0 {
+		return false, err
+	}
+	s := search{copy: is.copy, set: is.errant}
+	if was := e.paused.Swap(nil); was != nil && was.copy == s.copy && was.set == s.set && slices.Contains(logs, was.log) {
+		s, logs = *was, logs[slices.Index(logs, was.log):]
+	}
+	harmless, done, until := true, false, time.Now().Add(cmp.Or(e.searchTime, searchTime))
 	for _, log := range logs {
-		err = cmp.Or(err, d.readAnyLog(ctx, d.host.Watch, log, int64(len(logMagic)), func(e event) bool {
-			if e.begins() {
-				if within = e.kind == gtidEvent && left.has(e.uuid, e.number); within {
-					count--
+		if log != s.log {
+			s.log, s.offset = log, int64(len(logMagic))
+		}
+		err := e.files.readAnyLog(ctx, e.files.host.Watch, log, s.offset, until, func(next event) bool {
+			if next.begins() {
+				done = s.found == set.size()
+				if s.within = next.kind == gtidEvent && set.has(next.uuid, next.number); s.within {
+					s.found++
 				}
 			}
-			tooSlow := e.listed && time.Since(began) > searchTime
-			harmless = harmless && (!within || e.harmless) && !tooSlow
-			return harmless && ctx.Err() == nil
-		}), ctx.Err())
+			s.offset += next.size
+			harmless = !s.within || next.harmless
+			return harmless && !done && ctx.Err() == nil
+		})
+		switch {
+		case !harmless || done:
+			return harmless, nil
+		case ctx.Err() != nil || errors.Is(err, mysqlbase.ErrUnfinished):
+			e.paused.Store(&s)
+			return false, cmp.Or(err, ctx.Err())
+		case err != nil:
+			return false, err
+		}
 	}
-	return harmless && count == 0, err
+	return s.found == set.size(), nil
 }
 
 // errantProblems reports a replica's errant transactions, and starts a comparison when one is due.

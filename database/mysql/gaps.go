@@ -131,14 +131,14 @@ func (p *probe) findSkipped(ctx context.Context, f facts) string {
 	}
 	id, _ := strconv.ParseUint(f.set["server_id"], 10, 32)
 	var found string
-	began := time.Now()
+	until := time.Now().Add(listPerCheck)
 	for _, log := range logs[i:] {
 		if log != g.log {
 			g.log, g.offset = log, int64(len(logMagic))
 		}
 		limit := g.offset + scanPerCheck
 		var first, previous event // of the transaction, and of the log
-		err := p.files.readAnyLog(ctx, p.host.Log, log, g.offset, func(e event) bool {
+		err := p.files.readAnyLog(ctx, p.host.Log, log, g.offset, until, func(e event) bool {
 			if e.begins() {
 				first = e
 			}
@@ -149,9 +149,7 @@ func (p *probe) findSkipped(ctx context.Context, f facts) string {
 			if e.kind == gtidEvent && e.server == uint32(id) && e.origin() != f.set["server_uuid"] {
 				found = "the primary's transaction " + e.gtid() + " was skipped by hand"
 			}
-			if g.offset += e.size; e.listed && time.Since(began) > listPerCheck {
-				limit = 0
-			}
+			g.offset += e.size
 			return g.offset < limit
 		})
 		if err != nil || g.offset >= limit {
