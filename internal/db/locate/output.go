@@ -1,6 +1,7 @@
 package locate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -19,7 +20,8 @@ func ask(as proc.User, path string, args ...string) (string, error) {
 	r, err := proc.Run(context.Background(), proc.Command{Path: path, Args: args, Env: proc.Env(), User: as,
 		Stdout: &out, Timeout: askWithin})
 	if err == nil && r.Code != 0 {
-		err = fmt.Errorf("%s can't read the server's configuration: %s", filepath.Base(path), match(`^(?:.*(?:LOG|FATAL): +)?(.*)`, string(r.Output)))
+		why := cmp.Or(match(`^(?:.*(?:LOG|FATAL): +)?(.*)`, string(r.Output)), fmt.Sprint("exit status ", r.Code))
+		err = fmt.Errorf("%s can't read the server's configuration: %s", filepath.Base(path), why)
 	}
 	return strings.TrimSpace(out.String()), err
 }

@@ -43,6 +43,9 @@ func Health(s api.Status, node string) Fault {
 		if g.Reads != "" || !slices.Contains(g.Members, node) { // the readers' VIPs follow their database
 			continue
 		}
+		if d := g.Database; d != nil && server(d, node).State == api.DatabaseUnknown && whyUnfit(s, g, node) != "" {
+			return Fault{What: g.Name + ": " + whyUnfit(s, g, node)} // no report will come, as with a broken program
+		}
 		if f := cmp.Or(ofServer(g, node), ofMember(s, g, node)); f.What != "" {
 			return Fault{g.Name + ": " + f.What, f.Passing}
 		}
@@ -106,10 +109,7 @@ func ofMember(s api.Status, g api.Group, node string) Fault {
 	c, n := g.Candidates[i], machine(s, node)
 	if d := g.Database; d != nil && node != d.Partner && (d.Partner != "" || server(d, node).Async) {
 		// The forecast for a further replica says only that it is not the standby.
-		unfit := n.Unfit[g.Name]
-		if node == s.Node && g.Role == "fault" {
-			unfit = g.Reason
-		}
+		unfit := whyUnfit(s, g, node)
 		if unfit == "" || n.Standby != "" {
 			return Fault{}
 		}
@@ -121,6 +121,14 @@ func ofMember(s api.Status, g api.Group, node string) Fault {
 	default:
 		return Fault{why.What, c.Handover == api.HandoverDelayed || g.Verdict.Passing}
 	}
+}
+
+// whyUnfit is a member's own reason for not taking a group, or "".
+func whyUnfit(s api.Status, g api.Group, node string) string {
+	if node == s.Node && g.Role == "fault" {
+		return g.Reason
+	}
+	return machine(s, node).Unfit[g.Name]
 }
 
 // Obstacle says why the cluster can't spare the node of a status, or "".

@@ -53,6 +53,10 @@ func TestAFaultKeepsTheLockAndStopsEveryOtherDrain(t *testing.T) {
 		"a failing check": {"db3", false, func(s *api.Status) {
 			s.Nodes[replica].Unfit = map[string]string{"orders": "check disk fails"}
 		}},
+		"a server that can't be run": {"db3", false, func(s *api.Status) {
+			server(s, replica).State = api.DatabaseUnknown
+			s.Nodes[replica].Unfit = map[string]string{"orders": "postgres can't read the server's configuration"}
+		}},
 		"a replica's problem": {"db3", false, func(s *api.Status) {
 			s.Groups[0].Database.ReplicaProblems = []api.Problem{{Node: "db3", What: "db3 has errant transactions"}}
 		}},
