@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -36,7 +37,9 @@ func TestAnsibleAddsAndRemovesAMember(t *testing.T) {
 				do   func(*site)
 			}{
 				{"install", (*site).installPair},
+				{"the playbook's first run", undisturbed((*site).adoptFiles)},
 				{"add", undisturbed((*site).addMember)},
+				{"refused removals", undisturbed((*site).refuseRiskyRemovals)},
 				{"the primary stays", (*site).refuseToRemovePrimary},
 				{"remove", undisturbed((*site).removeMember)},
 			} {
@@ -78,7 +81,7 @@ func (s *site) installPair() {
 func (s *site) countedSteps(heading string, count int) []string {
 	steps := s.runbook(heading, count)
 	for _, step := range steps {
-		if strings.ContainsAny(strings.ReplaceAll(step, "\\\n", ""), "\n;&|") {
+		if strings.ContainsAny(strings.NewReplacer("\\\n", "", `\;`, "").Replace(step), "\n;&|") {
 			s.t.Fatalf("this is more than one command: %s", step)
 		}
 	}
@@ -98,6 +101,22 @@ func (s *site) expectSuccessWith(command, text string) {
 	if out, err := s.lab.Run(s.ctx, nspawn.Client, command); err != nil || !strings.Contains(out, text) {
 		s.t.Fatalf("want a success with %q:\n%s", text, out)
 	}
+}
+
+// adoptFiles begins with folders that lack an edit which was made on the nodes.
+func (s *site) adoptFiles() {
+	s.must(s.onAll(s.nodes, "echo '# by hand' >>/etc/solevip/solevip.yaml; solevip reload"))
+	s.expectSuccessWith(s.runbook("Adding and removing nodes", 1)[0], "")
+}
+
+// testsRefusals limits the playbook's runs that don't depend on the database to one engine.
+func (s *site) testsRefusals() bool { return s.engine.kind == nspawn.PostgreSQL }
+
+// whileCutOff takes the nodes' routes to some addresses away.
+func (s *site) whileCutOff(nodes []string, addresses string, do func()) {
+	s.must(s.onAll(nodes, "for a in "+addresses+"; do ip route add unreachable $a; done"))
+	do()
+	s.must(s.onAll(nodes, "for a in "+addresses+"; do ip route del unreachable $a; done"))
 }
 
 // pasteEntries is an editor that adds the entries which init has printed.
@@ -120,9 +139,18 @@ func (s *site) addMember() {
 	}
 	s.must(os.WriteFile(filepath.Join(s.lab.Shared(), "printed"), []byte(printed), 0o644))
 	s.run(nspawn.Client, pasteEntries+steps[1])
-	s.expectFailure(steps[3], "The copies of solevip.yaml in orders differ")
+	s.expectFailure(steps[3]+" -e solevip_force=true", "The copies of solevip.yaml in orders differ")
 	s.run(nspawn.Client, steps[2])
-	s.expectSuccessWith(steps[3]+" -e solevip_overwrite=true", "WARNING: 4 voters")
+	if s.testsRefusals() {
+		s.run(nspawn.Client, "sed -i s/10.0.0.8/10.0.0.88/ orders/*/solevip.yaml")
+		s.expectFailure(steps[3], "have the address 10.0.0.88")
+		s.run(nspawn.Client, "sed -i s/10.0.0.88/10.0.0.8/ orders/*/solevip.yaml")
+		s.whileCutOff(members, "10.1.0.8", func() { s.expectFailure(steps[3], `"fence", "test", "db3"`) })
+		s.expectSuccessWith(steps[3], "changed: [db3 -> db") // only the fence test is left to do
+	} else {
+		s.expectSuccessWith(steps[3], "WARNING: 4 voters")
+	}
+	s.must(s.onAll(s.nodes, "grep 'by hand' /etc/solevip/solevip.yaml"))
 	s.run("db1", "solevip cluster remove db3") // as if the run had been interrupted before its last step
 	s.expectSuccessWith(steps[3], "WARNING: 4 voters")
 	s.run("db3", "if ls /etc/systemd/system/*/solevip.conf; then exit 1; fi") // db init has not run
@@ -145,6 +173,30 @@ func (s *site) removalSteps() string {
 	steps := s.countedSteps("Removing a node", 3)
 	s.run(nspawn.Client, "editor() { cp pair.yaml $1; }\n"+steps[0]+"\n"+steps[1])
 	return steps[2]
+}
+
+// refuseRiskyRemovals expects db3 to be left running each time.
+func (s *site) refuseRiskyRemovals() {
+	if !s.testsRefusals() {
+		return
+	}
+	remove := s.removalSteps()
+	s.run(nspawn.Client, "mkdir old; touch old/solevip_0.1.0_"+runtime.GOARCH+".deb")
+	s.expectFailure(remove+" -e solevip_packages=old", "but the package is 0.1.0")
+
+	s.run(nspawn.Client, "cp -a orders billing; sed -i 's/^  name: orders/  name: billing/' billing/*/solevip.yaml")
+	s.expectFailure(remove+" -e solevip_files=billing -e solevip_force=true", "db3 belongs to the cluster orders, not to billing")
+
+	s.whileCutOff([]string{"arb"}, "10.0.0.5 10.0.0.6 10.0.0.8", func() {
+		s.await("arb is silent", func() error { return s.onAll(members[:1], "solevip status | grep 'arb is not responding'") })
+		s.expectFailure(remove, "Stopping db3 could cost the quorum")
+	})
+	s.awaitNoProblem()
+
+	s.run("db1", "solevip node standby db2 --reason test")
+	s.expectFailure(remove, "no other member could take over orders")
+	s.run("db1", "solevip node online db2")
+	s.run("db3", "systemctl is-active solevip; systemctl is-active "+s.engine.unit)
 }
 
 // refuseToRemovePrimary leaves db3 as the synchronous standby.

@@ -7,7 +7,8 @@
 #
 #   solevip_files      the folder that "solevip init" wrote. Each node gets the files in its own
 #                      subfolder, with their modes. No file is ever deleted from a node.
-#   solevip_packages   the folder with the .deb or .rpm of one version (default: the current folder)
+#   solevip_packages   the folder with the .deb or .rpm of one version (default: the current folder).
+#                      While a node is added or removed, that must be the version that is running.
 #   solevip_wait       seconds to wait for a healthy cluster, before and after each node (default: 120)
 #   solevip_overwrite  true replaces files that were edited on a node. A replaced file is always
 #                      kept beside the new one.
@@ -59,6 +60,15 @@
         fail_msg: This machine runs as node {{ view.node | default('') }}. Correct the inventory.
         quiet: true
 
+    # Its machine may serve another cluster by now, even if no daemon is running.
+    - name: Read the configuration of a node that is being removed
+      ansible.builtin.slurp:
+        src: /etc/solevip/solevip.yaml
+      register: former
+      failed_when: false
+      no_log: true
+      when: inventory_hostname == leaving
+
     - name: Plan nothing more for a node that is being removed
       ansible.builtin.meta: end_host
       when: inventory_hostname == leaving
@@ -79,6 +89,8 @@
     - name: Compare the nodes' configurations with the running cluster
       ansible.builtin.set_fact:
         solevip_cluster:
+          name: "{{ configuration.cluster.name | default('') }}"
+          address: "{{ (configuration.cluster.nodes[inventory_hostname] | default({}, true)).address | default('') }}"
           listed: "{{ listed }}"
           running: "{{ running }}"
           # A node that has never taken part joins a cluster that works without it.
@@ -102,16 +114,17 @@
 
     - name: Refuse an unclear change of the nodes
       ansible.builtin.assert:
-        that: not objections or solevip_force | default(false) | bool and leaving not in solevip_cluster.listed
+        that: not objections or solevip_force | default(false) | bool and leaving not in cluster.listed and not ambiguous
         fail_msg: "{{ objections }}"
         quiet: true
       vars:
         cluster: "{{ solevip_cluster }}"
         all_clusters: "{{ ansible_play_hosts | map('extract', hostvars, 'solevip_cluster') | list }}"
+        copies_differ: "{{ all_clusters | map(attribute='text') | unique(case_sensitive=true) | list | length > 1 }}"
+        ambiguous: "{{ leaving | length > 0 and copies_differ or all_clusters | map(attribute='listed') | map('sort') | unique | list | length > 1 }}"
         objections: "{{ lines.split() | join(' ') }}"
         lines: |
-          {% if (leaving or all_clusters | selectattr('joining') | list or all_clusters | selectattr('dropped') | list)
-                and all_clusters | map(attribute='text') | unique(case_sensitive=true) | list | length > 1 %}
+          {% if copies_differ and (leaving or all_clusters | selectattr('joining') | list or all_clusters | selectattr('dropped') | list) %}
             The copies of solevip.yaml in {{ solevip_files }} differ. Copy the right one to every node's folder.
           {% elif leaving in cluster.listed %}
             Take {{ leaving }} out of solevip.yaml in every folder first.
@@ -126,6 +139,27 @@
           {% elif leaving and cluster.votes and cluster.listed | length < 3 %}
             Without {{ leaving }}, one failure would cost the quorum. Add an arbiter first, with solevip init --add-arbiter.
           {% endif %}
+
+    - name: Warn of differing configurations
+      ansible.builtin.debug:
+        msg: "WARNING: the copies of solevip.yaml in {{ solevip_files }} differ. Unless you intend that, copy the right one to every node's folder."
+      run_once: true
+      when: ansible_play_hosts | map('extract', hostvars, ['solevip_cluster', 'text']) | unique(case_sensitive=true) | list | length > 1
+
+    - name: Look for a new node's address
+      ansible.builtin.command: ip -oneline address show to {{ solevip_cluster.address.split('%')[0] | quote }}
+      register: addresses
+      check_mode: false
+      changed_when: false
+      failed_when: false
+      when: joins and solevip_cluster.address | length > 0
+
+    - name: Refuse a new node that lacks its address
+      ansible.builtin.assert:
+        that: addresses.rc | default(1) != 0 or addresses.stdout | length > 0 or solevip_force | default(false) | bool
+        fail_msg: This machine doesn't have the address {{ solevip_cluster.address }}. Correct solevip.yaml, or the inventory.
+        quiet: true
+      when: joins
 
     - name: See whether a daemon has run here
       ansible.builtin.stat:
@@ -198,6 +232,15 @@
         version: "{{ packages[0] | basename | regex_replace('^solevip.(.+?)(-1)?[._](amd64|arm64|x86_64|aarch64)[.]...$', '\\1') | regex_replace('[~+]', '.') }}"
       no_log: true
 
+    - name: Refuse another version while the nodes change
+      ansible.builtin.assert:
+        that: view.version | regex_replace('[~+]', '.') == solevip_plan.version
+        fail_msg: >-
+          This node runs version {{ view.version }}, but the package is {{ solevip_plan.version }}.
+          Add or remove a node with the package of the running version, and upgrade in another run.
+        quiet: true
+      when: view | length > 0 and not joins and (leaving or solevip_cluster.joining | intersect(ansible_play_hosts)) | length > 0
+
     - name: Record the checksums of files that are in place already
       ansible.builtin.copy: &record
         content: "{{ solevip_plan.checksums | to_json(sort_keys=true) }}"
@@ -231,14 +274,34 @@
       {% for group in view.groups if leaving in [group.holder, group.suspect, group.next | default(''), group.database.writer | default('')] %}
         {{ group.name }}
       {% endfor %}
-    # The groups that could not fail over without the node. A database needs another replica.
+    # The groups that could not fail over without the node. That takes another fit member, with a replica.
     exposed: "{{ exposed_lines.split() }}"
     exposed_lines: |
       {% for group in view.groups if leaving in group.members | default([]) %}
-        {% set others = group.database.nodes | default([]) | rejectattr('node', 'eq', leaving) | rejectattr('async', 'defined') %}
-        {% if group.members | length < 3 or 'database' in group and not others | map(attribute='state', default='') | select('eq', 'streaming') | list %}
+        {% set replicas = group.database.nodes | default([]) | rejectattr('async', 'defined') | selectattr('state', 'defined')
+             | selectattr('state', 'eq', 'streaming') | map(attribute='node') | list %}
+        {% for node in view.nodes if group.members | length > 2 and node.name in group.members and node.name not in [leaving, group.holder]
+             and 'standby' not in node and 'barred' not in node and ('database' not in group or node.name in replicas)
+             and ('reads' in group or group.name not in node.unfit | default({}) and [node.name, group.role] != [view.node, 'fault']) %}
+        {% else %}
           {{ group.name }}
-        {% endif %}
+        {% endfor %}
+      {% endfor %}
+    voter_trouble: &voter_trouble
+      [voter-unreachable, node-joining, ledger-disk-new, ledger-disk-put-back, ledger-disk-failed, ledger-disk-stalled, arbiter-unreachable, etcd-member-unreachable]
+    # What the other nodes report that could cost the quorum once the node is stopped.
+    risks: "{{ risk_lines.splitlines() | map('trim') | select | unique | list }}"
+    risk_lines: |
+      {% for other in groups.solevip_in_order | map('extract', hostvars, ['status', 'stdout']) | select | map('from_json')
+           if not other.groups or other.groups | rejectattr('protection', 'eq', 'vrrp') | list %}
+        {{ '' if other.quorum else other.node ~ ' has no quorum' }}
+        {% for node in other.nodes if node.name != leaving and (node.beat_age_ms < 0 or node.fenced or node.silent | default(false)) %}
+          {{ node.name }} is not responding, or is fenced
+        {% endfor %}
+        {% for problem in other.problems | default([]) if problem.code in voter_trouble
+             and leaving not in [problem.node | default(''), problem.reported_by | default('')] %}
+          {{ problem.code }} {{ problem.node | default('') }} {{ problem.device | default('') }}
+        {% endfor %}
       {% endfor %}
     standby_of: "{{ view.groups | selectattr('database.partner', 'defined') | selectattr('database.partner', 'eq', leaving) | list }}"
   tasks:
@@ -260,13 +323,20 @@
         quiet: true
       vars:
         objection: "{{ lines.split() | join(' ') }}"
+        machine: "{{ hostvars[leaving] if reachable else {} }}"
+        file: "{{ machine.former.content | default('') | b64decode | default('{}', true) | from_yaml }}"
+        serves: "{{ (machine.status.stdout | default('{}', true) | from_json).cluster | default(file.cluster.name) | default(solevip_cluster.name) }}"
         lines: |
-          {% if needed_for %}
+          {% if serves | string != solevip_cluster.name | string %}
+            {{ leaving }} belongs to the cluster {{ serves }}, not to {{ solevip_cluster.name }}. Leave it out of the inventory.
+          {% elif needed_for %}
             {{ leaving }} is the holder or the primary of {{ needed_for | join(' and ') }}, or may still have a VIP up.
             Run solevip switchover first, or wait until the node is fenced.
           {% elif responds and not reachable %}
             {{ leaving }} is running. List it in the inventory, so that it can be stopped.
           {% elif solevip_force | default(false) | bool %}
+          {% elif risks %}
+            Stopping {{ leaving }} could cost the quorum: {{ risks | join('; ') }}. Repair that first.
           {% elif exposed %}
             Without {{ leaving }}, no other member could take over {{ exposed | join(' and ') }}. Repair that, or add -e solevip_force=true.
           {% elif solevip_cluster.listed | difference(solevip_cluster.running) %}
@@ -285,7 +355,7 @@
     - name: Wait until no group depends on it
       ansible.builtin.command: /usr/sbin/solevip status -o json
       register: status
-      until: not needed_for and (not standby_of or exposed)
+      until: not needed_for and (not standby_of or exposed and solevip_force | default(false) | bool)
       retries: "{{ solevip_wait | default(120) | int // 2 }}"
       delay: 2
       changed_when: false
@@ -347,7 +417,7 @@
     absent: "{{ [] if plan.joins else solevip_cluster.joining + [solevip_remove | default('')] | select | list }}"
     # These causes are the operator's choice, or last until every node has the new file.
     harmless: [only-member, vrrp-unknown, database-not-set-up, other-file, no-heir]
-    voter_trouble: [voter-unreachable, node-joining, ledger-disk-new, ledger-disk-put-back, ledger-disk-failed, ledger-disk-stalled, arbiter-unreachable, etcd-member-unreachable]
+    voter_trouble: *voter_trouble
     # 0.2.0 gives no verdicts, publishes too little for those of 0.3.0, and goes on reporting a database
     # error after the repair. In these cases the playbook itself checks that the primary and its standby
     # are up. Each node is judged in full once it is upgraded.
@@ -556,6 +626,14 @@
       no_log: true
       diff: false
 
+    # If this run fails, the next one no longer takes the node for a new one.
+    - name: Note that a new member's fence devices need a test
+      ansible.builtin.copy:
+        content: ""
+        dest: &untested /etc/solevip/.ansible-fence-test
+        mode: "0600"
+      when: plan.joins and inventory_hostname in solevip_cluster.fenced
+
     - name: Start the daemon
       when: plan.start
       block:
@@ -619,15 +697,28 @@
     ansible_pipelining: true
     cluster: "{{ solevip_cluster }}"
     changed_nodes: "{{ cluster.joining | intersect(ansible_play_hosts) + [solevip_remove | default('')] | select | list }}"
+    peers: "{{ cluster.running | difference(cluster.joining + [inventory_hostname]) }}"
   tasks:
-    - name: End unless a node was added or removed
-      ansible.builtin.meta: end_play
-      when: not changed_nodes or ansible_check_mode
+    - name: See whether a member's fence devices need a test
+      ansible.builtin.stat:
+        path: *untested
+      register: untested
+      when: inventory_hostname in cluster.fenced and peers | length > 0 and not ansible_check_mode
 
     - name: Test a new member's fence devices, which cuts no power
       ansible.builtin.command: /usr/sbin/solevip fence test {{ inventory_hostname }}
-      delegate_to: "{{ cluster.fenced | intersect(cluster.running) | difference(cluster.joining) | default(cluster.running, true) | first }}"
-      when: solevip_plan.joins and inventory_hostname in cluster.fenced
+      delegate_to: "{{ (cluster.fenced | intersect(peers) + peers + [inventory_hostname]) | first }}"
+      when: untested.stat.exists | default(false)
+
+    - name: Note that they have passed it
+      ansible.builtin.file:
+        path: *untested
+        state: absent
+      when: untested.stat.exists | default(false)
+
+    - name: End unless a node was added or removed
+      ansible.builtin.meta: end_play
+      when: not changed_nodes or ansible_check_mode
 
     - name: Delete a removed node's entries from etcd
       ansible.builtin.command: /usr/sbin/solevip ledger gc

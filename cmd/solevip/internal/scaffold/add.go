@@ -235,13 +235,14 @@ func issueOrRenew(authority, cluster, node string) (cert.Files, error) {
 
 // commands are the steps that remain.
 func (a *addition) commands() []string {
-	nodes, tee := a.nodes(config.Member, config.Arbiter), "tee"
+	nodes, find := a.nodes(config.Member, config.Arbiter), "find"
 	for _, n := range nodes {
-		tee += " " + shellPath(filepath.Join(a.dir, n, configName))
+		find += " " + shellPath(filepath.Join(a.dir, n))
 	}
 	all := []string{
 		"editor " + shellPath(a.path(configName)),
-		tee + " <" + shellPath(a.path(configName)),
+		// Unlike a redirection, cp doesn't empty a file to which the copies are links.
+		fmt.Sprintf(`%s -name %s -exec cp %s {} \;`, find, configName, shellPath(a.path(configName))),
 		fmt.Sprintf("ansible-playbook -i %s,%s -u root -e solevip_files=%s %s", strings.Join(nodes, ","), a.Name, shellPath(a.dir), playbook),
 	}
 	for _, g := range a.conf.Groups {
