@@ -237,6 +237,27 @@ func TestNodesOfBothAuthoritiesConnectDuringAReplacement(t *testing.T) {
 	expectLinks(t, must(loadSaved(t, both, db1.pem()+issuing.pem(), db1.pkcs8())), must(loadSaved(t, both, text(old.Cert), text(old.Key))))
 }
 
+func TestACompanysCertificateForAnotherClusterIsRefused(t *testing.T) {
+	root, issuing := company()
+	of := func(cluster string) func(*x509.Certificate) {
+		return func(c *x509.Certificate) { c.Subject.Organization = []string{cluster} }
+	}
+	db1, next := issuing.sign("db1", nil, of("orders")), root.sign("Next", nil, asCA)
+	own := must(loadSaved(t, issuing.pem()+next.pem(), db1.pem(), db1.pkcs8()))
+	for name, row := range map[string]struct {
+		peer     delivered
+		accepted bool
+	}{
+		"the same cluster":        {issuing.sign("db2", nil, of("orders")), true},
+		"another cluster":         {issuing.sign("db2", nil, of("billing")), false},
+		"the CA of a replacement": {next.sign("db2", nil), true},
+	} {
+		if _, err := own.Member("orders", tls.ConnectionState{PeerCertificates: []*x509.Certificate{row.peer.Certificate}}); (err == nil) != row.accepted {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
 func TestACompanysIntermediateIssuesButIsNotRenewed(t *testing.T) {
 	root, _ := company()
 	issuing := root.sign("Issuing", must(rsa.GenerateKey(rand.Reader, 2048)), asCA, endingIn(time.Hour))

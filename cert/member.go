@@ -1,6 +1,7 @@
 package cert
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -41,9 +42,11 @@ func (t *TLS) Member(cluster string, state tls.ConnectionState) (string, error) 
 	own := t.loaded.Leaf
 	t.mu.Unlock()
 	// An authority may call its cluster otherwise than the file does, for example after a renaming.
-	// In a company's certificates the organization is the company, and says nothing about the cluster.
+	// A company's authority names the cluster there only if this node's own certificate shows that.
+	// It says nothing about the other authority of a replacement.
 	named := leaf.Subject.Organization
-	if ours(leaf) && ours(own) && !slices.Contains(named, cluster) && !slices.Equal(named, own.Subject.Organization) {
+	namesCluster := ours(leaf) && ours(own) || bytes.Equal(leaf.RawIssuer, own.RawIssuer) && slices.Contains(own.Subject.Organization, cluster)
+	if namesCluster && !slices.Contains(named, cluster) && !slices.Equal(named, own.Subject.Organization) {
 		return "", fmt.Errorf("certificate %q is not for cluster %q", leaf.Subject, cluster)
 	}
 	return nameOf(leaf)
