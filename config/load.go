@@ -170,6 +170,10 @@ func NodeNames(b []byte) (names []string) {
 	return nil
 }
 
+// Merge returns a file's text with the entries of more added to its mappings, so that [Parse] can
+// try a change. The layout is not kept. If either text is not YAML, it returns the first.
+func Merge(text, more []byte) []byte { return schema.Merge(text, more) }
+
 // decode returns false if the file has nothing to validate.
 func decode(rep *report.Report, name string, b []byte) (Config, bool) {
 	if text, ok := textOf(rep, name, b); ok {

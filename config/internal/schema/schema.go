@@ -103,3 +103,32 @@ func Names(text []byte, keys ...string) (names []string) {
 	}
 	return names
 }
+
+// Merge adds the entries of more to the mappings of a text, or returns the text if it can't.
+func Merge(text, more []byte) []byte {
+	into, from := parse(new(report.Report), text, ""), parse(new(report.Report), more, "")
+	if into == nil || from == nil {
+		return text
+	}
+	merge(into, from)
+	if merged, err := yaml.Marshal(into); err == nil {
+		return merged
+	}
+	return text
+}
+
+func merge(into, from *yaml.Node) {
+	if into.Kind != yaml.MappingNode || from.Kind != yaml.MappingNode {
+		*into = *from
+		return
+	}
+	d := &decoder{rep: new(report.Report)}
+	present := d.pairs(into, "")
+	for _, p := range d.pairs(from, "") {
+		if i := slices.IndexFunc(present, func(q pair) bool { return q.name == p.name }); i >= 0 {
+			merge(present[i].value, p.value)
+		} else {
+			into.Content = append(into.Content, p.key, p.value)
+		}
+	}
+}

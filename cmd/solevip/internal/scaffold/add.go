@@ -71,6 +71,9 @@ func (s *setup) add(c *cobra.Command, flag string, json bool) (err error) {
 	if err := s.plan.complete(c, s); err != nil {
 		return err
 	}
+	if err := a.validate(); err != nil {
+		return err
+	}
 	if err := a.write(); err != nil {
 		return err
 	}
@@ -108,6 +111,9 @@ func (a *addition) check() error {
 			return fmt.Errorf("the cluster already has the node %s at %v; nothing was written", n.Name, n.Address)
 		}
 	}
+	if err := a.checkAddress(); err != nil {
+		return err
+	}
 	_, absent := os.Lstat(a.path())
 	fenced := slices.ContainsFunc(a.conf.Groups, func(g config.Group) bool { return g.Protection == config.ProtectFence })
 	switch {
@@ -122,6 +128,35 @@ func (a *addition) check() error {
 			"give it as for a new cluster, such as --ipmi "+a.Name+"=10.1.0.8 --ipmi-user fence; see solevip init --help"))
 	case len(a.conf.Ledger.Arbiters) > 0 && a.s.ledger.authority == "":
 		return cli.UsageError(errors.New("the ledger is on shared arbiters: name their authority's directory with --shared-ca"))
+	}
+	return nil
+}
+
+// checkAddress refuses a VIP, and an address family that no other node has.
+func (a *addition) checkAddress() error {
+	address, _ := netip.ParseAddr(a.Address)
+	for _, g := range a.conf.Groups {
+		for _, in := range g.Instances {
+			if slices.ContainsFunc(in.All(), func(vip config.Address) bool { return vip.Prefix.Addr() == address }) {
+				return hint.With(fmt.Errorf("%v is a VIP of the group %s; nothing was written", address, g.Name), "give the machine's own address")
+			}
+		}
+	}
+	if !slices.ContainsFunc(a.conf.Cluster.Nodes, func(n config.Node) bool { return !n.Address.IsValid() || n.Address.Is6() == address.Is6() }) {
+		return fmt.Errorf("%s is of another address family than the other nodes; nothing was written", a.Address)
+	}
+	return nil
+}
+
+// validate checks the new entries together with the configuration. It ignores mistakes in the
+// groups, which the operator has yet to edit.
+func (a *addition) validate() error {
+	_, err := config.Parse("", config.Merge([]byte(a.text+"\n"), []byte(a.lines())), config.Options{})
+	mistakes, _ := errors.AsType[config.Errors](err)
+	for _, p := range mistakes {
+		if p.Section == "fencing" || strings.HasPrefix(p.Key, "cluster.nodes") {
+			return hint.With(fmt.Errorf("%s: %s; nothing was written", p.Key, p.What), p.Hint)
+		}
 	}
 	return nil
 }
@@ -201,12 +236,15 @@ func (a *addition) credentials(files map[string][]byte) (err error) {
 	from := filepath.Join(a.dir, peer, peer)
 	paths := map[string]string{cert.AuthorityCert: filepath.Join(a.dir, peer, cert.AuthorityCert)}
 	pair, err := input.KeyPair(from+".crt", from+".key")
+	var chain []byte
 	if ca := signer(authority); err == nil && ca != nil && pair.Leaf.CheckSignatureFrom(ca) == nil {
 		issued, err := issueOrRenew(authority, "", a.Name)
 		if err != nil {
 			return err
 		}
 		paths[a.Name+".crt"], paths[a.Name+".key"] = issued.Cert, issued.Key
+		peers, _ := input.Certificates(from + ".crt")
+		chain = intermediates(ca, peers)
 	} else {
 		a.note(true, "%s needs a certificate from the nodes' CA, whose key is not in %s.", a.Name, authority)
 	}
@@ -214,6 +252,9 @@ func (a *addition) credentials(files map[string][]byte) (err error) {
 		if files[name], err = os.ReadFile(path); err != nil {
 			return err
 		}
+	}
+	if len(chain) > 0 {
+		files[a.Name+".crt"] = append(files[a.Name+".crt"], chain...)
 	}
 	l := &a.s.ledger
 	l.shared, l.joins = a.conf.Ledger.Arbiters, true

@@ -102,8 +102,14 @@ func (f folders) inherited(peers []string, node string) (files map[string]nodeFi
 				return nil, nil, err
 			}
 			rest, own := strings.CutPrefix(name, peer)
-			if own = own && (slices.Contains([]string{".crt", ".key"}, filepath.Ext(rest))) && strings.ContainsAny(rest[:1], ".-_"); own {
+			switch own = own && strings.IndexAny(rest, ".-_") == 0; {
+			case !own:
+			case slices.Contains([]string{".crt", ".key"}, filepath.Ext(rest)) || strings.Contains(f.text, "{node}"+rest):
 				name = node + rest
+			case strings.Contains(f.text, name):
+				own = false
+			default: // A leftover such as db1.key.old may hold the peer's key.
+				continue
 			}
 			earlier, seen := files[name]
 			if seen && !bytes.Equal(earlier.content, content) {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/solevip/solevip/cert"
@@ -22,7 +23,9 @@ func UpdateCopies(renewed cert.Files) (updated []string, err error) {
 	source := cmp.Or(renewed.Cert, renewed.CA)
 	current := readCertificate(source)
 	for _, path := range possibleCopies(filepath.Dir(renewed.CA), filepath.Base(source)) {
-		if !supersedes(current, readCertificate(path), authority) {
+		chain, _ := input.Certificates(path)
+		bundle := renewed.Key == "" && len(chain) > 1
+		if bundle || !slices.ContainsFunc(chain, func(old *x509.Certificate) bool { return supersedes(current, old, authority) }) {
 			continue
 		}
 		if renewed.Key != "" {
@@ -35,12 +38,43 @@ func UpdateCopies(renewed cert.Files) (updated []string, err error) {
 			}
 			updated = append(updated, key)
 		}
-		if err := overwrite(path, source); err != nil {
+		if err := overwrite(path, source, intermediates(authority, chain)...); err != nil {
 			return updated, err
 		}
 		updated = append(updated, path)
 	}
 	return updated, nil
+}
+
+// intermediates returns what must follow a new certificate of an authority, in PEM form: that
+// authority unless it is a root, and the other authorities of an earlier certificate's chain.
+func intermediates(authority *x509.Certificate, earlier []*x509.Certificate) (text []byte) {
+	for _, c := range append([]*x509.Certificate{authority}, earlier...) {
+		outdated := c != authority && bytes.Equal(c.RawSubject, authority.RawSubject)
+		if c.IsCA && !outdated && !bytes.Equal(c.RawSubject, c.RawIssuer) {
+			text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})...)
+		}
+	}
+	return text
+}
+
+// CheckIssuer fails if a node's directory has a certificate from another authority than the one in
+// dir. The node's peers would refuse a certificate that is renewed there.
+func CheckIssuer(dir string) error {
+	authority := signer(dir)
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		node, _ := strings.CutSuffix(e.Name(), ".crt")
+		path := filepath.Join(dir, "..", node, e.Name())
+		if authority == nil || !slices.Contains(possibleCopies(dir, e.Name()), path) {
+			continue
+		}
+		chain, err := input.Certificates(path)
+		if err == nil && !slices.ContainsFunc(chain, func(c *x509.Certificate) bool { return !c.IsCA && c.CheckSignatureFrom(authority) == nil }) {
+			return fmt.Errorf("%s is from another certificate authority than the one in %s", path, dir)
+		}
+	}
+	return nil
 }
 
 // possibleCopies lists where init puts an authority's certificate of that file name: in the nodes'
@@ -106,10 +140,10 @@ func readBlock(path string) []byte {
 }
 
 // overwrite writes in place, which keeps the owner and the mode that the playbook deploys.
-func overwrite(path, source string) error {
+func overwrite(path, source string, suffix ...byte) error {
 	content, err := os.ReadFile(source)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(path, content, 0o600)
+	return os.WriteFile(path, append(content, suffix...), 0o600)
 }
