@@ -85,6 +85,10 @@ func (b *bed) hasSameRows(node, writer string) rows {
 	there := b.rows(node)
 	have := b.rows(writer)
 	for id := range there {
+		// A replica can apply a row while its commit still waits on the primary.
+		for began := time.Now(); have[id] == 0 && time.Since(began) < 3*time.Second; have = b.rows(writer) {
+			time.Sleep(50 * time.Millisecond)
+		}
 		if have[id] == 0 {
 			b.t.Fatalf("%s follows with row %d, which %s lacks", node, id, writer)
 		}
