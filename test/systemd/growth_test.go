@@ -191,7 +191,9 @@ func (s *site) refuseRiskyRemovals() {
 		s.await("arb is silent", func() error { return s.onAll(members[:1], "solevip status | grep 'arb is not responding'") })
 		s.expectFailure(remove, "Stopping db3 could cost the quorum")
 	})
-	s.awaitNoProblem()
+	s.await("arb votes again", func() error { // The warning of four voters stays.
+		return s.onAll(s.nodes, `solevip status --require-failover; ! solevip status -o json | grep -e voter-unreachable -e '"silent"'`)
+	})
 
 	s.run("db1", "solevip node standby db2 --reason test")
 	s.expectFailure(remove, "no other member could take over orders")
