@@ -181,3 +181,11 @@ func TestAVerdictFitsIntoAPipeAndItsCommandIsNeverCut(t *testing.T) {
 		}
 	}
 }
+
+// The daemon reports the verdict as unknown while a drained node is away.
+func TestBriefFaultsAroundAnUnknownVerdictDontAddUp(t *testing.T) {
+	drained := api.Verdict{State: api.StateUnknown}
+	if got := timeline(newWatcher("db1").see(spell{ready, 5}, spell{alone, 5}, spell{drained, 300}, spell{alone, 5}, spell{ready, 60})); got != "" {
+		t.Error(got)
+	}
+}

@@ -189,8 +189,11 @@ func (n *Notifier) Verdicts(snap *snapshot.Snapshot, files *rundir.Writer) {
 	for g, s := range status.Groups(snap, cl.Health.Quorum, nil) {
 		cause := s.Verdict.Cause
 		planned := away != "" && (cause.Node == away || cause.Code == problem.NoPartner)
-		if g.Leftover || planned && s.Verdict.State == api.StateNoFailover {
+		if g.Leftover {
 			continue
+		}
+		if planned && s.Verdict.State == api.StateNoFailover {
+			s.Verdict = api.Verdict{State: api.StateUnknown} // no event, and a later fault must last by itself
 		}
 		one := notify.Judged{Group: s.Name, Epoch: s.Epoch, Verdict: s.Verdict, Witnesses: all, StartDelay: g.Config.StartDelay}
 		if g.Config.Protection == arbiter.ProtectVRRP { // each node judges it alone
