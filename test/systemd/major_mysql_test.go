@@ -109,7 +109,10 @@ func (u rollingUpgrade) play(s *site) {
 		}
 	}
 	s.t.Log(s.run("db2", "solevip db rebuild orders --yes")) // a server upgrades the copy of an older primary
-	s.awaitPair()
+	moves := 1
+	if s.awaitPair().partner != "db2" { // a failback follows, to the better of the upgraded members
+		moves++
+	}
 	s.run("db1", s.engine.sql("create table mixed (name varchar(9) primary key); insert into mixed values (1)"))
 
 	s.run("db1", steps[2])
@@ -125,8 +128,8 @@ func (u rollingUpgrade) play(s *site) {
 	s.run("db1", "systemctl start "+s.engine.unit)
 	upgrade("db1")
 	s.awaitWrites()
-	if g := s.statusAt("db1").Groups[0]; g.Holder == "db1" || g.Epoch != first.epoch+1 {
-		s.t.Fatalf("%s holds the group in epoch %d, want one move since %+v", g.Holder, g.Epoch, first)
+	if g := s.statusAt("db1").Groups[0]; g.Holder != "db2" || g.Epoch != first.epoch+uint64(moves) {
+		s.t.Fatalf("%s holds the group in epoch %d, want db2 after %d moves since %+v", g.Holder, g.Epoch, moves, first)
 	}
 
 	s.run("db1", steps[3])
