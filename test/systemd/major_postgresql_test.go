@@ -138,7 +138,7 @@ func (u linkUpgrade) letOldServerWin(s *site, node string) {
 	s.says(s.replicas(node)[0], "solevip status", u.oldUnit)
 	var command string
 	s.await("a command that ends the old server", func() (err error) {
-		command, err = s.try(node, `solevip db status | grep -om1 'systemctl [a-z]* --now [^ ]*'`)
+		command, err = s.try(node, `solevip db status | grep -Eom1 'systemctl (disable --now|stop [^ ]* && systemctl mask) [^ ]*'`)
 		return err
 	})
 	s.t.Log(s.run(node, "solevip db status || true"))

@@ -81,7 +81,8 @@ func (o Other) Problem(own Place, up, managed bool) (_ database.Problem, matters
 	case newer: // it may have the only usable data
 		p.Remedy = `give that server another port, or see "A major upgrade" in docs/postgresql.md`
 	case DebianConfig(o.Unit) != "": // Debian starts a cluster that is only disabled
-		p.Command = "systemctl mask --now " + o.Unit
+		// With mask --now, systemd would forget the unit's ExecStop, and kill a server that has clients.
+		p.Command = "systemctl stop " + o.Unit + " && systemctl mask " + o.Unit
 	default:
 		p.Command = "systemctl disable --now " + o.Unit
 	}

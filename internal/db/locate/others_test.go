@@ -43,10 +43,10 @@ func TestWhatAnotherClusterMeans(t *testing.T) {
 		command     string
 	}{
 		{"another port", Other{older, 5433, false}, true, true, "", ""},
-		{"enabled on the same port", Other{older, 5432, false}, true, true, problem.DatabaseUnit, "systemctl mask --now " + older},
+		{"enabled on the same port", Other{older, 5432, false}, true, true, problem.DatabaseUnit, "systemctl stop " + older + " && systemctl mask " + older},
 		{"the same on Red Hat", Other{"postgresql-15.service", 5432, false}, true, false, problem.DatabaseUnit, "systemctl disable --now postgresql-15.service"},
 		{"both run, on different addresses", Other{twin, 5432, true}, true, true, "", ""},
-		{"it has won the port", Other{older, 5432, true}, false, true, problem.ServerDown, "systemctl mask --now " + older},
+		{"it has won the port", Other{older, 5432, true}, false, true, problem.ServerDown, "systemctl stop " + older + " && systemctl mask " + older},
 		{"a newer one is never turned off", Other{newer, 5432, true}, false, true, problem.ServerDown, ""},
 		{"the upgraded server runs", Other{newer, 5433, true}, false, false, problem.ServerNotFound, "solevip reload"},
 		{"a newer one doesn't excuse a crash", Other{newer, 5433, true}, false, true, "", ""},
