@@ -33,6 +33,9 @@ func TestMajorUpgradeOfPostgreSQLOnDebian(t *testing.T) {
 
 // redHatLayout gives Debian's version 15 and conda-forge's 18 the paths and units that the RPMs of
 // postgresql.org have. Version 18 gets its data directory during the upgrade.
+//
+// ExecStartPost stands in for Type=notify, which conda-forge's build lacks. It runs as root, because after a
+// power cut the server would take a process of its own user with the ID in postmaster.pid for a rival.
 const redHatLayout = `pg_dropcluster --stop 15 main; systemctl disable --now postgresql
 mkdir -p /var/cache/solevip; ln -s /mnt/postgresql-18 /var/cache/solevip/postgresql # built into its programs
 ln -s /usr/lib/postgresql/15 /usr/pgsql-15; ln -s /mnt/postgresql-18 /usr/pgsql-18
@@ -43,7 +46,7 @@ cp --remove-destination sample /usr/pgsql-18/share/postgresql.conf.sample
 for version in 15 18; do
 	printf '%s\n' [Unit] After=network.target [Service] Type=exec User=postgres Group=postgres \
 		Environment=PGDATA=/var/lib/pgsql/$version/data/ "ExecStart=/usr/pgsql-$version/bin/postgres -D \${PGDATA}" \
-		"ExecStartPost=/bin/sh -c 'until /usr/pgsql-$version/bin/pg_isready -q -h /run/postgresql; do sleep 0.1; done'" \
+		"ExecStartPost=+/bin/sh -ec 'until /usr/pgsql-$version/bin/pg_isready -q -h /run/postgresql -U postgres; do kill -0 \$MAINPID; sleep 0.1; done'" \
 		'ExecReload=/bin/kill -HUP $MAINPID' KillMode=mixed KillSignal=SIGINT TimeoutSec=infinity [Install] WantedBy=multi-user.target \
 		>/lib/systemd/system/postgresql-$version.service
 done
