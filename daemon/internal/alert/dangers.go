@@ -144,6 +144,8 @@ func databaseDangers(cl *snapshot.Cluster, g *snapshot.Group, r database.Report,
 	}
 	switch {
 	case r.At == 0 || !in.Data.Known(): // db init may restart the server
+	case !r.Up && in.Data.Writer != cl.Self && status.ExpectedAway(cl) == cl.Self:
+		kind = unprovedKind // an update may take its time, until the drain is stuck
 	case status.ServerIsDown(cl, g, r):
 		kind = serverDownKind
 	case !r.Up || r.Stop.Ordered:

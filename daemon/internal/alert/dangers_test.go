@@ -154,6 +154,26 @@ func TestTheLogOfADatabaseHasNoFalseAlarmAndNoFalseAllClear(t *testing.T) {
 	}
 }
 
+func TestADrainedNodesServerMayBeDownUntilTheDrainIsStuck(t *testing.T) {
+	for state, alarms := range map[arbiter.DrainState]bool{
+		arbiter.DrainWaiting: true, arbiter.DrainRunning: false, arbiter.DrainRecovering: false, arbiter.DrainUnhealthy: true,
+	} {
+		snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2"), Data: arbiter.Data{Writer: "db2", Epoch: 1}})
+		cl, g, is := snap.Cluster, snap.Group("db"), dangers{}
+		self := cl.Record.Nodes[cl.Self]
+		self.Drain = arbiter.Drain{State: state, At: time.Now().UnixMilli()}
+		cl.Record.Nodes[cl.Self], g.Server = self, &snapshot.Server{}
+		down := database.Report{At: 1, State: database.State{Problems: []database.Problem{{Text: "it doesn't run", Breaks: true}}}}
+		for range 2 {
+			cl.Now += time.Minute
+			status.TrackServer(&g.Server.Tracker, cl, g, down)
+		}
+		if databaseDangers(cl, g, down, is); is.kinds()[danger{group: "db", kind: serverDownKind}] != alarms {
+			t.Errorf("%s: %v", state, is)
+		}
+	}
+}
+
 func TestAFurtherReplicaRisksNoWrite(t *testing.T) {
 	for name, row := range map[string]struct {
 		standby, async string
