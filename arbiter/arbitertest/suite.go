@@ -3,6 +3,7 @@ package arbitertest
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -186,16 +187,20 @@ func randomCommands(t *testing.T, ledgers map[string]Ledger) {
 	const seed, steps = 7, 1200
 	w, cs := newTwin(t, ledgers), NewCommands(seed)
 	did := map[string]int{}
-	for range steps {
+	missing := func() []string {
+		return slices.DeleteFunc([]string{
+			"Register", "Beat", "Take", "Release", "Clear", "Intent", "Report", "Attest", "Move", "Identify", "Order",
+			"Unfence", "Maintain", "Revive", "Arm", "Standby", "SetDrain",
+		}, func(kind string) bool { return did["arbiter."+kind+" "] > 0 })
+	}
+	for i := 0; i < steps || i < 3*steps && len(missing()) > 0; i++ { // a rare command may need more steps
 		c := cs.Next(w.record)
 		err := w.propose(c)
 		did[fmt.Sprintf("%T %s", c, arbiter.RefusedAs(err))]++
 	}
 	w.read()
-	for _, kind := range []string{"Register", "Beat", "Take", "Release", "Clear", "Intent", "Report", "Attest", "Move", "Identify", "Order", "Unfence", "Maintain", "Revive", "Arm", "Standby"} {
-		if did["arbiter."+kind+" "] == 0 {
-			t.Errorf("seed %d carried out no %s: %v", seed, kind, did)
-		}
+	for _, kind := range missing() {
+		t.Errorf("seed %d carried out no %s: %v", seed, kind, did)
 	}
 }
 
