@@ -56,7 +56,7 @@ func (e engine) serverPackage() string {
 // in it would make dpkg ask.
 func (s *site) publish(deb, suffix string) {
 	s.run(nspawn.Client, fmt.Sprintf(`rm -rf next; dpkg-deb -R %s next; sed -i '/^Version:/s/$/%s/' next/DEBIAN/control
-		echo '%[2]s' >next/etc/edited-$(dpkg-deb --field %[1]s Package)
+		mkdir -p next/etc; echo '%[2]s' >next/etc/edited-$(dpkg-deb --field %[1]s Package)
 		(cd next; ls -d etc/edited-*) | sed 's,^,/,' >>next/DEBIAN/conffiles
 		dpkg-deb -Znone --build next repository
 		cd repository; rm -f Release; apt-ftparchive packages . >Packages
