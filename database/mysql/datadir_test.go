@@ -44,16 +44,23 @@ func TestACopyThatDoesNotStartIsExplained(t *testing.T) {
 	t.Parallel()
 	primary, standby := newServer(t, ""), newServer(t, "log_error = DIR/errors.log")
 	must(t, primary.Open(primary.ctx, false))
-	var stream, damaged bytes.Buffer
+	var stream bytes.Buffer
 	must(t, primary.Send(primary.ctx, &stream))
 	var h header
 	must(t, local.ReadHeader(&stream, &h))
 	if h.Version != primary.get("SELECT @@version") {
 		t.Errorf("the header is %+v", h)
 	}
-	must(t, pack(fstest.MapFS{"ibdata1": {Data: []byte("of another format")}}, header{Version: "99.1.0"}, &damaged))
-	err := standby.Replace(standby.ctx, &damaged)
-	for _, want := range []string{"; see " + standby.dir + "/errors.log", "version 99.1.0 and this server " + h.Version} {
+	replaceFrom := func(version string) error {
+		var damaged bytes.Buffer
+		must(t, pack(fstest.MapFS{"ibdata1": {Data: []byte("of another format")}}, header{Version: version}, &damaged))
+		return standby.Replace(standby.ctx, &damaged)
+	}
+	if err := replaceFrom("99.1.0"); err == nil || !strings.Contains(err.Error(), "the primary, which is version 99.1") {
+		t.Errorf("the error for a newer server's copy is %v", err)
+	}
+	err := replaceFrom("5.7.44")
+	for _, want := range []string{"; see " + standby.dir + "/errors.log", "version 5.7 and this server " + h.Version[:len("8.4")]} {
 		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(private.Of(err).Reveal(), "[ERROR]") {
 			t.Errorf("the error is %v (%s), want %q", err, private.Of(err).Reveal(), want)
 		}

@@ -252,6 +252,7 @@ func TestTheSettingsNameTheMajorVersion(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	n := newNode(t, "a")
+	n.open()
 	all, err := n.Settings(n.ctx())
 	must(t, err)
 	want, err := os.ReadFile(n.pg.data().Path("PG_VERSION"))
