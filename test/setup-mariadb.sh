@@ -4,9 +4,10 @@
 #
 #   SOLEVIP_TIER=lab SOLEVIP_MARIADB=$(test/setup-mariadb.sh) go test ./database/mariadb
 set -eu
+umask 022
 . "$(dirname "$0")/setup-common.sh"
 
-folder=${SOLEVIP_MARIADB:-$cache/mariadb}
+folder=${SOLEVIP_MARIADB:-/var/cache/solevip/mariadb} # the server's user must be able to read it
 if [ ! -x "$folder/usr/sbin/mariadbd" ]; then
 	[ "$(system)" = debian ] || fail "this system is not Debian; SOLEVIP_MARIADB can name a folder with a server"
 	bootstrap "$folder" trixie mariadb-server-core,mariadb-client,mariadb-backup

@@ -172,9 +172,16 @@ exec $dir/control $1 $MYSQLD_OPTS`)
 // useOther has the tests run another release, which test/setup-mariadb.sh unpacked: in its own
 // system, with this one's /tmp.
 func useOther(bin, root string) {
+	if err := os.Chmod(bin, 0o755); err != nil {
+		panic(err)
+	}
 	for _, name := range []string{"mariadbd", "mariadb-install-db", "mariadb-backup", "mbstream", "mariadb-binlog"} {
 		program(bin+"/"+name, strings.NewReplacer("ROOT", root, "NAME", name).Replace(
-			`unshare -m true 2>/dev/null || set_as="--propagation unchanged" # the root is no mount of its own, as in some containers
+			`if [ $(id -u) != 0 ]; then # the server's user can't change the root
+	set -- ROOT/usr/lib/*/ld-linux* ROOT/usr/bin/NAME "$@"
+	LD_LIBRARY_PATH=${1%/*} exec "$@"
+fi
+unshare -m true 2>/dev/null || set_as="--propagation unchanged" # the root is no mount of its own, as in some containers
 exec unshare -m $set_as sh -c 'for dir in /tmp /dev /proc; do mount --rbind $dir ROOT$dir; done; PATH=/usr/sbin:/usr/bin:/sbin:/bin exec chroot ROOT "$0" "$@"' NAME "$@"`))
 	}
 }

@@ -64,7 +64,7 @@ func parts() []suite {
 		part("newest", "the drivers with PostgreSQL 18 and 19, MariaDB 11.8, and the MySQL of Debian unstable",
 			[]string{"setup-postgresql.sh", "setup-postgresql.sh 19", "setup-mariadb.sh", "setup-mysql.sh unstable"},
 			step{packages: []string{"database/postgresql", "database/mysql"}, env: newest}, postgreSQLDriver("19"),
-			step{packages: []string{"database/mariadb"}, env: []string{"SOLEVIP_MARIADB=" + filepath.Join(cache, "solevip/mariadb")}}),
+			step{packages: []string{"database/mariadb"}, env: []string{"SOLEVIP_MARIADB=/var/cache/solevip/mariadb"}}),
 		part("older-postgresql", "the driver with PostgreSQL 14, 16 and 17",
 			[]string{"setup-postgresql.sh 14", "setup-postgresql.sh 16", "setup-postgresql.sh 17"},
 			postgreSQLDriver("14"), postgreSQLDriver("16"), postgreSQLDriver("17")),
