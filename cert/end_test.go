@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/aged"
+	"github.com/solevip/solevip/test/kit/aged"
 )
 
 const day = 24 * time.Hour

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/golden"
+	"github.com/solevip/solevip/test/kit/golden"
 )
 
 // TestScenarios plays testdata/*.txt: stories about one machine or one session against a real

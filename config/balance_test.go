@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/golden"
+	"github.com/solevip/solevip/test/kit/golden"
 )
 
 const balancers = `cluster: {nodes: {lb1: {}, lb2: {}}}

@@ -12,7 +12,7 @@ import (
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/test/bmc/lockout"
+	"github.com/solevip/solevip/test/kit/bmc/lockout"
 )
 
 // strictBMC has an account that can be locked out, and a machine that a backup can lock.

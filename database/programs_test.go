@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/proc"
-	"github.com/solevip/solevip/test/deaddisk"
+	"github.com/solevip/solevip/test/kit/deaddisk"
 )
 
 // scripted is a server that is started by a shell script.

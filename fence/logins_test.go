@@ -12,7 +12,7 @@ import (
 
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/test/bmc/lockout"
+	"github.com/solevip/solevip/test/kit/bmc/lockout"
 )
 
 var errPassword = problem.Mark(problem.FenceLoginRefused, errors.New("wrong password"))

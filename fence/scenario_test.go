@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/test/golden"
+	"github.com/solevip/solevip/test/kit/golden"
 )
 
 // A scenario file says how the devices behave, and after "---" what the chain must do with them, in

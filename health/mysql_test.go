@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/mariadbd"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/mariadbd"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestMySQL asks a real MariaDB server, on a socket in a directory of its own.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/vishvananda/netns"
 
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 // TestNeighbourAnswers asks a machine at the other end of a cable, by ping and by ARP, and one that isn't there.

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // want asks a probe, and wants an error with a text, or none.

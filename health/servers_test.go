@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 // datagramServer answers the first datagram with several.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/health"
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 func importText(t *testing.T, conf string) Result {

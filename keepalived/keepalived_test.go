@@ -12,8 +12,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/test/golden"
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/golden"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 // stories are what operators have, and what they get: testdata/NAME has the files, NAME.yaml what is written, NAME.txt the report.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 type checkRow struct {

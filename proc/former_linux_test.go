@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 // Programs of another network namespace belong to another node, even if that has the same name.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 // The folder of a Kubernetes volume has the mode 0777, and is mounted read-only.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 // refusal is what is said about a file, or the way to it.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 // A program has the memory score of any other service, whatever the daemon has.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/deaddisk"
+	"github.com/solevip/solevip/test/kit/deaddisk"
 )
 
 // endsAfterThaw wants a program to hang until the disk answers, and its call to be over at its end.

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/solevip/solevip/test/deaddisk"
+	"github.com/solevip/solevip/test/kit/deaddisk"
 )
 
 // underTimeout is a script's line that runs a command under timeout(1), in a subgroup. The command

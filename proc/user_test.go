@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 func TestProgramRunsAsItsUser(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/raftnode/internal/election"
-	"github.com/solevip/solevip/test/memdir"
+	"github.com/solevip/solevip/test/kit/memdir"
 )
 
 // copyDisk stops a node, copies its disk and starts it again. The function that it returns puts the

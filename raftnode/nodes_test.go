@@ -16,7 +16,7 @@ import (
 	"github.com/solevip/solevip/arbiter/arbitertest"
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/raftnode/internal/proposal"
-	"github.com/solevip/solevip/test/memdir"
+	"github.com/solevip/solevip/test/kit/memdir"
 )
 
 // cluster is a set of nodes on a fabric, with their disks.

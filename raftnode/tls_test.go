@@ -16,7 +16,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/cert"
-	"github.com/solevip/solevip/test/aged"
+	"github.com/solevip/solevip/test/kit/aged"
 )
 
 // issue makes an authority and certificates for nodes.

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs the database drivers of test/apps. test/setup.sh gets PgBouncer and HAProxy.
+# Installs the database drivers of test/kit/apps. test/setup.sh gets PgBouncer and HAProxy.
 set -eu
 umask 022
 . "$(dirname "$0")/setup-common.sh"

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // A deaf address is found by its neighbours, takes no packets, and is a router nevertheless: Accept_Mode false (RFC 9568 section 6.1).

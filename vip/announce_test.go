@@ -15,7 +15,7 @@ import (
 	"github.com/mdlayher/arp"
 	"golang.org/x/sys/unix"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // A client whose neighbour table has the former holder learns the new one from the announcement alone.

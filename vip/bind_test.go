@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/claim"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 func TestBoundAddressAnswersUntilUnbind(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/claim"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 	"github.com/solevip/solevip/vip/internal/neighbour"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // An address is on its link in the form that was asked for, also after its permit was extended, and on the link that

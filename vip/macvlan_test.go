@@ -14,7 +14,7 @@ import (
 
 	"github.com/mdlayher/arp"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // virtual has the group db on a link with the MAC address of virtual router 50.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/claim"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // crowd is more addresses than are renewed with each permit, all of the group "db".

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 func nodePortAt(port uint16) func(*Options) {

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // everything uses each kind of rule and set that the guard has.

@@ -5,7 +5,7 @@ package vip
 import (
 	"testing"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 func TestTryingTheGuardChangesNothing(t *testing.T) {

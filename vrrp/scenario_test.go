@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/golden"
+	"github.com/solevip/solevip/test/kit/golden"
 )
 
 // TestScenarios runs the files of testdata. Lines that begin with a tab are output, and are compared; the

@@ -14,7 +14,7 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/status/tasks"
 	"github.com/solevip/solevip/internal/status/verdict"
-	"github.com/solevip/solevip/test/golden"
+	"github.com/solevip/solevip/test/kit/golden"
 )
 
 // three is when the page is looked at.

@@ -12,7 +12,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/arbitertest"
 	"github.com/solevip/solevip/internal/host/sleep"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // faults are inflicted one after the other, while three nodes beat, read and propose. As long as a

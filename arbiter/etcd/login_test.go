@@ -16,7 +16,7 @@ import (
 	"github.com/solevip/solevip/arbiter/arbitertest"
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // tokens returns each endpoint's token, or "" while it has none that is thought to be valid.

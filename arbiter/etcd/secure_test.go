@@ -12,7 +12,7 @@ import (
 	"github.com/solevip/solevip/arbiter/arbitertest"
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/internal/host/sleep"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // A user that may do nothing but read and write its ledger's prefix, over mutual TLS.

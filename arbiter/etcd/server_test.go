@@ -25,8 +25,8 @@ import (
 
 	"github.com/solevip/solevip/arbiter/arbitertest"
 	"github.com/solevip/solevip/internal/host/sleep"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/ports"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/ports"
 )
 
 // debianEtcd is the server that Debian 12 has, 3.4.

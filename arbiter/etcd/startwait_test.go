@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 func TestANodeThatJustConnectedTakesNothingWhileAMemberIsMissing(t *testing.T) {

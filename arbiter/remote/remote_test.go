@@ -23,7 +23,7 @@ import (
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/test/aged"
+	"github.com/solevip/solevip/test/kit/aged"
 )
 
 // call greets the leader with any certificate and greeting, and asks one thing. The error is the

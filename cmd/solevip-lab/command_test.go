@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 // said runs the command and returns what it prints and its error.

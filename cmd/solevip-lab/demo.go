@@ -14,10 +14,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/solevip/solevip/test/bmc"
-	"github.com/solevip/solevip/test/demo"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/sandbox"
+	"github.com/solevip/solevip/test/kit/bmc"
+	"github.com/solevip/solevip/test/kit/demo"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/sandbox"
 )
 
 // demoFlags are those of demo and demo-db.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/solevip/solevip/test/bmc"
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/bmc"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 // machineCommands do something to one machine.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/solevip/solevip/test/fleet"
+	"github.com/solevip/solevip/test/kit/fleet"
 )
 
 const aboutLoad = `Starts three arbiters on this machine's loopback interface, attaches clusters of two nodes in steps,

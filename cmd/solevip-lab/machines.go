@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/solevip/solevip/test/guest"
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/guest"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 // guestFlags choose virtual machines instead of network namespaces.

@@ -1,7 +1,7 @@
 //go:build linux
 
 // Command solevip-lab runs a cluster in network namespaces on one machine: to see solevip work,
-// to break things, and to compare. It is a front to the packages test/lab and test/nspawn.
+// to break things, and to compare. It is a front to the packages test/kit/lab and test/kit/nspawn.
 package main
 
 import (
@@ -15,8 +15,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/sandbox"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/sandbox"
 )
 
 const about = `A cluster in network namespaces on this machine: members db1 and db2, the arbiter arb, a client,

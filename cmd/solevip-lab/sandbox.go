@@ -14,8 +14,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/sandbox"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/sandbox"
 )
 
 const namespacesHint = "solevip-lab: hint: run it as root on a host or in a privileged container, or try `make demo`"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 func statusCommand(p *place) *cobra.Command {

@@ -15,8 +15,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/nspawn"
 )
 
 // systemdFlags choose Debian machines with systemd instead of network namespaces.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/kit/nspawn"
 )
 
 // systemdVerb is what a command does in a lab with systemd.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 // settle is how long a cluster may take to come up before we say that it doesn't.

@@ -14,8 +14,8 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/fencing"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // clouds are the nodes of packaging/examples/fence-agents.yaml, each with the agent that its device needs.

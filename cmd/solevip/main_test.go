@@ -16,7 +16,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/test/aged"
+	"github.com/solevip/solevip/test/kit/aged"
 )
 
 func TestMain(m *testing.M) {

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 func TestDisksThatTakeNoWritesAreFound(t *testing.T) {

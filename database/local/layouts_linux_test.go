@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 const serverUser = 65534

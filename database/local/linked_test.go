@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 // withOtherDisk is an exchange that was adopted. Its certificate is a link, and attach puts its log

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 func TestInitIsNeverSignalled(t *testing.T) {

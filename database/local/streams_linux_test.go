@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 func TestStreamsListsOnlyTheReplicas(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 func TestALinkReachesNoMoreThanTheServersUser(t *testing.T) {

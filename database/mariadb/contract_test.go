@@ -9,9 +9,9 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/test/contract"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/contract"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 func TestContract(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestClose: whatever clients do, soon nobody writes any more; and it can be taken back.

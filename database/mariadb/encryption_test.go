@@ -13,9 +13,9 @@ import (
 	"github.com/solevip/solevip/database/internal/drivertest"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/test/mariadbd"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/mariadbd"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // encrypting returns the options of a server that encrypts everything, and the path of its key file.

@@ -11,7 +11,7 @@ import (
 	"github.com/solevip/solevip/database/internal/drivertest"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestScheduledEvents run on the writer alone, as the user who made them, whichever server that is.

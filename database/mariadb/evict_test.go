@@ -14,7 +14,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/drivertest"
 	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // reload replaces the adapter, as a new daemon does.

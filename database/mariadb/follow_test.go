@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestExtraTransactions: a former writer with a write of its own isn't joined, and the write is

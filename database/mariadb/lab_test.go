@@ -27,9 +27,9 @@ import (
 	"github.com/solevip/solevip/database/internal/drivertest"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/test/mariadbd"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/ports"
+	"github.com/solevip/solevip/test/kit/mariadbd"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/ports"
 )
 
 // patience is for what must happen, on a busy machine too.

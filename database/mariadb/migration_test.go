@@ -5,7 +5,7 @@ package mariadb
 import (
 	"testing"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // A replica that applies while it is compared is ahead of any earlier reading of the primary.

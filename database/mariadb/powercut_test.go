@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/test/tier"
-	"github.com/solevip/solevip/test/unsynced"
+	"github.com/solevip/solevip/test/kit/tier"
+	"github.com/solevip/solevip/test/kit/unsynced"
 )
 
 const relayLogs = "*relay-bin.0*"

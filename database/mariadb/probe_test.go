@@ -19,8 +19,8 @@ import (
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // beating commits heartbeats, as the keeper does, until the function that it returns is called.

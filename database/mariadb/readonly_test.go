@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // readOnlyWords are the values of read_only from MariaDB 12 on, and whether clients can write.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // cutWriter returns a former writer that has cut order 2 after a crash, and its successor, which has it.

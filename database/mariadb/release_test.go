@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestLostAnswers: the link is cut when the partner has received commits and its acknowledgements

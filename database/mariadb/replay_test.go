@@ -13,8 +13,8 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/logfile"
-	"github.com/solevip/solevip/test/tier"
-	"github.com/solevip/solevip/test/unsynced"
+	"github.com/solevip/solevip/test/kit/tier"
+	"github.com/solevip/solevip/test/kit/unsynced"
 )
 
 // createCounter makes a table whose value shows a transaction that was applied twice, or not at all.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/relaysync"
-	"github.com/solevip/solevip/test/tier"
-	"github.com/solevip/solevip/test/tuning"
+	"github.com/solevip/solevip/test/kit/tier"
+	"github.com/solevip/solevip/test/kit/tuning"
 )
 
 func TestAdoptedSettingsOutlastARestart(t *testing.T) {

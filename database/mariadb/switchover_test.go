@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 func TestRolesAreSwapped(t *testing.T) {

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/test/companyca"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/companyca"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestEncryptedReplication: where the servers have certificates, nothing between them goes in the

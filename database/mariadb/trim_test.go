@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // takeKept decodes the binary logs that were kept, and deletes them.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/test/ports"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/ports"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // The primary is frozen through a failover, and both replicas are in the middle of a login there.

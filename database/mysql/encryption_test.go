@@ -16,8 +16,8 @@ import (
 	"github.com/solevip/solevip/database/internal/drivertest"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/test/mysqld"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/mysqld"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // newEncrypting is a server with an encrypted log, and its keyring among the data.

@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/test/manual"
-	"github.com/solevip/solevip/test/mysqld"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/manual"
+	"github.com/solevip/solevip/test/kit/mysqld"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestDualMasterWithOldPlugins runs the manual's statements on a release that still has those plugins.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/tier"
-	"github.com/solevip/solevip/test/unsynced"
+	"github.com/solevip/solevip/test/kit/tier"
+	"github.com/solevip/solevip/test/kit/unsynced"
 )
 
 // losePower restarts a standby that has an order in its relay log alone, and tears that.

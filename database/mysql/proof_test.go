@@ -16,7 +16,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/syncset"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // expect tells the primary and its standby of each other.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/solevip/solevip/database/internal/drivertest"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 func TestARehearsalFindsWhatClientsAndAPromotionWouldMeet(t *testing.T) {

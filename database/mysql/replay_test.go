@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/test/tier"
-	"github.com/solevip/solevip/test/unsynced"
+	"github.com/solevip/solevip/test/kit/tier"
+	"github.com/solevip/solevip/test/kit/unsynced"
 )
 
 // receiveOnly commits three orders that the standby has in its relay log alone.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/solevip/solevip/database/internal/drivertest"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestRestore has the binary log outside the data, where an exchange doesn't reach.

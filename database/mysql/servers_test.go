@@ -24,10 +24,10 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/drivertest"
 	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/test/mysqld"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/ports"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/mysqld"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/ports"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // patience is for what must happen, on a busy machine too.

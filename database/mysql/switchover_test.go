@@ -5,7 +5,7 @@ package mysql
 import (
 	"testing"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 func TestRolesAreSwapped(t *testing.T) {

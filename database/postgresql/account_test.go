@@ -13,8 +13,8 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/access"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // The owner's function fails, so a row that is kept shows that it did not run.

@@ -14,8 +14,8 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/localwal"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // shelf is an archive that fails while its directory is away.

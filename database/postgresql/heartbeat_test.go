@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 func beat(number uint64) database.Heartbeat { return database.Heartbeat{Data: "shop1", Number: number} }

@@ -11,7 +11,7 @@ import (
 	"github.com/solevip/solevip/database/internal/rehearsal"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 func TestARehearsalFindsWhatAPromotionWouldMeet(t *testing.T) {

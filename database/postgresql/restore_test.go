@@ -11,9 +11,9 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/drivertest"
 	"github.com/solevip/solevip/proc"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/postgres"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/postgres"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestRestore uses pgBackRest. The servers have no restore_command of their own.

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // awaitingRewind returns a former primary that needs a rewind, and a primary whose slots keep no WAL.

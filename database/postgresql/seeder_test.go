@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // copyTo has one server replaced by a copy of another, through a pipe that may be cut after so many

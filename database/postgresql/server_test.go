@@ -25,9 +25,9 @@ import (
 	"github.com/solevip/solevip/database/internal/drivertest"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/ports"
-	"github.com/solevip/solevip/test/postgres"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/ports"
+	"github.com/solevip/solevip/test/kit/postgres"
 )
 
 // patience is for what must happen, on a busy machine too.

@@ -16,8 +16,8 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/hba"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/internal/db/drift"
-	"github.com/solevip/solevip/test/tier"
-	"github.com/solevip/solevip/test/tuning"
+	"github.com/solevip/solevip/test/kit/tier"
+	"github.com/solevip/solevip/test/kit/tuning"
 )
 
 // setting is what the server reports under a name.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/solevip/solevip/test/rights"
+	"github.com/solevip/solevip/test/kit/rights"
 )
 
 // TestMain runs the tests on a copy of this machine's files, and without a network: agents keep

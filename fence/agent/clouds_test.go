@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // The tests of this file run Debian's agents for hypervisors against servers of ours that play their APIs.

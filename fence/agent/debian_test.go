@@ -12,10 +12,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/test/bmc"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/redfishbmc"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/bmc"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/redfishbmc"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // The tests of this file run the agents of Debian's package fence-agents.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/proc"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // failedRun is one run of an agent whose tools or device fail, as testdata/failing.py reports it.

@@ -21,8 +21,8 @@ import (
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // The tests of this file run Debian's agents for clouds against servers that play the clouds' APIs.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/fence/ipmi/internal/verify"
-	"github.com/solevip/solevip/test/bmc"
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/bmc"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 // Places in an IPMI answer (IPMI 2.0 §13.8).

@@ -14,7 +14,7 @@ import (
 	"github.com/bougou/go-ipmi/pkg/types"
 
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/test/bmc"
+	"github.com/solevip/solevip/test/kit/bmc"
 )
 
 // What BMCs in the field do that the specification doesn't have.

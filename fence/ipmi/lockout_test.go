@@ -8,8 +8,8 @@ import (
 	"github.com/bougou/go-ipmi/pkg/types"
 
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/test/bmc"
-	"github.com/solevip/solevip/test/bmc/lockout"
+	"github.com/solevip/solevip/test/kit/bmc"
+	"github.com/solevip/solevip/test/kit/bmc/lockout"
 )
 
 // The BMCs count each login and each session that was left half open. ipmi_sim has only suite 3, and

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/test/bmc"
+	"github.com/solevip/solevip/test/kit/bmc"
 )
 
 // relay passes datagrams between a device and its BMC, but for those that are to be lost.

@@ -13,7 +13,7 @@ import (
 	"github.com/bougou/go-ipmi/pkg/types"
 
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 // inProcess serves a BMC that knows the given suites only: ipmi_sim has no SHA-256.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/test/redfishbmc"
+	"github.com/solevip/solevip/test/kit/redfishbmc"
 )
 
 // housed is a BMC whose one system says Off once it was told to, and is in the chassis that links name. They

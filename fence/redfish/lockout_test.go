@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/test/bmc/lockout"
+	"github.com/solevip/solevip/test/kit/bmc/lockout"
 )
 
 func TestAWrongPasswordLocksNoAccount(t *testing.T) {

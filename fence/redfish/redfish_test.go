@@ -16,8 +16,8 @@ import (
 
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/internal/network/web"
-	"github.com/solevip/solevip/test/redfishbmc"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/redfishbmc"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 func TestOffCutsThePower(t *testing.T) {

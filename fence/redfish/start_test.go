@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/test/redfishbmc"
+	"github.com/solevip/solevip/test/kit/redfishbmc"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/proc"
-	"github.com/solevip/solevip/test/deaddisk"
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/deaddisk"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 var shot = fence.Shot{Target: "db1", Boot: "db1/aaaa.bbbb", Node: "db2", Epoch: 42, Group: "mysql"}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/solevip/solevip/internal/network/web"
 	"github.com/solevip/solevip/notify"
-	"github.com/solevip/solevip/test/smtpd"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/smtpd"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 var event = notify.Event{

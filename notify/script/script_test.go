@@ -12,8 +12,8 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/notify"
 	"github.com/solevip/solevip/proc"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // program is a shell script; $OUT in its body is the file that read returns.

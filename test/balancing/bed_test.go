@@ -18,7 +18,7 @@ import (
 
 	"github.com/vishvananda/netns"
 
-	"github.com/solevip/solevip/test/guest/guesttest"
+	"github.com/solevip/solevip/test/kit/guest/guesttest"
 )
 
 const network = `ip link add lan type bridge mcast_snooping 0; ip link set lan up

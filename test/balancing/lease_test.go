@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 const leased = `cluster: {name: lb, insecure: true, nodes: {lb1: {address: 10.1.0.1}}}

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/fleet"
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/fleet"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 // BenchmarkArbiters offers three arbiters 3,000 clusters, and notes how many they accept and how

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/figures"
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/figures"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 // BenchmarkFailover is what one address costs, and how long a client has no answer when it moves,

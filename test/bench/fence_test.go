@@ -16,10 +16,10 @@ import (
 	"github.com/solevip/solevip/fence/ipmi"
 	"github.com/solevip/solevip/fence/redfish"
 	"github.com/solevip/solevip/fence/script"
-	"github.com/solevip/solevip/test/bmc"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/redfishbmc"
+	"github.com/solevip/solevip/test/kit/bmc"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/redfishbmc"
 )
 
 const password = "s3cret-of-bmc"

@@ -2,7 +2,7 @@
 
 package bench_test
 
-import "github.com/solevip/solevip/test/lab"
+import "github.com/solevip/solevip/test/kit/lab"
 
 // cost is what the members use while nothing happens.
 type cost lab.Cost

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/figures"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/figures"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // The binaries that are measured, built once.

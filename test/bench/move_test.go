@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 // tries is how often a fault is played for a median.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/figures"
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/figures"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 // BenchmarkScale is what 250 virtual routers with 997 addresses cost, and how long it takes to

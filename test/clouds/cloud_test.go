@@ -27,7 +27,7 @@ import (
 
 	"github.com/vishvananda/netns"
 
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 var (

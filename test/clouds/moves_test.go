@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // at runs a story at some providers.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // The tests of this file are about the rules of single providers, and about the hook's arguments.

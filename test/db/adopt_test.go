@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // adopting is solevip beside replication that somebody set up by hand, and that has drifted: the

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestAdviceForAReplicaThatStaysOut follows what the status says when a replica can't reconnect.

@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/apps"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/apps"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 var playApplications = flag.Bool("db.clients", false, "run the manual's lines with real drivers through three faults")

@@ -13,10 +13,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/solevip/solevip/test/apps"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/postgres"
+	"github.com/solevip/solevip/test/kit/apps"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/postgres"
 )
 
 // appNodePort and balancerPort are those of the manual.

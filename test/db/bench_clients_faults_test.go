@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/solevip/solevip/test/apps"
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/apps"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 // waitLimit is how long after the VIP's return a connection counts as still waiting.

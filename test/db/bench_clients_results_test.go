@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/apps"
-	"github.com/solevip/solevip/test/figures"
+	"github.com/solevip/solevip/test/kit/apps"
+	"github.com/solevip/solevip/test/kit/figures"
 )
 
 // unfinished is added to the time of a connection that was still waiting, so that it sorts last.

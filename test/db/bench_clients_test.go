@@ -11,12 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/apps"
-	"github.com/solevip/solevip/test/figures"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
-	"github.com/solevip/solevip/test/trial"
+	"github.com/solevip/solevip/test/kit/apps"
+	"github.com/solevip/solevip/test/kit/figures"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
+	"github.com/solevip/solevip/test/kit/trial"
 )
 
 // BenchmarkClients measures how long applications on real drivers wait, under solevip and under

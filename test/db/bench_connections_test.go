@@ -12,9 +12,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/test/figures"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/postgres"
+	"github.com/solevip/solevip/test/kit/figures"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/postgres"
 )
 
 const (

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/figures"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/figures"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 // commits compares the pair with one that nobody manages.

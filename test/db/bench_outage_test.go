@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/test/figures"
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/figures"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 // measuringClients keep their connections, and connect again after an error. Three of them sit out

@@ -13,7 +13,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/internal/db/locate"
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 // noticeable is the shortest time without a write that counts as a pause. Undisturbed, each

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/figures"
-	"github.com/solevip/solevip/test/tier"
-	"github.com/solevip/solevip/test/trial"
+	"github.com/solevip/solevip/test/kit/figures"
+	"github.com/solevip/solevip/test/kit/tier"
+	"github.com/solevip/solevip/test/kit/trial"
 )
 
 // stagger is between the starts of beds that run side by side. After its start a bed mostly waits.

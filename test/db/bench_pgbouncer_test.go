@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/solevip/solevip/test/figures"
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/figures"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 // pooledSwitchovers counts the errors of PgBouncer's clients with the shipped script.

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 const (

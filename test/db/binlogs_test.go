@@ -16,7 +16,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 // binlogArchive streams the binary logs of whichever server has the address. Names and positions

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 // builtIn is solevip with the support for databases that is built into it.

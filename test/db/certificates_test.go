@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/companyca"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/postgres"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/companyca"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/postgres"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestCompanyCertificates has servers with certificates from an intermediate CA whose root the machines

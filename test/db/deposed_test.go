@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestDeposed ends a primary that was replaced without a fence, and spares the servers that were not.

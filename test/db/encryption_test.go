@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/mariadbd"
-	"github.com/solevip/solevip/test/mysqld"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/mariadbd"
+	"github.com/solevip/solevip/test/kit/mysqld"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestEncryptionAtRest follows "Encryption at rest" in docs/mysql.md, with all tables and logs encrypted.

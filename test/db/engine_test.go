@@ -7,7 +7,7 @@ import (
 	"database/sql"
 	"net"
 
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 // engine is a kind of database server, as the bed uses and judges it. To put another kind to the

@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/cert"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 var noFailsafe = flag.Bool("db.no-failsafe", false, "turn ledger.failsafe off in TestTheDatabaseOutlivesItsLedger, which then fails")

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestTheHistoryTimesWhatClientsSaw breaks servers behind a VIP that stays up for a while.

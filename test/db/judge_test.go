@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 // sight is what was seen of a server: at some instant between from and to, it took a write or

@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/postgres"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/postgres"
 )
 
 // keptRows waits until db status on a node names files beside its data, and returns which of some

@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 var megabytes = flag.Int64("db.megabytes", 0, "play TestLarge with so much data, on the disk of /var/tmp; the benchmark's large size is 2000 unless given")

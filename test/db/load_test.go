@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 const (

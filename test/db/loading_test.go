@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestLoading plays loads that bypass the binary log, and routine work that must not look like one.

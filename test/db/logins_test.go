@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestPostgreSQLLetsNobodyIn tells a server that is slow or full from one that hangs.

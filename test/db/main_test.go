@@ -18,10 +18,10 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/internal/db/dbkind"
-	"github.com/solevip/solevip/test/figures"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/postgres"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/figures"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/postgres"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 var (

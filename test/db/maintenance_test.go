@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestMoveInMaintenance uses alone_after: never, so that writes go on only if the new primary gets a standby.

@@ -18,8 +18,8 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/mariadbd"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/mariadbd"
 )
 
 // mariaDB is Debian's. more is added to the settings of both servers.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // importOn imports an export into the embedded ledger on a node whose daemon is stopped, and returns what that prints.

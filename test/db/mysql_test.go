@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/mysqld"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/mysqld"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // shortMySQL are the scenarios that make test-lab plays with MySQL, which is slow to start: a power

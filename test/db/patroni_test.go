@@ -14,8 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/postgres"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/postgres"
 )
 
 // patroniRoot is where test/setup-patroni.sh unpacks the packages.

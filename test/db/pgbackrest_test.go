@@ -18,9 +18,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/postgres"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/postgres"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // pgBackRestSettings are the server's, in production.

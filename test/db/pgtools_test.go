@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/postgres"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/postgres"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestPostgreSQLsTools moves a pair that has an archive, a pooler or a delay.

@@ -19,9 +19,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/stdlib"
 
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/postgres"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/postgres"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestPostgreSQL plays the scenarios with it.

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 var inProduction = flag.Bool("db.production", false, "play each scenario beside backups, an archive, a pool at its limit and a further replica")

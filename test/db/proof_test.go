@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/internal/db/dbkind"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // kinds is a set of kinds of server.

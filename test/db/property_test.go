@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // usualSeed begins three rounds of which one must say yes, and one must say no. Choose it anew after

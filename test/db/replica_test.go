@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // A server that is no member copies from the address, as docs/database-replicas.md says, and so from whoever

@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestProtectionChanges changes the protection of a running pair, and then makes its primary hang.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 // script writes a program into each member's own directory.

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 // scenario is something that befalls a pair under load. Whatever it is: every acknowledged write is

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 // soakTarget names a node by the role that it has when a step begins.

@@ -14,8 +14,8 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/status/dbstatus"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // onThreeIdleMembers runs a test with each kind of server.

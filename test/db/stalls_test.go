@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // tolerance is the longest that solevip waits for a server, with the default of down_after.

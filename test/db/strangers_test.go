@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 // Machines that are no members. Each has room for one server.

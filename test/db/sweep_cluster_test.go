@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 // cluster is the three members of a sweep.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 // procedure is something that solevip does in several steps, with a way to cause it.

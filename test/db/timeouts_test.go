@@ -13,8 +13,8 @@ import (
 
 	"github.com/jackc/pgx/v5/stdlib"
 
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // queryTimeOut is that of the hasty clients.

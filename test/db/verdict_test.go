@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/internal/db/proof"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // awaitVerdict waits until status --require-failover on every node gives an answer, with a text.

@@ -23,10 +23,10 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"github.com/solevip/solevip/test/mariadbd"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/ports"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/mariadbd"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/ports"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // pair is two servers that replicate from each other, each through a link that can be cut, and the

@@ -19,9 +19,9 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/ports"
-	programs "github.com/solevip/solevip/test/postgres"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/ports"
+	programs "github.com/solevip/solevip/test/kit/postgres"
 )
 
 const poolPassword = "pool-secret"

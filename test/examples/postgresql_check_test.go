@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/health"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // The built-in health check, with a server that is a standby first, then promoted, then stopped.

@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/need"
-	programs "github.com/solevip/solevip/test/postgres"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	programs "github.com/solevip/solevip/test/kit/postgres"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // postgres is two servers, each of which follows whoever has the address: the one whose socket is where a link points.

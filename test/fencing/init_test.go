@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestInitWritesTheExamples runs each init command, and compares its devices with the manual's.

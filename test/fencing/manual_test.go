@@ -18,7 +18,7 @@ import (
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/fence/script"
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 func must[T any](v T, err error) T {

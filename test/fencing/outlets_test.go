@@ -12,7 +12,7 @@ import (
 
 	"github.com/solevip/solevip/fence/webhook"
 	"github.com/solevip/solevip/internal/network/web"
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 func TestTheWebhook(t *testing.T) {

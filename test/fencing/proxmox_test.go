@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 type object = map[string]any

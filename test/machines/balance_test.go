@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/guest/guesttest"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/guest/guesttest"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // The same virtual server for both programs. By their weights web1 alone is a quorum, and web2 isn't.

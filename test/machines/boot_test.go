@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/solevip/solevip/test/guest"
-	"github.com/solevip/solevip/test/guest/guesttest"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/guest"
+	"github.com/solevip/solevip/test/kit/guest/guesttest"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 func systemDisk(t *testing.T) string {

@@ -20,10 +20,10 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/test/guest/guesttest"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/postgres"
+	"github.com/solevip/solevip/test/kit/guest/guesttest"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/postgres"
 )
 
 // patience limits each wait. On a quiet host the longest takes half a minute.

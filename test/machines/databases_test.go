@@ -19,11 +19,11 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/mariadbd"
-	"github.com/solevip/solevip/test/mysqld"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/postgres"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/mariadbd"
+	"github.com/solevip/solevip/test/kit/mysqld"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/postgres"
 )
 
 const serverPort, nodePort = 5432, 5000

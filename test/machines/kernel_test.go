@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/guest"
-	"github.com/solevip/solevip/test/guest/guesttest"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/guest"
+	"github.com/solevip/solevip/test/kit/guest/guesttest"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // stacked is an interface on top of eth0, with a group of its own in the network 10.78.ID.0/24.

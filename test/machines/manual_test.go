@@ -10,8 +10,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/solevip/solevip/test/guest"
-	"github.com/solevip/solevip/test/manual"
+	"github.com/solevip/solevip/test/kit/guest"
+	"github.com/solevip/solevip/test/kit/manual"
 )
 
 // inLab replaces the addresses and devices of docs/services.md with the lab's.

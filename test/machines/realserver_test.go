@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/kit/lab"
 )
 
 // serve starts a real server that answers every line with its name. Closing the listener makes it

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/solevip/solevip/test/guest"
+	"github.com/solevip/solevip/test/kit/guest"
 )
 
 // startWriter starts ./writer on the client. Its output goes to files that the host can read.

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 const (

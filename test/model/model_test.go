@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 const (

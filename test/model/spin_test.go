@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 // unlimited is the bound that the models don't count down.

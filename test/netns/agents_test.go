@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/ocf"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/ocf"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // webCluster runs the distribution's agents. nginx listens on the address, and has its configuration

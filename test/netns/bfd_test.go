@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // lb1 tracks a BFD session with its gateway lb2 by the example check. Both run BIRD.

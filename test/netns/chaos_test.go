@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // chaosTime is how long faults rain; SOLEVIP_CHAOS says how long instead, and SOLEVIP_SEED which faults.

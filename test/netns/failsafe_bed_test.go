@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 var heldWithoutLedger = regexp.MustCompile(`up on \w+; no failover is possible: \w+ has no quorum, and keeps serving in failsafe mode`)

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // proxies is two routers with a proxy's configuration, as most people have it: a VIP by VRRP alone, and a check that

@@ -17,11 +17,11 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/nstest"
-	"github.com/solevip/solevip/test/redfishbmc"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/nstest"
+	"github.com/solevip/solevip/test/kit/redfishbmc"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 const (

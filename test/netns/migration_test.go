@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // migration is a pair of routers as keepalived runs it. In the texts ME is 1 on a and 2 on b, and PEER is the other number.

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 const modeFile = `

@@ -22,10 +22,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/nstest"
-	"github.com/solevip/solevip/test/ocf"
-	"github.com/solevip/solevip/test/redfishbmc"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/nstest"
+	"github.com/solevip/solevip/test/kit/ocf"
+	"github.com/solevip/solevip/test/kit/redfishbmc"
 )
 
 // webBoot is the first process of a machine, which has its own network, /etc, /run and process

@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/nstest"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/nstest"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 const (

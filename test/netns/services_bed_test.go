@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 //go:embed testdata/agent.sh

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // The old server still has the VIP when the cluster starts for the first time. Nobody claims it before

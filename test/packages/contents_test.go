@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // An error or a warning needs a repair, or a reason in packaging/deb/lintian-overrides.

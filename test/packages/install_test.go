@@ -5,7 +5,7 @@ package packages
 import (
 	"testing"
 
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 // TestMakeInstallWithoutGo installs as sudo does, which leaves Go off the PATH or finds an older one.

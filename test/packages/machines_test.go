@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/bmc"
+	"github.com/solevip/solevip/test/kit/bmc"
 )
 
 // site is an administrator's machine, and nodes on its network. Each node has its own root file

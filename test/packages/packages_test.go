@@ -11,8 +11,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // inside runs in a copy of this machine's root, which it may change: only there is the package installed. No systemd runs, so

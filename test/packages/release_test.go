@@ -11,8 +11,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // released is a repository with the work tree as its only commit, and the release of that in dist.

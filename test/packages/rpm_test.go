@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // packageFile is the one package whose name has this ending.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // newRepository has the packaging scripts, and a changelog whose newest section is 0.3.0.

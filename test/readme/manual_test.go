@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/manual"
+	"github.com/solevip/solevip/test/kit/manual"
 )
 
 // TestREADMELeadsToEveryPage also requires every page of the manual in its table of contents.

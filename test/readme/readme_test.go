@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 const root = "../.."

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // The router is on the members' switch. The client has a cable to the router, and no other.

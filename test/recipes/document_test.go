@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/manual"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/manual"
 )
 
 // inLab puts the lab's names, addresses and paths in place of the document's. The first match wins.

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/postgres"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/postgres"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // patroniUsr is where test/setup-patroni.sh unpacks the package.

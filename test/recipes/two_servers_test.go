@@ -5,8 +5,8 @@ package recipes_test
 import (
 	"testing"
 
-	"github.com/solevip/solevip/test/lab"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/lab"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // onlyClusterPort is an arbiter's firewall that passes nothing but the port that the recipe names.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/manual"
+	"github.com/solevip/solevip/test/kit/manual"
 )
 
 var (

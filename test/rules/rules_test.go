@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/golden"
+	"github.com/solevip/solevip/test/kit/golden"
 )
 
 // TestModule holds the rules against this module.

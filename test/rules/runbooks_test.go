@@ -6,7 +6,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/solevip/solevip/test/manual"
+	"github.com/solevip/solevip/test/kit/manual"
 )
 
 func TestEveryAlertLinksToAHeading(t *testing.T) {

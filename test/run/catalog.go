@@ -14,7 +14,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // testID names a test or a subtest. With an empty name it stands for the package.

@@ -8,7 +8,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 const module = "github.com/solevip/solevip"
@@ -94,7 +94,7 @@ func (r *results) endTest(id testID, action string) {
 	case action == "fail":
 		r.fail(id, "")
 	case action == "skip" && res.skip.cause == "":
-		r.fail(id, " (skipped without a cause: use test/need or tier.Skip)")
+		r.fail(id, " (skipped without a cause: use test/kit/need or tier.Skip)")
 	case action == "skip":
 		r.summary.addSkip(res.skip)
 	case !res.hasChildren:

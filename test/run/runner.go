@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/solevip/solevip/test/rights"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/rights"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // runner runs the suites of the module in dir.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestRunner runs the real go command on the packages in testdata.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // suite is a tier, or a part of one that can run alone.

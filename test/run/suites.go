@@ -6,14 +6,14 @@ import (
 	"slices"
 
 	"github.com/solevip/solevip/internal/db/dbkind"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // Most tests wait most of the time, so more run side by side than there are processors, and the
 // slowest packages start first. Clusters live by short leases, so only a few of those run at once.
 var (
 	everyPackage = []string{"raftnode", "cmd/solevip", "test/sim/...", "daemon", "arbiter/...", "vip", "..."}
-	sim          = []string{"test/sim/...", "test/model", "test/replay"}
+	sim          = []string{"test/sim/...", "test/model", "test/kit/replay"}
 	drivers      = []string{"database/mariadb", "database/mysql", "database/postgresql", "test/examples"}
 	clusters     = []string{"test/netns", "test/db", "test/systemd"}
 )

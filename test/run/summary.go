@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 type skip struct {

@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // shell is a script that has the shared functions. Its apt and dpkg know only the directory $ROOT.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/test/contract"
+	"github.com/solevip/solevip/test/kit/contract"
 )
 
 // flaw is a mistake in one method of the simulated driver.

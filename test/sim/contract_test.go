@@ -11,7 +11,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/test/contract"
+	"github.com/solevip/solevip/test/kit/contract"
 )
 
 var simulatedSubject = contract.Subject{Virtual: true, Traits: map[contract.Trait]string{

@@ -11,10 +11,10 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/planted"
-	"github.com/solevip/solevip/test/replay"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/planted"
+	"github.com/solevip/solevip/test/kit/replay"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // mistake is one that somebody could make, and where it shows. A suite that lets one live is too

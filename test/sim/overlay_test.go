@@ -3,7 +3,7 @@ package sim
 import (
 	"testing"
 
-	"github.com/solevip/solevip/test/planted"
+	"github.com/solevip/solevip/test/kit/planted"
 )
 
 // edit is a [planted.Edit] in the row of its mistake.

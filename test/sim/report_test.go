@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/replay"
+	"github.com/solevip/solevip/test/kit/replay"
 )
 
 // shownLines is how much of a failed history is printed.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/replay"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/replay"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestSameSeedSameStory plays every kind and every story twice, with the daemons' own logs, so that a

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/test/replay"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/replay"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 var (

@@ -22,8 +22,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/test/memdir"
-	"github.com/solevip/solevip/test/replay"
+	"github.com/solevip/solevip/test/kit/memdir"
+	"github.com/solevip/solevip/test/kit/replay"
 )
 
 // World is one history. One goroutine, the test's, owns it: it acts only while every daemon waits

@@ -16,7 +16,7 @@ import (
 	"github.com/mdlayher/arp"
 	"github.com/vishvananda/netns"
 
-	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/kit/nspawn"
 )
 
 const askEvery = 5 * time.Millisecond

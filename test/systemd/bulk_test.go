@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/kit/nspawn"
 )
 
 // bulkLoad commits 30 MB over a link that needs three times alone_after for that.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/vishvananda/netns"
 
-	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/kit/nspawn"
 )
 
 const (

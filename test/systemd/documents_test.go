@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/manual"
-	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/kit/manual"
+	"github.com/solevip/solevip/test/kit/nspawn"
 )
 
 const pairSection = "From two servers to a protected pair"

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/nspawn"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/nspawn"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestDrainAPair starts node drain on all nodes in the same second, under load, with the file that

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/nspawn"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/nspawn"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestSharedArbiterIsAway has a pair outlive its ledger with the files that init wrote.

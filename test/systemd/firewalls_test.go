@@ -12,10 +12,10 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/doctor"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/test/manual"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/nspawn"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/manual"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/nspawn"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // firewall is one way to keep a machine's rules. Each lets ssh in, and keeps port 8080 closed.

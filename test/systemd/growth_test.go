@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/nspawn"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/nspawn"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 var (

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/manual"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/nspawn"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/manual"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/nspawn"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // routerVIPs are those of a dual-master pair. Each member has the higher priority for one.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/solevip/solevip/doctor"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/nspawn"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/nspawn"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // verifying is how the members of a pair come to differ, and how clients notice that.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/nspawn"
 )
 
 const majorUpgrade = "A major upgrade"

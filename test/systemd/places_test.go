@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/manual"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/nspawn"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/manual"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/nspawn"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 const serverRecord = "/var/lib/solevip/server-orders.json"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/kit/nspawn"
 )
 
 // startPrometheus runs a real Prometheus with the package's rules on the client's machine. It scrapes

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/manual"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/nspawn"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/manual"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/nspawn"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // typeREADME types all the README's commands as they are printed, and pulls the cable where it says so.

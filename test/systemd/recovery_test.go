@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/test/manual"
-	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/kit/manual"
+	"github.com/solevip/solevip/test/kit/nspawn"
 )
 
 // recoverToPointInTime undoes a DROP TABLE with the manual's commands and a backup of the standby.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/kit/nspawn"
 )
 
 // workOnStandby checks that the primary drops its standby because of the announcement, and not for silence.

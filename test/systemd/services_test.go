@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/test/deaddisk"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/nspawn"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/deaddisk"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/nspawn"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestServices follows two units of a package from their adoption to the removal of solevip. The

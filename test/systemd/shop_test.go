@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/kit/nspawn"
 )
 
 const (

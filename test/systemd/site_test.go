@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/kit/nspawn"
 )
 
 // patience is for anything that must happen.

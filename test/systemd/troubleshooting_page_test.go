@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/golden"
-	"github.com/solevip/solevip/test/manual"
+	"github.com/solevip/solevip/test/kit/golden"
+	"github.com/solevip/solevip/test/kit/manual"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/nspawn"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/nspawn"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestAutomaticUpdates goes from unattended-upgrades to the example timer, as docs/operation.md says.

@@ -20,10 +20,10 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/test/manual"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/nspawn"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/manual"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/nspawn"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // release is a published version, whose package is built by its own script.

@@ -18,8 +18,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/test/manual"
-	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/kit/manual"
+	"github.com/solevip/solevip/test/kit/nspawn"
 )
 
 const webhookAddress = "10.1.0.9"

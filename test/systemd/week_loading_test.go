@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/test/manual"
-	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/kit/manual"
+	"github.com/solevip/solevip/test/kit/nspawn"
 )
 
 func (w *week) loadDump() {

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/nspawn"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/nspawn"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // week is a site whose nodes each have a file system of their own, which a snapshot can freeze.

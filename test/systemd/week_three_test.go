@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // TestAWeekWithThreeMembers is the ordinary week with a third database server in place of the arbiter.

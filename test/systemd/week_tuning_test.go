@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/test/manual"
-	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/kit/manual"
+	"github.com/solevip/solevip/test/kit/nspawn"
 )
 
 const secretValue = "hush4711"

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/kit/nspawn"
 )
 
 // workload is what runs beside the week's steps: sysbench or pgbench, and a reader.

@@ -20,7 +20,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/net/ipv4"
 
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 	"github.com/solevip/solevip/vrrp"
 	"github.com/solevip/solevip/vrrp/conn"
 )

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 func TestANewIncarnationIsSavedOnAFullDisk(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 const server, stranger = 65534, 1

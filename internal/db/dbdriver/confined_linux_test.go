@@ -18,7 +18,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/locate"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 const nobody = 65534 // the server's user

@@ -3,7 +3,7 @@
 //
 // To add a kind, implement [Driver] in a package below database, add its row to dbkind, and add its
 // constructor to drivers.go. The compiler, this package's tests and TestEveryKindPlaysTheScenarios
-// in test/db then name what is missing. Package test/contract checks the promises below.
+// in test/db then name what is missing. Package test/kit/contract checks the promises below.
 //
 // Released names say writer for the primary, and partner for its synchronous standby.
 package dbdriver

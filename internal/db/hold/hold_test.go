@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/test/golden"
+	"github.com/solevip/solevip/test/kit/golden"
 )
 
 // TestScenarios plays lines of the form "TIME WORD... => VERDICT". A line that begins with "==="

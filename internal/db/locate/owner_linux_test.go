@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 const nobody = 65534

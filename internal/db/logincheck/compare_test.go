@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 var now = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 func TestAFixHasOnlyTheRightsOfTheServersUser(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 func TestTrackerSearchesOnlyAfterACloseOrAWhile(t *testing.T) {

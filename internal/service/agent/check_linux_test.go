@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 func lines(findings []service.Finding) (text string) {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/solevip/solevip/internal/service"
 	"github.com/solevip/solevip/proc"
-	"github.com/solevip/solevip/test/deaddisk"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/deaddisk"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // scripted is an agent for what real ones can't be made to do. Its actions are files in its state

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/ocf"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/ocf"
 )
 
 const isolated = "SOLEVIP_TEST_ISOLATED"

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/ocf"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/ocf"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 func TestDummy(t *testing.T) {

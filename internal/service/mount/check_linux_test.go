@@ -9,7 +9,7 @@ import (
 	"github.com/coreos/go-systemd/v22/unit"
 
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // finds wants one finding, or none if what is "".

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 func TestStopEndsTheUsers(t *testing.T) {

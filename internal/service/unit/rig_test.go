@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // rig is one item on a real systemd. Its tests change the system, so they run only on a machine of

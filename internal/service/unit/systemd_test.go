@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 func TestTheGateIsOpenFromStartToStop(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 func TestOnlyAWriteBeforeTheSyncIsRepeated(t *testing.T) {

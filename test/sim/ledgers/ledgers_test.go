@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/replay"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/replay"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 var (

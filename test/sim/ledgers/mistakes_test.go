@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/solevip/solevip/test/planted"
-	"github.com/solevip/solevip/test/replay"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/planted"
+	"github.com/solevip/solevip/test/kit/replay"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // mistake is one that the program once had, or that somebody could make, and where it shows.

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/memdir"
+	"github.com/solevip/solevip/test/kit/memdir"
 )
 
 // world is one history.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/nstest"
+	"github.com/solevip/solevip/test/kit/nstest"
 	"github.com/solevip/solevip/vip/internal/rtnl"
 	"github.com/solevip/solevip/vip/internal/subject"
 	"github.com/solevip/solevip/vip/internal/sysctl"

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/nstest"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/nstest"
+	"github.com/solevip/solevip/test/kit/tier"
 	"github.com/solevip/solevip/vip/internal/subject"
 )
 

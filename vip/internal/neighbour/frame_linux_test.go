@@ -9,7 +9,7 @@ import (
 	"github.com/mdlayher/arp"
 	"github.com/mdlayher/ndp"
 
-	"github.com/solevip/solevip/test/nstest"
+	"github.com/solevip/solevip/test/kit/nstest"
 )
 
 var (

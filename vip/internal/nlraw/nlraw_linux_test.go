@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/solevip/solevip/test/nstest"
+	"github.com/solevip/solevip/test/kit/nstest"
 )
 
 func TestAttributesArePaddedAndATruncatedOneIsLeftOut(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/solevip/solevip/test/nstest"
+	"github.com/solevip/solevip/test/kit/nstest"
 	"github.com/solevip/solevip/vip/internal/address"
 	"github.com/solevip/solevip/vip/internal/rtnl"
 )

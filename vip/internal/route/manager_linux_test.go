@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/test/nstest"
+	"github.com/solevip/solevip/test/kit/nstest"
 	"github.com/solevip/solevip/vip/internal/rtnl"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"github.com/solevip/solevip/test/nstest"
+	"github.com/solevip/solevip/test/kit/nstest"
 )
 
 func TestAFailureInALaterPacketNamesItsOwnLink(t *testing.T) {

@@ -3,7 +3,7 @@ package sysctl
 import (
 	"testing"
 
-	"github.com/solevip/solevip/test/nstest"
+	"github.com/solevip/solevip/test/kit/nstest"
 )
 
 func TestTheNextProcessRestoresOnlyWhatWasRaised(t *testing.T) {

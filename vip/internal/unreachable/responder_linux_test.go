@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/test/nstest"
+	"github.com/solevip/solevip/test/kit/nstest"
 )
 
 func TestClientsFailAtOnceUntilTheContextEnds(t *testing.T) {

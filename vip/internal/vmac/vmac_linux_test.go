@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/solevip/solevip/test/nstest"
+	"github.com/solevip/solevip/test/kit/nstest"
 	"github.com/solevip/solevip/vip/internal/rtnl"
 	"github.com/solevip/solevip/vip/internal/sysctl"
 )

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/test/golden"
+	"github.com/solevip/solevip/test/kit/golden"
 )
 
 // TestEveryKeyHasItsAnswers changes one key at a time, and records what the rules make of it. A new

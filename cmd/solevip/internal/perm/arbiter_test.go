@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 var arbiter = Arbiter{uid: 4321, gid: 4322}

@@ -13,7 +13,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/server"
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/signals"
-	"github.com/solevip/solevip/test/simnet"
+	"github.com/solevip/solevip/test/kit/simnet"
 )
 
 func main() {

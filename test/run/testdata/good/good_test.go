@@ -3,8 +3,8 @@ package good
 import (
 	"testing"
 
-	"github.com/solevip/solevip/test/need"
-	"github.com/solevip/solevip/test/tier"
+	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 func TestQuick(t *testing.T) {
