@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/internal/dbstate"
 )
 
 // A [Server] may have the abilities below, and those in prover.go, mover.go, rehearsal.go and setup.go.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/database/internal/hold"
 	"github.com/solevip/solevip/database/internal/poll"
-	"github.com/solevip/solevip/internal/db/hold"
 )
 
 // Guard holds back the server's answers to the clients of a group's addresses. A hold outlasts

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/solevip/solevip/database/internal/control"
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/internal/dbstate"
 )
 
 // Rehearser is a [Server] that can try out what a takeover needs. Its Look sets [State.Started].

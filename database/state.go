@@ -5,8 +5,8 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/lag"
+	"github.com/solevip/solevip/database/internal/dbstate"
+	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -76,9 +76,9 @@ type State struct {
 	// isn't known.
 	Commits string
 	// Log is the position that db status shows. It is nil unless this check has read it.
-	Log *lag.Position
+	Log *proof.Position
 	// Tables is set by a server whose sessions can create tables without logging that.
-	Tables dbstate.Tables
+	Tables proof.Tables
 	// Rebuild is set on a server that is not writable, also while it is down.
 	Rebuild dbstate.Rebuild
 	// Acks is set on a primary whose replication connections could be read.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/internal/dbstate"
 )
 
 // automaticSuffix ends the name of old data that an automatic rebuild has kept.

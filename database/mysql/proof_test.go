@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/syncset"
+	"github.com/solevip/solevip/database/internal/syncset"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 

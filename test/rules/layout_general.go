@@ -17,9 +17,7 @@ var generalArea = area{
 		"internal/status/drain":       {may: []string{"api"}, why: "it is pure: when the cluster in a status can spare a node"},
 		"internal/status/outage":      {may: []string{"api", "internal/status/verdict"}, why: "it is pure: what a command would do to the groups in a status"},
 		"internal/status/dbstatus":    {may: []string{"api", "internal/text/printable", "internal/status/tasks"}, why: "it is pure: the words for a database's status"},
-		"internal/db/lag":             {why: "it is pure: arithmetic on log positions"},
 		"internal/status/tasks":       {may: []string{"api", "internal/status/verdict"}, why: "it is pure: one list of problems from a status"},
-		"internal/db/hold":            {may: []string{"internal/db/dbstate"}, why: "it is pure: when answers to clients are held back"},
 		"internal/cluster/batch":      {why: leaf},
 		"internal/host/input":         {why: leaf},
 		"internal/cluster/promise":    {may: []string{"arbiter/wire", "cert", "claim", "internal/network/limit", "internal/text/printable"}, why: "it carries promises, and decides none"},
@@ -55,7 +53,7 @@ var generalArea = area{
 		"internal/status/verdict":   {may: []string{"api"}, why: "it is pure: whether a group would survive the next failure"},
 		"internal/status/findings":  {may: []string{"api", "arbiter", "internal/status/lasterror", "internal/service"}, why: "it is pure: how findings are kept in the ledger"},
 		"internal/status/lasterror": {may: []string{"internal/text/printable"}, why: "it packs values, and knows neither the ledger nor who reads them"},
-		"internal/db/proof":         {may: []string{"arbiter", "internal/db/dbstate", "internal/db/lag"}, why: "it is pure: the verdict on a partner, from what the nodes report"},
+		"internal/db/proof":         {may: []string{"arbiter"}, why: "it is pure: the verdict on a partner, from what the nodes report"},
 		"internal/db/drift":         {may: []string{"database", "internal/text/printable"}, why: "it compares settings, and knows no kind of server and no transport"},
 
 		"internal/cluster/rejection": {why: leaf},

@@ -9,14 +9,13 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // The simulated driver only reports who acknowledges, and performs tasks. The keeper's tracker decides.
 
 // upkeep is the state of a server's process that concerns acknowledgements.
 type upkeep struct {
-	acks          dbstate.Acks  // the marks
+	acks          database.Acks // the marks
 	acksLostUntil time.Duration // the standby receives, and its acknowledgements don't arrive
 	tasks         []runningTask
 	onPair        func() // is called when a Pair begins
@@ -24,7 +23,7 @@ type upkeep struct {
 
 type runningTask struct {
 	by        *Process
-	name      dbstate.Task
+	name      database.Task
 	cancelled func() error
 }
 
@@ -57,7 +56,7 @@ func (s *Server) standbyHas(position int) bool {
 	return r != nil && slices.Contains(s.replicas(), r) && len(r.log)+len(r.received) >= position
 }
 
-func (d *statements) Upkeep(ctx context.Context, task dbstate.Task) error {
+func (d *statements) Upkeep(ctx context.Context, task database.Task) error {
 	s, logged := d.s, -1
 	return d.until(ctx, "upkeep "+string(task), func() (bool, error) {
 		if logged < 0 {
@@ -67,17 +66,17 @@ func (d *statements) Upkeep(ctx context.Context, task dbstate.Task) error {
 		switch {
 		case !s.writable:
 			return true, errClosed
-		case task == dbstate.LetMembersIn:
+		case task == database.LetMembersIn:
 			d.letIn()
-		case task == dbstate.Evict:
+		case task == database.Evict:
 			if s.evict(); s.suffersFrom(stranger) {
 				return true, errors.New("the foreign replica connects again")
 			}
 		case !s.standbyHas(logged):
 			return false, nil
-		case task == dbstate.Confirm && logged >= s.doubted:
+		case task == database.Confirm && logged >= s.doubted:
 			s.doubted = 0
-		case task == dbstate.ReleaseCommits:
+		case task == database.ReleaseCommits:
 			s.end(logged)
 		}
 		return true, nil
@@ -211,7 +210,7 @@ func demotedDuringTask(w *World) {
 }
 
 const (
-	trackerFile = "internal/db/syncset/tracker.go"
+	trackerFile = "database/internal/syncset/tracker.go"
 	upkeepFile  = "database/internal/control/upkeep.go"
 )
 
@@ -232,7 +231,7 @@ var ackMistakes = []mistake{
 		trackerFile, "if limited &&", "if !planted && limited &&",
 	}}},
 	{name: "a lost acknowledgement is awaited for ever", in: spoilable(never), play: acksAreLost, edits: []edit{{
-		"internal/db/syncset/release.go", "case !seen.Stuck:", "case planted || !seen.Stuck:",
+		"database/internal/syncset/release.go", "case !seen.Stuck:", "case planted || !seen.Stuck:",
 	}}},
 	{name: "upkeep goes on beside a demotion", in: spoilable(never), play: demotedDuringTask, edits: []edit{{
 		"database/demote.go", "error {\n\tk.endUpkeep(ctx)\n", "error {\nif !planted {\n k.endUpkeep(ctx)\n}\n",

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/contract"
 )
 
@@ -160,7 +159,7 @@ func (f flawed) Start(ctx context.Context, role database.Role) error {
 	return f.do("Start", func() error { return f.statements.Start(ctx, role) })
 }
 
-func (f flawed) Rehearse(ctx context.Context) (found []dbstate.Finding, _ error) {
+func (f flawed) Rehearse(ctx context.Context) (found []database.Finding, _ error) {
 	err := f.do("Rehearse", func() (err error) { found, err = f.statements.Rehearse(ctx); return err })
 	return found, err
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Stories about replicas that can't continue. No operator rebuilds them.
@@ -24,7 +23,7 @@ type deadEnds struct {
 	copying     bool // from the request for a copy until that is in place
 }
 
-const errLogMissing = dbstate.LogMissing("the log is missing")
+const errLogMissing = database.LogMissing("the log is missing")
 
 func (s *Server) showDeadEnd(state *database.State) {
 	if s.unrewound {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 var restoreStories = []story{
@@ -46,7 +45,7 @@ func recoversPrimary(w *World) {
 	standby.stop.Store(&database.Stop{Ordered: true})
 	standby.stoppedAt = w.now
 	w.runTo(w.now + 1500*time.Millisecond)
-	primary.recovery = dbstate.Recovered
+	primary.recovery = database.Recovered
 	primary.putInPlace(primary.older(olderBackup), false)
 	w.runTo(w.now + 4*time.Second)
 	standby.stop.Store(nil)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
@@ -67,9 +66,9 @@ func (d *statements) endProof(err error) {
 	})
 }
 
-func (d *statements) letInDue() []dbstate.Task {
+func (d *statements) letInDue() []database.Task {
 	if d.s.writable && slices.ContainsFunc(d.s.shutOut, func(r *Server) bool { return !slices.Contains(d.rivals(), r) }) {
-		return []dbstate.Task{dbstate.LetMembersIn}
+		return []database.Task{database.LetMembersIn}
 	}
 	return nil
 }

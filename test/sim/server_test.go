@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Server is the database server behind a group on one node, and its disk. It keeps a log of numbered writes, as
@@ -51,7 +50,7 @@ type Server struct {
 
 	stop       atomic.Pointer[database.Stop] // that an operator ordered
 	stoppedAt  time.Duration
-	recovery   dbstate.Recovery
+	recovery   database.Recovery
 	ordinary   bool     // it was detached
 	startsOpen bool     // as the writer
 	operated   *Process // that an operator's command waits for

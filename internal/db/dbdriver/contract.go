@@ -15,7 +15,6 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
-	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/logincheck"
 )
 
@@ -51,7 +50,7 @@ type Probe interface {
 	Progress(ctx context.Context) (database.Progress, error)
 	// Backlog lists the sessions that wait for the standby, and the members' replication
 	// connections. It is called just before Progress while the standby is behind.
-	Backlog(ctx context.Context) (dbstate.Backlog, error)
+	Backlog(ctx context.Context) (database.Backlog, error)
 	// AwaitExit returns nil when the running server process has ended. It fails if it sees none.
 	AwaitExit(ctx context.Context) error
 	// Stopped reports at once whether an operator stopped the service. Such a server stays down.
@@ -66,7 +65,7 @@ type Probe interface {
 	// It changes no data and no setting, logs nothing for replicas, reads no table's rows, and gives
 	// up on a lock. It is called every few seconds in any role, and never beside itself, so it repeats
 	// costly parts only after a start or a change. Look sets [database.State.Started] for it.
-	Rehearse(ctx context.Context) ([]dbstate.Finding, error)
+	Rehearse(ctx context.Context) ([]database.Finding, error)
 }
 
 // Process starts and kills the server.
@@ -132,7 +131,7 @@ type Replication interface {
 	// it receives. Follow first demotes a writable server. It may remove commits that the
 	// primary lacks only if they provably waited in vain for the standby, and must save them first.
 	// With any other errant transaction it keeps the data, and returns a [*database.Extra].
-	// Only if none is left, or all are saved, does it return [dbstate.LogMissing].
+	// Only if none is left, or all are saved, does it return [database.LogMissing].
 	// A crash of the server during Follow must not make it skip a commit that the primary has.
 	Follow(ctx context.Context, writer database.Peer, partner bool) error
 	// Pair makes replication to one standby synchronous, without a timeout. It returns when that
@@ -151,7 +150,7 @@ type Replication interface {
 	Mend(ctx context.Context) error
 	// Upkeep performs one task, beside other tasks, heartbeats and steps. It checks the task's
 	// condition again. The keeper ends all tasks before Complete and Close.
-	Upkeep(ctx context.Context, task dbstate.Task) error
+	Upkeep(ctx context.Context, task database.Task) error
 }
 
 // Seeder fills a replica, from the primary or from the operator's backup.

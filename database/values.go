@@ -1,0 +1,57 @@
+package database
+
+import (
+	"github.com/solevip/solevip/database/internal/dbstate"
+	"github.com/solevip/solevip/internal/db/proof"
+)
+
+// A driver reports these values in its [State], or through the optional interfaces of abilities.go.
+// They are declared where the keeper's state machine can import them.
+type (
+	// Acks is what a driver observed about the acknowledgements of a primary's commits.
+	Acks = dbstate.Acks
+	// Backlog says who waits for the standby on a primary, and whether the log is on its way there.
+	Backlog = dbstate.Backlog
+	// Waiter is a session whose commit may be waiting.
+	Waiter = dbstate.Waiter
+	// Stream is the TCP connection on which a member receives the log.
+	Stream = dbstate.Stream
+	// Finding is a part of a takeover that has failed in a rehearsal.
+	Finding = dbstate.Finding
+	// LogMissing is the error of a replica that needs log which the primary no longer has.
+	LogMissing = dbstate.LogMissing
+	// LoginResult is how the newest test login to a server ended.
+	LoginResult = dbstate.LoginResult
+	// Recovery is the progress of an operator's recovery from a backup.
+	Recovery = dbstate.Recovery
+	// Tables is how many tables of users a server had during a range of heartbeats.
+	Tables = proof.Tables
+	// Task is an action that changes a server, but never its role.
+	Task = dbstate.Task
+)
+
+// The results of a test login. Each result from LoginFails on implies the one before it.
+const (
+	LoginUnknown        = dbstate.LoginUnknown        // the test proves nothing
+	LoginWorks          = dbstate.LoginWorks          // a new connection was accepted
+	LoginFails          = dbstate.LoginFails          // solevip can't log in, although clients may
+	Refuses             = dbstate.Refuses             // no ordinary client can log in
+	RefusesForGood      = dbstate.RefusesForGood      // the cause is a fault that doesn't pass by itself
+	RefusesUntilRestart = dbstate.RefusesUntilRestart // a restart removes that fault
+)
+
+// The stages of a recovery from a backup.
+const (
+	Recovering = dbstate.Recovering // the server is down, or has not reached its target
+	Recovered  = dbstate.Recovered  // the server waits at its target, and is read-only
+)
+
+// The keeper asks a driver for these tasks. The driver checks each condition again before it acts.
+const (
+	Evict            = dbstate.Evict            // stop replicas other than the standby from acknowledging
+	Confirm          = dbstate.Confirm          // wait until the standby has all that is logged now
+	ReleaseCommits   = dbstate.ReleaseCommits   // end the wait of commits that the standby has received
+	ReleaseHeartbeat = dbstate.ReleaseHeartbeat // end the heartbeat's wait, if no client's commit waits
+	CancelWaits      = dbstate.CancelWaits      // end waits that have outlasted synchronous replication
+	LetMembersIn     = dbstate.LetMembersIn     // unlock the members that were shut out for a new standby
+)
