@@ -240,7 +240,7 @@ func newPrimaryRestarts(b *bed, primary, standby string) {
 	})
 }
 
-// ledgerIsRestored follows docs/operation.md, with the last primary off.
+// ledgerIsRestored follows docs/ledger.md, with the last primary off.
 func ledgerIsRestored(b *bed, primary, standby string) {
 	export := b.mustAsk("arb", "ledger", "export")
 	b.halt("arb")

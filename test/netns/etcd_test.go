@@ -49,7 +49,7 @@ func (e etcds) start(i int) {
 		"--data-dir", filepath.Join(e.dir, fmt.Sprintf("e%d", i)), "--initial-cluster", strings.Join(all, ","),
 		"--listen-client-urls", etcdURL(i), "--advertise-client-urls", etcdURL(i),
 		"--listen-peer-urls", etcdPeer(i), "--initial-advertise-peer-urls", etcdPeer(i),
-		// An election must not cost a lease: docs/install.md says how etcd's time-outs follow from the ttl.
+		// An election must not cost a lease: docs/ledger.md says how etcd's time-outs follow from the ttl.
 		"--heartbeat-interval", "25", "--election-timeout", "250")
 	cmd.Stdout, cmd.Stderr = log, log
 	e.must(cmd.Start())

@@ -51,7 +51,7 @@ const gatewayRules = `table ip gateway {
 	chain in { type filter hook input priority 0; ct state invalid drop; }
 }`
 
-// Two gateways copy their tracked connections with conntrackd, as docs/install.md shows it.
+// Two gateways copy their tracked connections with conntrackd, as docs/recipes.md shows it.
 func TestGatewaysKeepTheirConnections(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
@@ -139,10 +139,10 @@ func newGateways(t *testing.T, conntrackd string, externalCache bool) *pair {
 }
 
 func documentedConntrackd(t *testing.T) string {
-	manual, err := os.ReadFile("../../docs/install.md")
+	manual, err := os.ReadFile("../../docs/recipes.md")
 	block := regexp.MustCompile("(?s)```conf\n(Sync .*?)```").FindSubmatch(manual)
 	if block == nil {
-		t.Fatalf("docs/install.md shows no conntrackd.conf (%v)", err)
+		t.Fatalf("docs/recipes.md shows no conntrackd.conf (%v)", err)
 	}
 	return string(block[1])
 }

@@ -73,7 +73,7 @@ func (c *cluster) stopDaemon(node string) {
 	c.must(c.Stop(ctx, node))
 }
 
-// TestTheLedgerMoves follows "Moving the ledger" of docs/operation.md through all three backends.
+// TestTheLedgerMoves follows "Moving the ledger" of docs/ledger.md through all three backends.
 func TestTheLedgerMoves(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()

@@ -27,7 +27,13 @@ func address(node string) string {
 // shown returns the code blocks of a recipe, for the lab.
 func shown(t *testing.T, heading, language string, want int) []string {
 	t.Helper()
-	blocks := manual.Blocks(t, "docs/recipes.md", heading, language, want)
+	return shownIn(t, "docs/recipes.md", heading, language, want)
+}
+
+// shownIn is like shown, for any page of the manual.
+func shownIn(t *testing.T, page, heading, language string, want int) []string {
+	t.Helper()
+	blocks := manual.Blocks(t, page, heading, language, want)
 	for i, b := range blocks {
 		blocks[i] = inLab.Replace(b) + "\n"
 	}
@@ -37,6 +43,6 @@ func shown(t *testing.T, heading, language string, want int) []string {
 // initCommands returns the commands for a pair with an arbiter of its own, and for one with shared arbiters.
 func initCommands(t *testing.T) (own, shared string) {
 	t.Helper()
-	blocks := shown(t, "Only two servers", "sh", 2)
+	blocks := shownIn(t, "docs/ledger.md", "Only two servers", "sh", 2)
 	return blocks[0], blocks[1]
 }

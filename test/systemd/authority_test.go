@@ -41,7 +41,7 @@ func (s *site) changeToOwnCA() {
 	s.replaceCA()
 }
 
-// copyAndReload deploys the nodes' directories by the manual's "Changing the file".
+// copyAndReload deploys the nodes' directories by the manual's "Changing the configuration".
 func (s *site) copyAndReload() {
 	for _, node := range slices.Backward(s.nodes) {
 		s.run(nspawn.Client, fmt.Sprintf("scp orders/%s/* root@%[1]s:/etc/solevip/", node))

@@ -180,7 +180,7 @@ func (l *ledger) needs(vrrp bool) string {
 	case len(l.shared) > 0:
 		return members + ",\nand the arbiters on their TCP port."
 	case len(l.etcd) > 0:
-		return members + ",\nand etcd on its client port. etcd must be compacted: see docs/install.md."
+		return members + ",\nand etcd on its client port. etcd must be compacted: see docs/ledger.md."
 	}
 	return nodes + "."
 }
