@@ -3,12 +3,27 @@ package rules
 // arbiterArea covers the folder arbiter.
 var arbiterArea = area{
 	rows: map[string]row{
-		"arbiter":             {why: "it is pure: the ledger as values"},
-		"arbiter/arbitertest": {may: []string{"arbiter", "internal/cluster/resend", "internal/host/sleep"}, why: "one suite for every backend knows none of them"},
-		"arbiter/etcd":        {may: []string{"arbiter", "arbiter/feed", "durable", "internal/cluster/batch", "internal/host/input", "internal/host/sleep"}, why: adapter},
-		"arbiter/feed":        {may: []string{"arbiter"}, why: "every backend shows its newest record by it"},
-		"arbiter/remote":      {may: []string{"arbiter", "arbiter/feed", "cert", "durable", "arbiter/wire", "internal/cluster/rejection"}, why: adapter + "; Raft runs elsewhere"},
-		"arbiter/wire":        {may: []string{"arbiter", "internal/cluster/resend"}, why: "it carries the ledger's words between nodes, and knows neither Raft nor who may say what"},
+		"arbiter": {why: "it is pure: the ledger as values"},
+		"arbiter/arbitertest": {
+			may: []string{"arbiter", "internal/cluster/resend", "internal/host/sleep"},
+			why: "one suite for every backend knows none of them",
+		},
+		"arbiter/etcd": {
+			may: []string{
+				"arbiter", "arbiter/feed", "durable", "internal/cluster/batch", "internal/host/input",
+				"internal/host/sleep",
+			},
+			why: adapter,
+		},
+		"arbiter/feed": {may: []string{"arbiter"}, why: "every backend shows its newest record by it"},
+		"arbiter/remote": {
+			may: []string{"arbiter", "arbiter/feed", "cert", "durable", "arbiter/wire", "internal/cluster/rejection"},
+			why: adapter + "; Raft runs elsewhere",
+		},
+		"arbiter/wire": {
+			may: []string{"arbiter", "internal/cluster/resend"},
+			why: "it carries the ledger's words between nodes, and knows neither Raft nor who may say what",
+		},
 	},
 	modules: []foreign{
 		{"go.etcd.io/etcd", []string{"arbiter/etcd"}, "etcd's types stop at arbiter/etcd"},

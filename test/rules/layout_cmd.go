@@ -10,50 +10,226 @@ var cmdArea = area{
 	rows: map[string]row{
 		"cmd/solevip": {
 			may: []string{
-				"cmd/solevip/internal/...", "api/...", "arbiter/...", "balance/...", "ipvs", "cert", "claim", "config", "daemon", "database/...", "doctor", "fence/...", "health", "hook", "internal/db/dbdriver", "internal/db/dbkind", "internal/db/locate", "internal/status/dbstatus", "internal/db/drift", "internal/db/logincheck", "internal/host/hardware", "keepalived", "metrics", "notify/...", "proc", "raftnode", "signals", "vip", "vrrp/...", "watchdog", "internal/host/input", "internal/network/limit", "internal/status/outage", "internal/text/printable", "internal/status/tasks",
+				"cmd/solevip/internal/...", "api/...", "arbiter/...", "balance/...", "ipvs", "cert", "claim",
+				"config", "daemon", "database/...", "doctor", "fence/...", "health", "hook",
+				"internal/db/dbdriver", "internal/db/dbkind", "internal/db/locate",
+				"internal/status/dbstatus", "internal/db/drift", "internal/db/logincheck",
+				"internal/host/hardware", "keepalived", "metrics", "notify/...", "proc", "raftnode",
+				"signals", "vip", "vrrp/...", "watchdog", "internal/host/input", "internal/network/limit",
+				"internal/status/outage", "internal/text/printable", "internal/status/tasks",
 			},
 			why: "the product does not contain its tests",
 		},
-		"cmd/solevip-lab":                  {may: []string{"test/kit/bmc", "test/kit/demo", "test/kit/fleet", "test/kit/guest", "test/kit/lab", "test/kit/nspawn", "test/kit/sandbox"}, why: "the lab drives the built binary from outside, as a user does"},
-		parts + "app":                      {may: []string{"arbiter", parts + "hint", "config", "daemon", "internal/host/systemctl", "internal/host/hardware"}, why: part},
-		parts + "cli":                      {may: []string{parts + "hint", "config"}, why: part},
-		parts + "dbinit":                   {may: []string{"api", parts + "hint", "database", "internal/db/dbkind", "internal/status/dbstatus", "internal/text/printable"}, why: part},
-		parts + "dbloss":                   {may: []string{"api", "arbiter", parts + "dbinit", "database", "database/local", "internal/status/dbstatus", "internal/text/printable", "internal/db/proof"}, why: part},
-		parts + "dbprobe":                  {may: []string{parts + "hint", "internal/host/input", "internal/text/mask", "internal/text/printable"}, why: part},
-		parts + "drainer":                  {may: []string{"api", parts + "hint", "internal/host/sleep", "internal/host/systemctl"}, why: part},
-		parts + "examine":                  {may: []string{"internal/host/autoupdate", "internal/host/systemctl", "internal/db/dbkind", "internal/db/logincheck", "api", "arbiter", "arbiter/remote", parts + "app", parts + "cli", parts + "lineage", parts + "perm", parts + "reload", parts + "wire", parts + "wire/certs", parts + "wire/checks", parts + "wire/databases", parts + "wire/fencing", parts + "wire/ledgers", parts + "wire/network", parts + "wire/startup", "config", "daemon", "doctor", "fence", "internal/host/hardware", "internal/host/input", "raftnode", "vip", "vrrp", "vrrp/conn", "watchdog", parts + "wire/failsafe"}, why: part},
-		parts + "hint":                     {why: leaf},
-		parts + "journal":                  {why: leaf},
-		parts + "keyrules":                 {may: []string{"config"}, why: part},
-		parts + "lineage":                  {may: []string{"arbiter", "arbiter/etcd", "config", "durable", "raftnode"}, why: part},
-		parts + "perm":                     {may: []string{parts + "app", "config", "proc"}, why: part},
-		parts + "reload":                   {may: []string{"api", "arbiter", parts + "app", parts + "hint", parts + "keyrules", parts + "perm", "config", "daemon", "hook", "internal/service", "proc"}, why: part},
-		parts + "scaffold":                 {may: []string{"cert", parts + "app", parts + "cli", parts + "hint", parts + "perm", parts + "wire/certs", parts + "wire/fencing", "config", "doctor", "fence/agent", "internal/db/dbkind", "internal/host/input", "internal/text/printable", "keepalived"}, why: part},
-		parts + "server":                   {may: []string{"api", "arbiter", parts + "app", parts + "hint", parts + "journal", parts + "reload", parts + "wire", parts + "wire/fencing", parts + "wire/services", parts + "wire/startup", "config", "daemon", "internal/network/limit", "proc", "signals"}, why: part},
-		parts + "solevip-simnet":           {may: []string{parts + "server", "daemon", "signals", "test/kit/simnet"}, why: "it is the real daemon but for its network"},
-		parts + "wire":                     {may: []string{"api/page", "arbiter", "cert", "claim", parts + "app", parts + "keyrules", parts + "perm", parts + "wire/balancing", parts + "wire/certs", parts + "wire/checks", parts + "wire/clients", parts + "wire/databases", parts + "wire/fencing", parts + "wire/ledgers", parts + "wire/network", parts + "wire/notifiers", parts + "wire/recheck", parts + "wire/services", parts + "wire/startup", "config", "daemon", "hook", "internal/network/limit", "metrics", "proc", "watchdog", parts + "wire/failsafe"}, why: part},
-		parts + "wire/balancing":           {may: []string{"balance", "balance/director", "claim", parts + "hint", parts + "wire/checks", parts + "wire/network", parts + "wire/startup", "config", "daemon", "ipvs", "notify", "proc"}, why: section},
-		parts + "wire/certs":               {may: []string{"api", "arbiter/etcd", "cert", parts + "wire/startup", "config", "internal/host/input"}, why: section},
-		parts + "wire/checks":              {may: []string{"api", "balance", "balance/director", parts + "wire/certs", parts + "wire/startup", "config", "daemon", "health", "metrics"}, why: section},
-		parts + "wire/clients":             {may: []string{parts + "wire/certs", parts + "wire/failsafe", parts + "wire/startup", "config", "internal/cluster/clientlist", "internal/cluster/promise", "vip"}, why: section},
-		parts + "wire/databases":           {may: []string{"internal/db/logincheck", "internal/db/locate", "durable", "cmd/solevip/internal/app", parts + "wire/certs", parts + "wire/startup", "config", "daemon", "database", "database/account", "database/transfer", "internal/db/dbdriver", "internal/db/dbkind", "internal/db/drift", "internal/host/sleep", "vip"}, why: section},
-		parts + "wire/failsafe":            {may: []string{"api", "arbiter", "arbiter/wire", "cert", "claim", parts + "wire/certs", parts + "wire/startup", "config", "daemon", "internal/cluster/promise", "raftnode", parts + "app"}, why: section},
-		parts + "wire/fencing":             {may: []string{"arbiter", parts + "wire/certs", parts + "wire/startup", "config", "fence", "fence/agent", "fence/ipmi", "fence/redfish", "fence/script", "fence/webhook", "health"}, why: section},
-		parts + "wire/ledgers":             {may: []string{"internal/host/room", "api", "arbiter", "arbiter/etcd", "arbiter/remote", parts + "app", parts + "hint", parts + "lineage", parts + "reload", parts + "wire/certs", parts + "wire/network", parts + "wire/startup", "config", "daemon", "raftnode"}, why: section},
-		parts + "wire/network":             {may: []string{"api", "arbiter", "claim", parts + "hint", parts + "wire/startup", "config", "daemon", "metrics", "vip", "vrrp", "vrrp/conn"}, why: section},
-		parts + "wire/notifiers":           {may: []string{parts + "app", parts + "wire/certs", parts + "wire/startup", "config", "daemon", "notify", "notify/courier", "notify/fifo", "notify/mail", "notify/script", "notify/webhook", "proc"}, why: section},
-		parts + "wire/recheck":             {may: []string{"api", parts + "wire/network", parts + "wire/startup", "config", "daemon", "internal/host/sleep", "vip"}, why: part},
-		parts + "wire/services":            {may: []string{parts + "wire/startup", "durable", "internal/service/...", "proc"}, why: section},
-		parts + "wire/startup":             {may: []string{"api", parts + "app", parts + "reload", "config", "daemon", "internal/host/sleep", "proc"}, why: part},
-		parts + "wire/startup/startuptest": {may: []string{parts + "app", parts + "reload", parts + "wire/startup", "config", "daemon"}, why: part},
+		"cmd/solevip-lab": {
+			may: []string{
+				"test/kit/bmc", "test/kit/demo", "test/kit/fleet", "test/kit/guest", "test/kit/lab",
+				"test/kit/nspawn", "test/kit/sandbox",
+			},
+			why: "the lab drives the built binary from outside, as a user does",
+		},
+		parts + "app": {
+			may: []string{
+				"arbiter", parts + "hint", "config", "daemon", "internal/host/systemctl",
+				"internal/host/hardware",
+			},
+			why: part,
+		},
+		parts + "cli": {may: []string{parts + "hint", "config"}, why: part},
+		parts + "dbinit": {
+			may: []string{
+				"api", parts + "hint", "database", "internal/db/dbkind", "internal/status/dbstatus",
+				"internal/text/printable",
+			},
+			why: part,
+		},
+		parts + "dbloss": {
+			may: []string{
+				"api", "arbiter", parts + "dbinit", "database", "database/local", "internal/status/dbstatus",
+				"internal/text/printable", "internal/db/proof",
+			},
+			why: part,
+		},
+		parts + "dbprobe": {
+			may: []string{parts + "hint", "internal/host/input", "internal/text/mask", "internal/text/printable"},
+			why: part,
+		},
+		parts + "drainer": {
+			may: []string{"api", parts + "hint", "internal/host/sleep", "internal/host/systemctl"},
+			why: part,
+		},
+		parts + "examine": {
+			may: []string{
+				"internal/host/autoupdate", "internal/host/systemctl", "internal/db/dbkind",
+				"internal/db/logincheck", "api", "arbiter", "arbiter/remote", parts + "app", parts + "cli",
+				parts + "lineage", parts + "perm", parts + "reload", parts + "wire", parts + "wire/certs",
+				parts + "wire/checks", parts + "wire/databases", parts + "wire/fencing",
+				parts + "wire/ledgers", parts + "wire/network", parts + "wire/startup", "config", "daemon",
+				"doctor", "fence", "internal/host/hardware", "internal/host/input", "raftnode", "vip", "vrrp",
+				"vrrp/conn", "watchdog", parts + "wire/failsafe",
+			},
+			why: part,
+		},
+		parts + "hint":     {why: leaf},
+		parts + "journal":  {why: leaf},
+		parts + "keyrules": {may: []string{"config"}, why: part},
+		parts + "lineage":  {may: []string{"arbiter", "arbiter/etcd", "config", "durable", "raftnode"}, why: part},
+		parts + "perm":     {may: []string{parts + "app", "config", "proc"}, why: part},
+		parts + "reload": {
+			may: []string{
+				"api", "arbiter", parts + "app", parts + "hint", parts + "keyrules", parts + "perm", "config",
+				"daemon", "hook", "internal/service", "proc",
+			},
+			why: part,
+		},
+		parts + "scaffold": {
+			may: []string{
+				"cert", parts + "app", parts + "cli", parts + "hint", parts + "perm", parts + "wire/certs",
+				parts + "wire/fencing", "config", "doctor", "fence/agent", "internal/db/dbkind",
+				"internal/host/input", "internal/text/printable", "keepalived",
+			},
+			why: part,
+		},
+		parts + "server": {
+			may: []string{
+				"api", "arbiter", parts + "app", parts + "hint", parts + "journal", parts + "reload",
+				parts + "wire", parts + "wire/fencing", parts + "wire/services", parts + "wire/startup",
+				"config", "daemon", "internal/network/limit", "proc", "signals",
+			},
+			why: part,
+		},
+		parts + "solevip-simnet": {
+			may: []string{parts + "server", "daemon", "signals", "test/kit/simnet"},
+			why: "it is the real daemon but for its network",
+		},
+		parts + "wire": {
+			may: []string{
+				"api/page", "arbiter", "cert", "claim", parts + "app", parts + "keyrules", parts + "perm",
+				parts + "wire/balancing", parts + "wire/certs", parts + "wire/checks", parts + "wire/clients",
+				parts + "wire/databases", parts + "wire/fencing", parts + "wire/ledgers",
+				parts + "wire/network", parts + "wire/notifiers", parts + "wire/recheck",
+				parts + "wire/services", parts + "wire/startup", "config", "daemon", "hook",
+				"internal/network/limit", "metrics", "proc", "watchdog", parts + "wire/failsafe",
+			},
+			why: part,
+		},
+		parts + "wire/balancing": {
+			may: []string{
+				"balance", "balance/director", "claim", parts + "hint", parts + "wire/checks",
+				parts + "wire/network", parts + "wire/startup", "config", "daemon", "ipvs", "notify", "proc",
+			},
+			why: section,
+		},
+		parts + "wire/certs": {
+			may: []string{"api", "arbiter/etcd", "cert", parts + "wire/startup", "config", "internal/host/input"},
+			why: section,
+		},
+		parts + "wire/checks": {
+			may: []string{
+				"api", "balance", "balance/director", parts + "wire/certs", parts + "wire/startup", "config",
+				"daemon", "health", "metrics",
+			},
+			why: section,
+		},
+		parts + "wire/clients": {
+			may: []string{
+				parts + "wire/certs", parts + "wire/failsafe", parts + "wire/startup", "config",
+				"internal/cluster/clientlist", "internal/cluster/promise", "vip",
+			},
+			why: section,
+		},
+		parts + "wire/databases": {
+			may: []string{
+				"internal/db/logincheck", "internal/db/locate", "durable", "cmd/solevip/internal/app",
+				parts + "wire/certs", parts + "wire/startup", "config", "daemon", "database",
+				"database/account", "database/transfer", "internal/db/dbdriver", "internal/db/dbkind",
+				"internal/db/drift", "internal/host/sleep", "vip",
+			},
+			why: section,
+		},
+		parts + "wire/failsafe": {
+			may: []string{
+				"api", "arbiter", "arbiter/wire", "cert", "claim", parts + "wire/certs",
+				parts + "wire/startup", "config", "daemon", "internal/cluster/promise", "raftnode",
+				parts + "app",
+			},
+			why: section,
+		},
+		parts + "wire/fencing": {
+			may: []string{
+				"arbiter", parts + "wire/certs", parts + "wire/startup", "config", "fence", "fence/agent",
+				"fence/ipmi", "fence/redfish", "fence/script", "fence/webhook", "health",
+			},
+			why: section,
+		},
+		parts + "wire/ledgers": {
+			may: []string{
+				"internal/host/room", "api", "arbiter", "arbiter/etcd", "arbiter/remote", parts + "app",
+				parts + "hint", parts + "lineage", parts + "reload", parts + "wire/certs",
+				parts + "wire/network", parts + "wire/startup", "config", "daemon", "raftnode",
+			},
+			why: section,
+		},
+		parts + "wire/network": {
+			may: []string{
+				"api", "arbiter", "claim", parts + "hint", parts + "wire/startup", "config", "daemon",
+				"metrics", "vip", "vrrp", "vrrp/conn",
+			},
+			why: section,
+		},
+		parts + "wire/notifiers": {
+			may: []string{
+				parts + "app", parts + "wire/certs", parts + "wire/startup", "config", "daemon", "notify",
+				"notify/courier", "notify/fifo", "notify/mail", "notify/script", "notify/webhook", "proc",
+			},
+			why: section,
+		},
+		parts + "wire/recheck": {
+			may: []string{
+				"api", parts + "wire/network", parts + "wire/startup", "config", "daemon",
+				"internal/host/sleep", "vip",
+			},
+			why: part,
+		},
+		parts + "wire/services": {
+			may: []string{parts + "wire/startup", "durable", "internal/service/...", "proc"},
+			why: section,
+		},
+		parts + "wire/startup": {
+			may: []string{"api", parts + "app", parts + "reload", "config", "daemon", "internal/host/sleep", "proc"},
+			why: part,
+		},
+		parts + "wire/startup/startuptest": {
+			may: []string{parts + "app", parts + "reload", parts + "wire/startup", "config", "daemon"},
+			why: part,
+		},
 	},
 	modules: []foreign{
-		{"github.com/go-sql-driver/mysql", []string{parts + "dbprobe"}, "a database's protocol stops at its probe and its adapter"},
-		{"github.com/jackc/pgx", []string{parts + "dbprobe"}, "a database's protocol stops at its probe and its adapter"},
-		{"golang.org/x/sys/unix", []string{parts + "dbprobe"}, "system calls are the adapters', and the clock is daemon's"},
-		{"github.com/spf13/cobra", []string{"cmd/solevip", "cmd/solevip/internal/cli", "cmd/solevip/internal/scaffold", "cmd/solevip-lab"}, "verbs and flags are the commands'"},
+		{
+			"github.com/go-sql-driver/mysql",
+			[]string{parts + "dbprobe"},
+			"a database's protocol stops at its probe and its adapter",
+		},
+		{
+			"github.com/jackc/pgx",
+			[]string{parts + "dbprobe"},
+			"a database's protocol stops at its probe and its adapter",
+		},
+		{
+			"golang.org/x/sys/unix",
+			[]string{parts + "dbprobe"},
+			"system calls are the adapters', and the clock is daemon's",
+		},
+		{
+			"github.com/spf13/cobra",
+			[]string{"cmd/solevip", "cmd/solevip/internal/cli", "cmd/solevip/internal/scaffold", "cmd/solevip-lab"},
+			"verbs and flags are the commands'",
+		},
 		{"github.com/spf13/pflag", []string{parts + "scaffold"}, "import shares the flags of init"},
 		{"golang.org/x/term", []string{"cmd/solevip", "cmd/solevip/internal/cli"}, "the terminal is the command's"},
-		{"github.com/coreos/go-systemd", []string{"cmd/solevip/internal/app", "cmd/solevip/internal/reload", "internal/service/unit"}, "the service manager is the command's, and that of the item that runs units"},
+		{
+			"github.com/coreos/go-systemd",
+			[]string{"cmd/solevip/internal/app", "cmd/solevip/internal/reload", "internal/service/unit"},
+			"the service manager is the command's, and that of the item that runs units",
+		},
 	},
 }

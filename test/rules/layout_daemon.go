@@ -4,11 +4,19 @@ package rules
 var daemonArea = area{
 	rows: map[string]row{
 		"daemon": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/...", "database", "fence", "health", "hook", "internal/status/lasterror", "internal/db/proof", "internal/service", "internal/status/substance", "notify", "proc", "vrrp", "internal/host/sleep"},
-			why: "it performs actions and decides nothing; adapters are handed to it by cmd, which alone knows the file",
+			may: []string{
+				"api", "arbiter", "claim", "daemon/internal/...", "database", "fence", "health", "hook",
+				"internal/status/lasterror", "internal/db/proof", "internal/service",
+				"internal/status/substance", "notify", "proc", "vrrp", "internal/host/sleep",
+			},
+			why: "it performs actions and decides nothing; adapters are handed to it by cmd, which " +
+				"alone knows the file",
 		},
 		"daemon/internal/alert": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/rundir", "daemon/internal/snapshot", "daemon/internal/status", "database", "internal/status/verdict", "notify"},
+			may: []string{
+				"api", "arbiter", "claim", "daemon/internal/rundir", "daemon/internal/snapshot",
+				"daemon/internal/status", "database", "internal/status/verdict", "notify",
+			},
 			why: "it reports changes of the status, and no rule reads it",
 		},
 		"daemon/internal/announce": {
@@ -32,19 +40,31 @@ var daemonArea = area{
 			why: "it performs what the watchdog's state machine decides",
 		},
 		"daemon/internal/fencer": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/ledger", "daemon/internal/mailbox", "daemon/internal/snapshot", "daemon/internal/sysclock", "fence", "internal/host/sleep"},
+			may: []string{
+				"api", "arbiter", "claim", "daemon/internal/ledger", "daemon/internal/mailbox",
+				"daemon/internal/snapshot", "daemon/internal/sysclock", "fence", "internal/host/sleep",
+			},
 			why: "it works the fence devices, and asks others whether it may",
 		},
 		"daemon/internal/fitness": {
-			may: []string{"arbiter", "daemon/internal/snapshot", "health", "internal/db/proof", "internal/status/verdict", "vrrp"},
+			may: []string{
+				"arbiter", "daemon/internal/snapshot", "health", "internal/db/proof",
+				"internal/status/verdict", "vrrp",
+			},
 			why: "it computes from a snapshot, and has no effects",
 		},
 		"daemon/internal/grouplog": {
-			may: []string{"arbiter", "claim", "daemon/internal/history", "daemon/internal/snapshot", "daemon/internal/status"},
+			may: []string{
+				"arbiter", "claim", "daemon/internal/history", "daemon/internal/snapshot",
+				"daemon/internal/status",
+			},
 			why: "it logs for people, and no rule reads it",
 		},
 		"daemon/internal/history": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/snapshot", "internal/status/findings", "internal/status/lasterror", "internal/service", "internal/status/verdict"},
+			may: []string{
+				"api", "arbiter", "claim", "daemon/internal/snapshot", "internal/status/findings",
+				"internal/status/lasterror", "internal/service", "internal/status/verdict",
+			},
 			why: "it records for people, and no rule reads it",
 		},
 		"daemon/internal/host": {why: leaf},
@@ -57,16 +77,29 @@ var daemonArea = area{
 			why: "it orders and batches calls, and is handed the kernel",
 		},
 		"daemon/internal/ledger": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/snapshot", "internal/text/printable", "internal/host/sleep"},
+			may: []string{
+				"api", "arbiter", "claim", "daemon/internal/snapshot", "internal/text/printable",
+				"internal/host/sleep",
+			},
 			why: "it talks to the ledger and remembers its answers, and knows no group",
 		},
 		"daemon/internal/mailbox": {why: leaf},
 		"daemon/internal/operator": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/confdiff", "daemon/internal/failback", "daemon/internal/fencer", "daemon/internal/fitness", "daemon/internal/history", "daemon/internal/ledger", "daemon/internal/mailbox", "daemon/internal/rundir", "daemon/internal/snapshot", "daemon/internal/status", "database", "fence", "internal/private", "internal/db/proof", "internal/service", "internal/status/verdict", "internal/host/sleep", "internal/status/drain"},
+			may: []string{
+				"api", "arbiter", "claim", "daemon/internal/confdiff", "daemon/internal/failback",
+				"daemon/internal/fencer", "daemon/internal/fitness", "daemon/internal/history",
+				"daemon/internal/ledger", "daemon/internal/mailbox", "daemon/internal/rundir",
+				"daemon/internal/snapshot", "daemon/internal/status", "database", "fence", "internal/private",
+				"internal/db/proof", "internal/service", "internal/status/verdict", "internal/host/sleep",
+				"internal/status/drain",
+			},
 			why: "it sees the loop's state only as snapshots",
 		},
 		"daemon/internal/runner": {
-			may: []string{"arbiter", "daemon/internal/rundir", "daemon/internal/sysclock", "hook", "internal/service", "proc", "internal/host/sleep"},
+			may: []string{
+				"arbiter", "daemon/internal/rundir", "daemon/internal/sysclock", "hook", "internal/service",
+				"proc", "internal/host/sleep",
+			},
 			why: "it keeps a list's order, and knows no kind of item",
 		},
 		"daemon/internal/rundir": {
@@ -74,7 +107,10 @@ var daemonArea = area{
 			why: "it stores what it is given, and knows no state machine",
 		},
 		"daemon/internal/snapshot": {
-			may: []string{"api", "arbiter", "claim", "database", "fence", "health", "internal/status/lasterror", "internal/db/proof", "internal/service", "internal/status/verdict", "vrrp"},
+			may: []string{
+				"api", "arbiter", "claim", "database", "fence", "health", "internal/status/lasterror",
+				"internal/db/proof", "internal/service", "internal/status/verdict", "vrrp",
+			},
 			why: "it is plain values, and must not reach anything that the loop changes",
 		},
 		"daemon/internal/snapshot/snapshottest": {
@@ -82,7 +118,12 @@ var daemonArea = area{
 			why: "it builds snapshots for tests",
 		},
 		"daemon/internal/status": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/confdiff", "daemon/internal/failback", "daemon/internal/fitness", "daemon/internal/snapshot", "database", "fence", "internal/status/findings", "internal/status/lasterror", "internal/db/proof", "internal/service", "internal/status/tasks", "internal/status/verdict", "vrrp"},
+			may: []string{
+				"api", "arbiter", "claim", "daemon/internal/confdiff", "daemon/internal/failback",
+				"daemon/internal/fitness", "daemon/internal/snapshot", "database", "fence",
+				"internal/status/findings", "internal/status/lasterror", "internal/db/proof",
+				"internal/service", "internal/status/tasks", "internal/status/verdict", "vrrp",
+			},
 			why: "it computes from a snapshot, and has no effects",
 		},
 		"daemon/internal/sysclock": {why: leaf},
@@ -92,6 +133,13 @@ var daemonArea = area{
 		},
 	},
 	modules: []foreign{
-		{"golang.org/x/sys/unix", []string{"daemon/internal/host", "daemon/internal/identity", "daemon/internal/rundir", "daemon/internal/sysclock"}, "system calls are the adapters', and the clock is daemon's"},
+		{
+			"golang.org/x/sys/unix",
+			[]string{
+				"daemon/internal/host", "daemon/internal/identity", "daemon/internal/rundir",
+				"daemon/internal/sysclock",
+			},
+			"system calls are the adapters', and the clock is daemon's",
+		},
 	},
 }
