@@ -31,7 +31,7 @@ export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/bin/tools/usr/bin
 RUN = @$(GO) run ./test/run -packages '$(PACKAGES)' $(if $(STRICT),-strict)
 
 .PHONY: needs-go demo-db demo-build setup-lab test-lab test-all soak sweep
-.PHONY: help build setup demo test test-db test-machines race sim model fuzz bench lint install packages release pictures clean
+.PHONY: help build setup demo test test-db test-machines race sim model fuzz bench width lint install packages release pictures clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 16
@@ -144,7 +144,10 @@ bench: setup build ## measure, beside keepalived, Patroni and fence agents (root
 	code=0; $(MEASURE) -exec 'nice -n -15' ./test/db $(DBFLAGS) || code=1; $(MEASURE) ./test/bench || code=1; exit $$code
 
 SOURCES = $(filter-out bin/,$(wildcard */))
-lint: ## gofmt, vet, staticcheck, and the Go API against the released one
+width: ## check that new and changed Go lines fit 120 columns
+	$(GO) run ./test/rules/width
+
+lint: width ## line width, gofmt, vet, staticcheck, and the Go API against the released one
 	@test -z "$$(gofmt -l $(SOURCES))" || { gofmt -l $(SOURCES); exit 1; }
 	$(GO) vet ./...
 	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...

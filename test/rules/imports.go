@@ -39,7 +39,8 @@ const everyPart = "internal/problem"
 
 // checksPrerequisites allows any package below test to check what its tests need.
 func checksPrerequisites(dir, own string) bool {
-	return strings.HasPrefix(dir, "test/") && (own == "test/kit/need" || own == "test/kit/rights" || own == "test/kit/tier")
+	return strings.HasPrefix(dir, "test/") &&
+		(own == "test/kit/need" || own == "test/kit/rights" || own == "test/kit/tier")
 }
 
 // failpoints may be imported wherever a database procedure has effects.

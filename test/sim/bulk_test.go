@@ -19,7 +19,9 @@ func (h holding) Backlog(ctx context.Context) (database.Backlog, error) {
 			b.Waiters = append(b.Waiters, database.Waiter{Port: uint16(s.log[c.at-1]), Position: uint64(c.at)})
 		}
 		for _, r := range s.replicas() {
-			b.Streams = append(b.Streams, database.Stream{To: netip.AddrPortFrom(r.n.address, 40000), Delivered: uint64(min(s.n.w.now, s.data.bulk) / 100)})
+			b.Streams = append(b.Streams, database.Stream{
+				To: netip.AddrPortFrom(r.n.address, 40000), Delivered: uint64(min(s.n.w.now, s.data.bulk) / 100),
+			})
 		}
 		answer()
 	})

@@ -13,7 +13,10 @@ import (
 
 func TestUnknownLagIsNotZero(t *testing.T) {
 	address := netip.MustParseAddrPort("10.0.0.1:5432")
-	primary := proof.Facts{Up: true, Open: true, Data: "d", Applied: 50, Replication: &proof.Replication{Position: proof.Position{At: proof.Offset{Byte: 900}}}}
+	primary := proof.Facts{
+		Up: true, Open: true, Data: "d", Applied: 50,
+		Replication: &proof.Replication{Position: proof.Position{At: proof.Offset{Byte: 900}}},
+	}
 	for name, row := range map[string]struct {
 		change func(*Member, *dbstate.State, *Reading)
 		want   string
@@ -31,7 +34,10 @@ func TestUnknownLagIsNotZero(t *testing.T) {
 		}, "[30000,800]"},
 	} {
 		m := Member{Peer: dbstate.Peer{Node: "a", Address: address}, Fresh: true, Report: arbiter.Served{Facts: primary.String()}}
-		s, r := dbstate.State{Up: true, Source: address, Connected: true, Log: &proof.Position{At: proof.Offset{Byte: 900}}}, Reading{Applied: dbstate.Heartbeat{Data: "d", Number: 50}}
+		s := dbstate.State{
+			Up: true, Source: address, Connected: true, Log: &proof.Position{At: proof.Offset{Byte: 900}},
+		}
+		r := Reading{Applied: dbstate.Heartbeat{Data: "d", Number: 50}}
 		row.change(&m, &s, &r)
 		is := Standing{Self: "b", Data: arbiter.Data{Writer: "a"}, Members: []Member{m}}.replication(s, r)
 		if got, _ := json.Marshal([]any{is.LagMS, is.LagBytes}); string(got) != row.want {

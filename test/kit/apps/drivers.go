@@ -71,7 +71,8 @@ func python() ([]string, error) {
 }
 
 func node() ([]string, error) {
-	return []string{"env", "NODE_PATH=" + installed + "/node_modules", "node", source("test/kit/apps/programs/app.js")}, nil
+	program := source("test/kit/apps/programs/app.js")
+	return []string{"env", "NODE_PATH=" + installed + "/node_modules", "node", program}, nil
 }
 
 func jars() (paths []string) {

@@ -294,5 +294,8 @@ func (f Facts) logPosition() *proof.Position {
 	}
 	at, _ := wal.ParseLSN(f.Server["at"])
 	received, _ := wal.ParseLSN(f.Server["received"])
-	return &proof.Position{Timeline: uint32(timeline), LSN: f.Server["at"], At: proof.Offset{Byte: uint64(at)}, Received: proof.Offset{Byte: uint64(received)}}
+	return &proof.Position{
+		Timeline: uint32(timeline), LSN: f.Server["at"],
+		At: proof.Offset{Byte: uint64(at)}, Received: proof.Offset{Byte: uint64(received)},
+	}
 }
