@@ -1,5 +1,5 @@
 #!/bin/bash
-# A switchover behind PgBouncer in which clients wait and get no errors; see docs/pgbouncer.md.
+# A switchover behind PgBouncer in which clients wait and get no errors; see docs/clients.md.
 #
 # PgBouncer never ends a pause by itself, so the script runs as two processes. The one that you
 # start only supervises. The worker has a session of its own, ignores signals and never writes to

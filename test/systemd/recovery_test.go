@@ -18,10 +18,10 @@ func (w *week) recoverToPointInTime() {
 	kind := slices.Index([]nspawn.Database{nspawn.PostgreSQL, nspawn.MariaDB, nspawn.MySQL}, w.engine.kind)
 	w.mayPage = true
 	step := func(heading string, changes ...string) string {
-		return strings.NewReplacer(changes...).Replace(manual.Blocks(w.t, "docs/recovery.md", heading, "sh", 1)[0])
+		return strings.NewReplacer(changes...).Replace(manual.Blocks(w.t, "docs/backups.md", heading, "sh", 1)[0])
 	}
 	p := w.prepareBackups()
-	w.run(p.partner, "cd /\n"+manual.Blocks(w.t, "docs/recovery.md", "Before you need it", "sh", 3)[kind])
+	w.run(p.partner, "cd /\n"+manual.Blocks(w.t, "docs/backups.md", "Taking a backup", "sh", 3)[kind])
 	w.run(p.writer, w.engine.sql("create table precious (n int primary key); insert into precious values (42)"))
 	if w.engine.kind == nspawn.MariaDB { // one transaction in the log, and two when a client replays it
 		w.run(p.writer, w.engine.sql("set binlog_format = row; create table copied (primary key (n)) as select n from precious"))

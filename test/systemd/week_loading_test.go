@@ -19,9 +19,9 @@ func (w *week) loadDump() {
 	}
 }
 
-// dumpAndLoad dumps a database, drops it, and loads it again, as a section of docs/loading.md says.
+// dumpAndLoad dumps a database, drops it, and loads it again, as a section of docs/backups.md says.
 func (w *week) dumpAndLoad(section string) {
-	commands := manual.Blocks(w.t, "docs/loading.md", section, "sh", 2)
+	commands := manual.Blocks(w.t, "docs/backups.md", section, "sh", 2)
 	crm := w.engine
 	crm.shell = strings.Replace(crm.shell, " shop ", " crm ", 1)
 	pair := w.settled()
