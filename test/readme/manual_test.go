@@ -43,11 +43,11 @@ func TestNothingBeginsWithADownload(t *testing.T) {
 
 // TestChangelogHasNumberedVersions keeps the form from which a release takes its version and notes.
 func TestChangelogHasNumberedVersions(t *testing.T) {
-	version := regexp.MustCompile(`^## \d+\.\d+\.\d+$`)
+	version := regexp.MustCompile(`^## \d+\.\d+\.\d+ \((\d{4}-\d\d-\d\d|unreleased)\)$`)
 	parts := []string{"### Added", "### Changed", "### Before you upgrade"}
 	for _, heading := range regexp.MustCompile(`(?m)^##.*$`).FindAllString(documents(t)["CHANGELOG.md"], -1) {
 		if !version.MatchString(heading) && !slices.Contains(parts, heading) {
-			t.Errorf("CHANGELOG.md: %q is neither a version nor one of %q", heading, parts)
+			t.Errorf("CHANGELOG.md: %q is neither a version with its date nor one of %q", heading, parts)
 		}
 	}
 }
