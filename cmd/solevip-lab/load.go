@@ -18,7 +18,7 @@ import (
 
 const aboutLoad = `Starts three arbiters on this machine's loopback interface, attaches clusters of two nodes in steps,
 and prints a row for each step. "model" is the leader's processor time as the two steps before predict
-it, if it grows linearly with the lease renewals. docs/performance.md explains the rest.
+it, if it grows linearly with the lease renewals. docs/ledger.md explains the rest.
 
   solevip-lab load --clusters 500,1000,2000,3000`
 

@@ -14,7 +14,7 @@ import (
 )
 
 // TestPlannedWork follows the runbooks of docs/operation.md while a client writes. Its log has the
-// output that the page shows. TestAnOrdinaryWeek does such work with every database.
+// commands' output. TestAnOrdinaryWeek does such work with every database.
 func TestPlannedWork(t *testing.T) {
 	tier.Long(t)
 	need.Available(t, nspawn.Available(nspawn.MariaDB))
