@@ -32,7 +32,10 @@ func (m Machine) Managers(n Node) []Finding {
 		case daemon:
 			out = append(out, fault(Warning, problem.NoDaemon, about, fmt.Sprintf("a daemon is running (pid %d), but with a different run directory", p.pid), "name its --run-dir; if that was deleted, restart the daemon"))
 		case p.name == "keepalived" && m.listed(n) != "":
-			out = append(out, fault(Problem, problem.OtherManager, about, fmt.Sprintf("has %s, too (/%s)", m.listed(n), keepalivedFile), "two managers of one VIP undo each other's work, or have it up twice: systemctl disable --now keepalived"))
+			out = append(out, fault(Problem, problem.OtherManager, about,
+				fmt.Sprintf("has %s, too (/%s)", m.listed(n), keepalivedFile),
+				"two managers of one VIP undo each other's work, or have it up twice: "+
+					"systemctl mask --now keepalived || systemctl disable --now keepalived"))
 		default:
 			out = append(out, fault(Warning, problem.OtherManager, about, fmt.Sprintf("also manages VIPs (pid %d)", p.pid), "check that the program uses none of this node's VIPs and VRRP router ids"))
 		}
