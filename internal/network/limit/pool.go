@@ -2,7 +2,7 @@
 // holder needs to renew its lease.
 //
 // It limits connections, the rate of requests, and the work spent on answers. It does not
-// authenticate anybody. docs/configuration.md lists the numbers that clients can notice.
+// authenticate anybody. docs/configuration.md has the limit on connections.
 package limit
 
 import (
