@@ -15,7 +15,8 @@ import (
 
 var (
 	// pageReference is a page of the manual, with an optional heading before it or anchor after it.
-	pageReference = regexp.MustCompile(`(?:"([A-Z][^"\n]*)" (?:in|of) (?:solevip's )?)?(docs/[a-z-]+\.md)(?:#([\w-]+))?`)
+	pageReference = regexp.MustCompile(
+		`(?:"([A-Z][^"\n]*)" (?:in|of) (?:solevip's )?)?(docs/[a-z-]+\.md)(?:#([\w-]+))?`)
 	// blocksCall is a call of [manual.Blocks] whose arguments are literals.
 	blocksCall = regexp.MustCompile(`manual\.Blocks\([\w.]+, "([^"]+)", "([^"]+)", "(\w+)", (\d+)\)`)
 )
