@@ -3,8 +3,6 @@ package database
 import (
 	"context"
 	"io"
-
-	"github.com/solevip/solevip/database/internal/dbstate"
 )
 
 // A [Server] may have the abilities below, and those in prover.go, mover.go, rehearsal.go and setup.go.
@@ -61,10 +59,10 @@ type Progress struct {
 }
 
 // BacklogMeter is a [Meter] that can distinguish a standby which receives a large write from a silent
-// one. Only this module's drivers implement it.
+// one.
 type BacklogMeter interface {
 	// Backlog is called just before Progress while the standby is behind.
-	Backlog(ctx context.Context) (dbstate.Backlog, error)
+	Backlog(ctx context.Context) (Backlog, error)
 }
 
 // Trimmer is a [Server] that can't find out by itself which of its commits were never acknowledged.
@@ -105,10 +103,9 @@ type GapMarker interface {
 	MarkGap(ctx context.Context, name string) error
 }
 
-// Upkeeper is a [Server] whose Look reports acknowledgements and due tasks. Only this module's
-// drivers implement it.
+// Upkeeper is a [Server] whose Look reports acknowledgements and due tasks.
 type Upkeeper interface {
 	// Upkeep performs one task, beside other tasks, heartbeats and steps. It checks the task's
 	// condition again. The keeper ends all tasks before Complete and Close.
-	Upkeep(ctx context.Context, task dbstate.Task) error
+	Upkeep(ctx context.Context, task Task) error
 }

@@ -4,15 +4,13 @@ import (
 	"context"
 
 	"github.com/solevip/solevip/database/internal/control"
-	"github.com/solevip/solevip/database/internal/dbstate"
 )
 
 // Rehearser is a [Server] that can try out what a takeover needs. Its Look sets [State.Started].
-// Only this module's drivers implement it.
 type Rehearser interface {
 	// Rehearse returns what would fail. It changes nothing, and runs beside any step, but never
 	// beside itself. After an error nothing is known.
-	Rehearse(ctx context.Context) ([]dbstate.Finding, error)
+	Rehearse(ctx context.Context) ([]Finding, error)
 }
 
 // startRehearsal uses the upkeep lane, so a role change cancels it.

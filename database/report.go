@@ -29,7 +29,7 @@ type Report struct {
 	// Copying is how a copy or a rewind stands. Its Phase is "" while none is under way.
 	Copying Copying
 	// Notice is the latest news of an automatic rebuild.
-	Notice dbstate.Notice
+	Notice Notice
 
 	// Undecided says that this node is the last primary, and its standby may still take over. Its unit must
 	// not restart the server by itself then: see [Role].

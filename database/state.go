@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/dbstate"
-	"github.com/solevip/solevip/internal/db/proof"
-	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -25,7 +23,7 @@ type State struct {
 	// changes when the files are replaced or restored. It is "" where that isn't known.
 	Copy string
 	// Recovery is set during an operator's point-in-time recovery, which Complete ends.
-	Recovery dbstate.Recovery
+	Recovery Recovery
 	// Position is the end of its log, in the server's notation.
 	Position string
 	// Received changes whenever a replica receives something, also while it applies nothing.
@@ -64,7 +62,7 @@ type State struct {
 	// LockedOut says that it isn't up only because it rejects solevip's login. It may serve clients.
 	LockedOut bool
 	// Logins is how the newest test login ended.
-	Logins dbstate.Logins
+	Logins Logins
 	// Hangs says that the process runs and provably accepts no client, although old sessions may go on.
 	Hangs bool
 	// Exiting says that the process runs no more of its code, and that the kernel is taking it down.
@@ -76,16 +74,16 @@ type State struct {
 	// isn't known.
 	Commits string
 	// Log is the position that db status shows. It is nil unless this check has read it.
-	Log *proof.Position
+	Log *LogPosition
 	// Tables is set by a server whose sessions can create tables without logging that.
-	Tables proof.Tables
+	Tables Tables
 	// Rebuild is set on a server that is not writable, also while it is down.
-	Rebuild dbstate.Rebuild
+	Rebuild RebuildState
 	// Acks is set on a primary whose replication connections could be read.
-	Acks *dbstate.Acks
+	Acks *Acks
 	// Due lists the housekeeping that the server needs and could run now. The tasks that concern
 	// acknowledgements are never listed here: package syncset derives them from Acks.
-	Due []dbstate.Task
+	Due []Task
 }
 
 // Replay is what a promotion would find on a replica. The zero value promises nothing.
@@ -168,9 +166,9 @@ type Problem struct {
 	// Kept says that it names what solevip removed from the server, and kept beside the data.
 	Kept bool
 	// Private is the server's own message, where that may quote rows or statements. Text never does.
-	Private private.Text
+	Private PrivateText
 	// Code names the kind of fault; docs/problems.md lists the codes.
-	Code problem.Code
+	Code ProblemCode
 	// Command works when it is pasted into a shell on the server's node; it may be empty.
 	Command string
 	// Verb is the solevip db subcommand to run next, such as "init". The keeper adds the group, and
@@ -189,7 +187,7 @@ type Extra struct {
 	Positions string // in the server's notation
 	Detail    string // how many, and in which tables; everybody may read it
 	// Rows are the first of their rows or statements.
-	Rows private.Text
+	Rows PrivateText
 	// Unacknowledged says that the former primary sent them all, and that its standby never confirmed one.
 	// The keeper sets it for a server that can be rebuilt automatically.
 	Unacknowledged bool

@@ -3,6 +3,8 @@ package database
 import (
 	"github.com/solevip/solevip/database/internal/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/internal/private"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // A driver reports these values in its [State], or through the optional interfaces of abilities.go.
@@ -18,16 +20,48 @@ type (
 	Stream = dbstate.Stream
 	// Finding is a part of a takeover that has failed in a rehearsal.
 	Finding = dbstate.Finding
+	// FindingProblem is the problem of a [Finding]. A [Problem] converts to it.
+	FindingProblem = dbstate.Problem
+	// LogPosition is how far a server is in the primary's log.
+	LogPosition = proof.Position
+	// LogOffset is a place in that log.
+	LogOffset = proof.Offset
 	// LogMissing is the error of a replica that needs log which the primary no longer has.
 	LogMissing = dbstate.LogMissing
-	// LoginResult is how the newest test login to a server ended.
+	// Logins is how the newest test login to a server ended, and why.
+	Logins = dbstate.Logins
+	// LoginResult is the result of a test login.
 	LoginResult = dbstate.LoginResult
+	// PrivateText may quote rows or statements. Printing, logging or encoding it shows a placeholder.
+	PrivateText = private.Text
+	// ProblemCode names a kind of fault.
+	ProblemCode = problem.Code
+	// RebuildState is what a read-only server's files say about an automatic rebuild.
+	RebuildState = dbstate.Rebuild
 	// Recovery is the progress of an operator's recovery from a backup.
 	Recovery = dbstate.Recovery
 	// Tables is how many tables of users a server had during a range of heartbeats.
 	Tables = proof.Tables
 	// Task is an action that changes a server, but never its role.
 	Task = dbstate.Task
+)
+
+// NewPrivateText returns a value for [Problem.Private] or [Extra.Rows].
+func NewPrivateText(text string) PrivateText { return private.New(text) }
+
+// The keeper reports these values in its [Report].
+type (
+	// Notice is the latest news of an automatic rebuild.
+	Notice = dbstate.Notice
+	// RebuildOutcome is how far that rebuild has come.
+	RebuildOutcome = dbstate.RebuildOutcome
+)
+
+// The outcomes of an automatic rebuild.
+const (
+	RebuildStarted = dbstate.RebuildStarted
+	RebuildDone    = dbstate.RebuildDone
+	RebuildFailed  = dbstate.RebuildFailed
 )
 
 // The results of a test login. Each result from LoginFails on implies the one before it.
@@ -54,4 +88,12 @@ const (
 	ReleaseHeartbeat = dbstate.ReleaseHeartbeat // end the heartbeat's wait, if no client's commit waits
 	CancelWaits      = dbstate.CancelWaits      // end waits that have outlasted synchronous replication
 	LetMembersIn     = dbstate.LetMembersIn     // unlock the members that were shut out for a new standby
+)
+
+// A driver may list these tasks, and [LetMembersIn], in [State.Due].
+const (
+	UnlockAccounts = dbstate.UnlockAccounts // undo the evictions that may also keep a member out
+	RecordEvents   = dbstate.RecordEvents   // record which scheduled events the primary runs
+	AcceptOffers   = dbstate.AcceptOffers   // take over harmless errant transactions from a replica
+	EndOwnSessions = dbstate.EndOwnSessions // disconnect from a server whose shutdown waits for it
 )
