@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"go/ast"
 	"go/build"
+	"go/doc"
 	"go/parser"
 	"go/token"
 	"go/types"
@@ -25,7 +26,7 @@ type testID struct {
 
 func (id testID) String() string { return strings.TrimSpace(id.dir + " " + id.name) }
 
-// test is a top-level test or fuzz target, as the source declares it.
+// test is a top-level test, a fuzz target or an example with output, as the source declares it.
 type test struct {
 	testID
 	level tier.Level
@@ -60,7 +61,7 @@ func scanFile(tree fs.FS, file string) ([]test, error) {
 	if err != nil {
 		return nil, err
 	}
-	parsed, err := parser.ParseFile(token.NewFileSet(), file, text, parser.SkipObjectResolution)
+	parsed, err := parser.ParseFile(token.NewFileSet(), file, text, parser.ParseComments|parser.SkipObjectResolution)
 	if err != nil {
 		return nil, err
 	}
@@ -81,6 +82,11 @@ func scanFile(tree fs.FS, file string) ([]test, error) {
 		// The quick tier would skip there, and the lab would not select the test.
 		if calls(body, "tier.Lab") {
 			return nil, fmt.Errorf("%s: %s belongs to no tier: tier.Lab must be the first statement of a test", file, f.Name)
+		}
+	}
+	for _, example := range doc.Examples(parsed) {
+		if example.Output != "" || example.EmptyOutput { // the others are only compiled
+			tests = append(tests, test{testID{path.Dir(file), "Example" + example.Name}, tier.LevelQuick})
 		}
 	}
 	if len(tests) > 0 && !builtOn(tree, file, "linux") {
