@@ -1,0 +1,188 @@
+package database_test
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database"
+)
+
+var (
+	db1 = database.Peer{Node: "db1", Address: netip.MustParseAddrPort("192.0.2.11:5432")}
+	db2 = database.Peer{Node: "db2", Address: netip.MustParseAddrPort("192.0.2.12:5432")}
+)
+
+// This example runs the keeper of node db1 over a server of your own. The keeper promotes the
+// server, makes db2 its synchronous standby, and demotes it again. The output shows the order that
+// keeps commits safe: the ledger comes first for a promotion, and the server for a new standby.
+func Example() {
+	boot := arbiter.Boot{Node: "db1", Kernel: "boot-id-1", Incarnation: "state-1"}
+	record := newLedger(boot)
+
+	var keeper *database.Keeper
+	paired := make(chan struct{})
+	started := time.Now()
+	keeper = database.NewKeeper(database.Options{
+		Group:      "orders",
+		Boot:       boot,
+		Server:     &memoryServer{state: database.State{Up: true, Life: "db1-run-1"}},
+		AloneAfter: time.Minute,
+		Clock:      func() time.Duration { return time.Since(started) },
+		// A real program proposes the command to a replicated ledger here.
+		Agree: func(_ context.Context, c arbiter.Command) error {
+			next, err := arbiter.Apply(record, c)
+			if err != nil {
+				return err
+			}
+			record = next
+			fmt.Printf("ledger: %T\n", c)
+			keeper.Tell(standing(record)) // the keeper needs every new record
+			if _, ok := c.(arbiter.Pair); ok {
+				close(paired)
+			}
+			return nil
+		},
+	})
+	keeper.Tell(standing(record))
+
+	ctx := context.Background()
+	if err := keeper.Promote(ctx, record.Groups["orders"].Epoch); err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println("the VIP may come up")
+
+	// Run checks the server, and looks for a standby. A real program keeps it in a goroutine.
+	running, stop := context.WithTimeout(ctx, time.Minute)
+	go func() {
+		<-paired
+		stop()
+	}()
+	keeper.Run(running)
+	fmt.Println("the synchronous standby is", record.Groups["orders"].Data.Partner)
+
+	if err := keeper.Demote(ctx, time.Minute, false); err != nil {
+		log.Fatal(err)
+	}
+
+	// Output:
+	// server: apply the received log
+	// ledger: arbiter.Open
+	// server: promote
+	// the VIP may come up
+	// server: make commits wait for db2
+	// ledger: arbiter.Pair
+	// the synchronous standby is db2
+	// server: demote
+}
+
+// newLedger returns a record in which db1 has the data and holds the group, and db2's server runs.
+func newLedger(self arbiter.Boot) (record arbiter.Record) {
+	peer, nodes := arbiter.Boot{Node: "db2", Kernel: "boot-id-2", Incarnation: "state-2"}, []string{"db1", "db2"}
+	// Each node reports the result of its Keeper.Served with its lease renewals.
+	served := arbiter.Servers(map[string]arbiter.Served{"orders": {Life: "db2-run-1"}})
+	for _, c := range []arbiter.Command{
+		arbiter.Register{Boot: self, Knows: arbiter.Version, Nodes: nodes},
+		arbiter.Register{Boot: peer, Knows: arbiter.Version, Nodes: nodes},
+		arbiter.Beat{Boot: peer, Seen: 1, Servers: served},
+		arbiter.Entrust{Node: "db1", Group: "orders", To: "db1", Operator: "alice", Reason: "first primary"},
+		arbiter.Take{
+			Group: "orders", Boot: self, Protection: arbiter.ProtectFence, Addresses: "192.0.2.100", Life: "db1-run-1",
+		},
+	} {
+		var err error
+		if record, err = arbiter.Apply(record, c); err != nil {
+			log.Fatal(err)
+		}
+	}
+	return record
+}
+
+// standing is what the keeper of db1 needs to know of a record.
+func standing(record arbiter.Record) database.Standing {
+	group := record.Groups["orders"]
+	s := database.Standing{Self: "db1", Group: "orders", Data: group.Data, Holds: group.Writes()}
+	if group.Holder.Node == s.Self {
+		s.Epoch = group.Epoch
+	}
+	for _, peer := range []database.Peer{db1, db2} {
+		// A real program sets Alive and Fresh only while it sees the member renew its lease.
+		told, _ := record.Nodes[peer.Node].Server("orders")
+		s.Members = append(s.Members, database.Member{
+			Peer: peer, Life: told.Life, Told: told, Alive: true, Fresh: true,
+		})
+	}
+	return s
+}
+
+// memoryServer is a [database.Server] without data. A real one sends statements to a database.
+type memoryServer struct {
+	mu    sync.Mutex
+	state database.State
+}
+
+func (m *memoryServer) Look(context.Context) database.State {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.state
+}
+
+func (m *memoryServer) step(name string, change func(*database.State)) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	fmt.Println("server:", name)
+	change(&m.state)
+	return nil
+}
+
+func (m *memoryServer) Start(context.Context, database.Role) error {
+	return m.step("start", func(s *database.State) { *s = database.State{Up: true, Life: rand.Text()} })
+}
+
+func (m *memoryServer) Complete(ctx context.Context) (database.State, error) {
+	err := m.step("apply the received log", func(s *database.State) { *s = database.State{Up: true, Life: s.Life} })
+	return m.Look(ctx), err
+}
+
+func (m *memoryServer) Open(_ context.Context, wait bool) error {
+	return m.step("promote", func(s *database.State) {
+		s.Writable, s.Waits = true, wait
+		s.Answering = []netip.Addr{db2.Address.Addr()} // here, db2 connects at once
+	})
+}
+
+func (m *memoryServer) Pair(_ context.Context, standby database.Peer) error {
+	return m.step("make commits wait for "+standby.Node, func(s *database.State) { s.Waits = true })
+}
+
+func (m *memoryServer) Unpair(context.Context) error {
+	return m.step("stop waiting for a standby", func(s *database.State) { s.Waits = false })
+}
+
+func (m *memoryServer) Close(context.Context, bool) error {
+	return m.step("demote", func(s *database.State) { s.Writable = false })
+}
+
+func (m *memoryServer) Reopen(context.Context) error {
+	return m.step("undo the demotion", func(s *database.State) { s.Writable = true })
+}
+
+func (m *memoryServer) Kill(context.Context) error {
+	return m.step("kill", func(s *database.State) { *s = database.State{Process: database.ProcessGone} })
+}
+
+func (m *memoryServer) Follow(_ context.Context, primary database.Peer, synchronous bool) error {
+	return m.step("follow "+primary.Node, func(s *database.State) {
+		s.Writable, s.Source, s.Connected, s.Applying, s.Acknowledges = false, primary.Address, true, true, synchronous
+	})
+}
+
+func (m *memoryServer) Send(context.Context, io.Writer) error    { return errors.ErrUnsupported }
+func (m *memoryServer) Replace(context.Context, io.Reader) error { return errors.ErrUnsupported }
