@@ -1,10 +1,11 @@
-// Package api is what a node tells and is told: the Status that `status -o json` prints, the
-// requests of operators, the HTTP handler for the control socket, and the client that the
-// command uses.
+// Package api is the control interface of a solevip node. It defines the [Status] that "solevip
+// status -o json" prints, and the requests that operators send.
 //
-// It knows no other part of the program, and reaches into no machine. What serves
-// the requests is a [Node], which package daemon implements. Fields are never renamed or removed;
-// new ones may come.
+// Use [NewClient] to talk to the daemon on this machine, through its control socket. [Handler] is
+// the server's side. It passes each request to a [Node], which package daemon implements. This
+// package makes no decisions itself.
+//
+// Fields are never renamed or removed, but a release may add new ones.
 package api
 
 import (

@@ -1,13 +1,13 @@
-// Package config turns the one file of a cluster into a [Config]: decoded strictly, defaulted once,
-// validated fully, and from then on just values.
+// Package config reads and validates the configuration file of a cluster. [Load] and [Parse] return
+// a [Config] with all defaults filled in, or [Errors] with every mistake's file, line, key and
+// remedy.
 //
-// It owns the keys, their defaults and limits, and the rules between them. It reports all mistakes
-// at once, each with file, line, key and remedy. It reads the secrets that the file names, and
-// prints none. It does not know what the values are for: cmd translates them to the Options of the
-// packages that do the work, so config imports none of them and none of them imports config.
+// The package defines the keys, their defaults and limits, and the rules between them. It reads the
+// secrets that the file names, and never prints them. It does not act on the values: the solevip
+// command translates them to the options of other packages.
 //
-// [Parse] has three steps. Each section of the configuration has its part of all three in one
-// source file, so a new key touches only that file:
+// Parse has three steps. Each section of the configuration has its part of all three in one source
+// file, so a new key touches only that file:
 //
 //   - Decode. The section's struct is the schema; package internal/schema explains the tags.
 //   - Validate. The validate functions compare values and fill in the computed ones.

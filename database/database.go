@@ -1,18 +1,23 @@
-// Package database protects the data behind a group: every write that a client saw committed
-// survives any single failure, and at no time do two servers accept writes.
+// Package database manages the replicated database behind a group of addresses. Every commit that a
+// client saw acknowledged survives any single failure, and two servers never acknowledge commits at
+// the same time. Without a power fence, a former primary may still accept a write, but the commit
+// waits for a standby that has left. The manual's docs/safety.md lists the assumptions and
+// exceptions.
 //
-// A [Server] is the one on this node; there is a driver below for each kind. It performs single steps,
-// and knows nothing of leases. A [Keeper] checks the server, passes what it finds to the state machine
-// in internal/control, and performs the machine's actions.
+// A [Server] is the database server on this node. It performs single steps, and knows nothing of
+// leases. The packages mariadb, mysql and postgresql implement it, and so can you. Optional
+// interfaces, such as [Prover] and [Meter], enable further checks.
 //
-// The ledger records who has every acknowledged write (arbiter.Data). So a standby is added on the
-// server first, and dropped in the ledger first.
+// A [Keeper] checks the server, decides on the next step, and performs it. Create one with
+// [NewKeeper], keep [Keeper.Run] running, and pass it each change of the ledger with [Keeper.Tell].
+// Call [Keeper.Promote] before the addresses come up, and [Keeper.Demote] before you release the
+// group. The keeper renews no lease and fences no node.
 //
-// Released names say Writer for the primary, Partner for its synchronous standby, Open for promote,
-// Close demotes the server, and ends all sessions that could write. Afterwards no commit is
-// acknowledged. If ctx expires first, Close kills the server, and an error means that it may still
-// run. A cancelled ctx kills nothing. With patient, running writes may finish, nothing is killed,
-// and an error means that the server is not demoted.
+// The ledger records which servers have every acknowledged commit, in [arbiter.Data]. So a standby
+// is added on the server first, and removed in the ledger first.
+//
+// Some exported names use older words: Writer for the primary, Partner for its synchronous standby,
+// Open for promote, Close for demote, and Look for check.
 package database
 
 import (
@@ -43,10 +48,10 @@ type Server interface {
 	Complete(ctx context.Context) (State, error)
 	// Open promotes the server. With wait, a commit ends only when a replica has it.
 	Open(ctx context.Context, wait bool) error
-	// Close accepts no writes any more, and ends all sessions that could write. After it no write is acknowledged, by nobody.
-	// What can't be closed before ctx ends is killed, and an error says that it may still run. A cancelled ctx
-	// kills nothing. With patient, writes that have
-	// begun may end by themselves, nothing is killed, and an error says that it is not closed: then Reopen takes back what was done.
+	// Close demotes the server, and ends all sessions that could write. Afterwards no commit is
+	// acknowledged. If ctx expires first, Close kills the server, and an error means that it may
+	// still run. A cancelled ctx kills nothing. With patient, running writes may finish, nothing is
+	// killed, and an error means that the server is not demoted; Reopen then undoes the attempt.
 	Close(ctx context.Context, patient bool) error
 	// Reopen undoes Close, unless the server has ended since.
 	Reopen(ctx context.Context) error

@@ -1,12 +1,18 @@
-// Package fence cuts the power of a node and proves it: levels of devices, tried in order, of
-// which all devices of one level must read off, twice, on fresh connections. Of a device that says off when
-// it doesn't know, off counts only after it read on and was told to switch off.
+// Package fence switches a node's power off, and verifies that it is off.
 //
-// It owns the order of things: read first (already off needs no shot, unless it is in doubt), ask whether this node may
-// still shoot right before each irreversible command, command, read back, next level. A level that
-// can't succeed any more is left at once. How a device is spoken to is for the packages below it. Who
-// may shoot whom, and when, is the claim rule's; what an outcome is worth as evidence is the ledger's.
-// Power is given back only when somebody says so: never in the course of a fence.
+// A [Device] controls power. The packages ipmi, redfish, webhook, agent and script provide devices,
+// and you can write your own. A [Plan] arranges a node's devices in levels, which [Run] tries in
+// order. A level succeeds when each of its devices reports off twice, on fresh connections. A
+// [Guesser] may report off when it doesn't know. Its off counts only after it has reported on, and
+// accepted the power-off command.
+//
+// For each level, Run reads the power, sends the command, and reads the power again. A device that
+// is already off gets no command, unless its reading is in doubt. Just before each command, Run
+// asks the caller's guard whether this node may still fence. It leaves a level as soon as that
+// level can't succeed. Run never switches power on.
+//
+// The package does not decide who may fence whom, or when: package claim does. Package arbiter
+// decides which outcomes count as evidence. In this API, a [Shot] is one request to fence a node.
 package fence
 
 import (

@@ -1,14 +1,16 @@
-// Package vrrp is the Virtual Router Redundancy Protocol as values: the packets of VRRPv3 (RFC 9568)
-// and VRRPv2 (RFC 3768), and the state machine of RFC 9568 section 6.4.
+// Package vrrp implements the Virtual Router Redundancy Protocol without I/O. It has the packets of
+// VRRPv3 (RFC 9568) and VRRPv2 (RFC 3768), and the state machine of RFC 9568 section 6.4.
 //
-// The machine differs from the RFC in one thing. Where the RFC turns active by itself, this one asks
-// ([Want]) and waits until it is told that it may ([Granted]); it stops being active when it is told that
-// it no longer is ([Revoked]). In a protected group adverts are signals and nothing more: silence
-// and priority 0 start a wish, and no advert, whatever its priority, makes a holder yield. In an
-// unprotected group whoever runs the machine grants each wish at once, and what is left is the RFC.
+// [Machine.Step] takes an event and the time, and returns actions for the caller to perform. The
+// package opens no socket, reads no clock and adds no address. Package vrrp/conn sends and receives
+// the advertisements, which this API calls adverts.
 //
-// The package owns no socket, no clock and no address. It takes an event and a time and hands back
-// actions; package vrrp/conn carries adverts, and others bring addresses up and down.
+// The machine differs from the RFC in one respect: it does not become active by itself. It asks
+// with [Want], and waits for [Granted]. It stays active until [Revoked]. A caller that grants each
+// request at once gets the behavior of the RFC.
+//
+// With [Config.Protected], a ledger decides which router is active. Silence or an advert of
+// priority 0 then causes a Want, but no advert makes an active router yield, whatever its priority.
 package vrrp
 
 import (

@@ -1,10 +1,13 @@
-// Package arbitertest is what every ledger must pass: the same commands give the same records
-// through arbiter.Apply, through Raft and through etcd; watches show the newest and never go back;
-// and what several nodes do at once, also while servers die and hang, could have happened one after
-// the other (porcupine decides).
+// Package arbitertest is the test suite for backends of the ledger. Implement [Ledger], and call
+// [Run] from a test. The suite checks that:
 //
-// It owns the suite, the wires that tests of backends break, and a network in memory for virtual time.
-// It starts no server: each backend's own tests hand it open ledgers, and inflict the faults.
+//   - the backend computes the same records as [arbiter.Apply]
+//   - a watch delivers the newest record, and never an older one after it
+//   - concurrent commands and reads are linearizable; [Concurrent] also checks this during faults
+//
+// The package starts no server. A backend's own tests open the ledgers and inject the faults. For
+// that, [Wire] is a connection that a test can break, and [Fabric] is a network in memory for
+// virtual time.
 package arbitertest
 
 import (

@@ -1,18 +1,19 @@
-// Package agent fences with ClusterLabs' fence agents (FenceAgentAPI.md), so that every device that
-// Pacemaker can use can be used here.
+// Package agent is a [fence.Device] that runs one of ClusterLabs' fence agents, as Pacemaker does
+// (FenceAgentAPI.md). Call [Read] for the agent's metadata, and then [New].
 //
-// It owns the protocol: options and secrets go to the agent's standard input, never to its arguments,
-// and to its environment only the variables that the operator names. The action is always said, because
-// an agent that isn't told reboots. Exit status 0 of `off` means accepted, no more; 2 from `status` means
-// off, 0 on, and anything else is unknown. Only off, on and status are ever run: a reboot, or a power
-// cycle, has no moment at which power is known to be off. Options are checked against the agent's own
-// metadata ([Read], [Metadata.Check]), and agents and options whose off proves nothing are refused: the
-// tables in proof.go. What the off of all others is worth is in the table in worth.go: agents that say
-// off also when they don't know, and agents that the table doesn't have, are taken with a warning. The
-// whole process group is killed when time is up, for no command may arrive late.
+// Options and secrets go to the agent's standard input, never to its arguments. Its environment
+// gets only the variables that the operator names. The action is always given, because an agent
+// reboots by default. Only off, on and status are sent to a device: during a reboot, there is no
+// moment at which the power is known to be off. Exit status 0 from off means only that the command
+// was accepted. From status, 0 means on, 2 means off, and anything else means unknown. The whole
+// process group is killed when the time is up, so that no command arrives late.
 //
-// What an agent does with a password afterwards is its own affair: fence_ipmilan puts it on the command
-// line of ipmitool. The ipmi and redfish devices don't, and answer sooner.
+// [Metadata.Check] compares the options with the agent's metadata. Agents and options whose off
+// proves nothing are refused. An agent that may report off when it doesn't know, or that this
+// package doesn't list, is accepted with a warning; see [Device.Guesses].
+//
+// The package can't control what an agent does with a password: fence_ipmilan puts it on the
+// command line of ipmitool. The packages ipmi and redfish don't, and answer sooner.
 package agent
 
 import (

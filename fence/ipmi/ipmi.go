@@ -1,11 +1,13 @@
-// Package ipmi fences through a machine's baseboard management controller: IPMI 2.0 over LAN
-// (RMCP+), chassis power down, chassis power up, chassis status.
+// Package ipmi is a [fence.Device] for a baseboard management controller (BMC) that speaks IPMI 2.0
+// over LAN (RMCP+). It switches the chassis off and on, and reads its power state.
 //
-// It owns sessions: a fresh one for each call, with cipher suites named explicitly (asking a BMC
-// which it has costs seconds, and some answer wrongly), ended whatever happens. It tells a BMC that
-// refuses the password from one that is silent. Only authenticated answers count. It retries lost
-// datagrams and nothing else; the order of commands is package fence's. The password is in no name
-// and no error.
+// Each call opens a new session, and always closes it. The cipher suites are named explicitly,
+// because asking a BMC for its list takes seconds, and some answer wrongly. Only authenticated
+// answers count. Errors distinguish a refused password from a BMC that doesn't answer, and never
+// contain the password.
+//
+// The device resends lost datagrams, and retries nothing else. Package fence decides the order of
+// commands.
 package ipmi
 
 import (

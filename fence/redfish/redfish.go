@@ -1,16 +1,17 @@
-// Package redfish fences through a machine's baseboard management controller: Redfish (DMTF
-// DSP0266) over HTTPS, ForceOff, On, PowerState read back.
+// Package redfish is a [fence.Device] for a baseboard management controller (BMC) that speaks
+// Redfish (DMTF DSP0266) over HTTPS. It sends the reset types ForceOff and On, and reads
+// PowerState.
 //
-// It owns finding the one system that is meant, by its UUID or id, and never a guess among several;
-// whom to trust, by an authority or by the certificate's fingerprint; and what the BMC's answers are
-// worth: only the literal Off is off, of the system and of the chassis that it is in. Each call is one connection with Basic authentication, which
-// takes none of the few session slots of a BMC. Nothing is sent to another host, whatever a link or a
-// redirect says. The order of commands is package fence's. The password is in no name and no error.
+// If a BMC has several systems, the options must select one by its id or UUID. The BMC's
+// certificate is verified by an authority, or by its fingerprint. Only the literal state Off counts
+// as off, for the system and for its chassis.
 //
-// It speaks net/http itself: few requests of the protocol are needed, and the general client
-// library (stmcginnis/gofish) asks for more of them per connection, reads every system of a BMC to find
-// one, puts no limit on answers, and appends the BMC's links to its address as text, so that a link
-// ".example.net/" would carry the credentials there.
+// Each call uses one connection with Basic authentication, so it takes none of the BMC's few
+// session slots. Nothing is sent to another host, whatever a link or a redirect says. Names and
+// errors never contain the password. Package fence decides the order of commands.
+//
+// The package uses net/http directly. It needs only a few requests, and must control where they go
+// and how large an answer may be.
 package redfish
 
 import (

@@ -1,11 +1,17 @@
-// Package script fences with a program of the operator's: any device that a shell can reach.
+// Package script is a [fence.Device] that runs a program of your own. The program is called as
 //
-// It owns the contract: the program is run as `path args... off|on|status`, with SOLEVIP_TARGET,
-// SOLEVIP_NODE, SOLEVIP_EPOCH and SOLEVIP_GROUP in a minimal environment. Exit status 0 means done, and
-// for status, on; 2 from status means off; anything else is unknown. Shells and Python end with 2, too, when they
-// can't run a program: what they then say last gives them away, and is unknown. Its whole process group is
-// killed when time is up, and what it left behind when it ends: no command may arrive late.
-// It may also print the reports that reports.go lists.
+//	path args... off|on|status
+//
+// Its minimal environment has SOLEVIP_TARGET, SOLEVIP_NODE, SOLEVIP_EPOCH and SOLEVIP_GROUP. For
+// off and on, exit status 0 means success. For status, 0 means on, 2 means off, and anything else
+// means unknown. Shells and Python also exit with 2 when they can't run a program. The device
+// recognizes their messages, and reports unknown.
+//
+// The program may also print lines of the form "solevip: KIND: TEXT", where KIND is login-refused,
+// locked or warning. The manual's docs/fencing.md explains them.
+//
+// No command may reach a device late. So the whole process group is killed when the time is up, and
+// any remaining child processes are killed when the program ends.
 package script
 
 import (

@@ -1,11 +1,13 @@
-// Package webhook fences over HTTP: a power strip, a hypervisor or a cloud that cuts power on
-// one request, tells the power on another, and gives power on the first with another action in it.
+// Package webhook is a [fence.Device] for a power strip, a hypervisor or a cloud with an HTTP API.
+// One request switches the power off or on, and another reads it. Both are filled in from
+// templates; see [Options].
 //
-// It owns the requests: filled in from a template, on a fresh connection each, never through a
-// proxy, with no redirect to another place. A 2xx answer means accepted; only the status request
-// proves off, by an expression that is defined in [ParseExpression]. An answer that the expression
-// can't be applied to is unknown, not on. What the URL hides (user, query values) and the headers
-// are in no name and no error.
+// A 2xx answer means only that the command was accepted. The status request proves that the power
+// is off, by an expression that [ParseExpression] defines. If the expression can't be applied to an
+// answer, the power state is unknown.
+//
+// Each request uses a new connection and no proxy, and follows no redirect to another place. Names
+// and errors never contain the headers, or the URL's user and query values.
 package webhook
 
 import (

@@ -1,10 +1,12 @@
-// Package conn carries VRRP adverts over raw sockets of IPv4 and IPv6: by multicast, or to a list of unicast
-// peers. It owns what RFC 9568 says about the IP header: TTL or hop limit 255 both ways, the group,
-// the sender's address; and it counts and reports what it drops.
+// Package conn sends and receives VRRP advertisements on raw IPv4 and IPv6 sockets, by multicast or
+// with a list of unicast peers. It needs Linux and CAP_NET_RAW.
 //
-// One Conn serves every virtual router of an interface and family; who receives tells them apart by the advert's
-// VRID. It doesn't know their states, and it believes nothing: a packet that passes here is well formed
-// and from the link, not true.
+// It applies the rules of RFC 9568 for the IP header: a TTL or hop limit of 255, the multicast
+// group, and the source address. It counts and reports the packets that it drops. A packet that
+// passes is well formed and comes from the link, but its sender is not authenticated.
+//
+// One [Conn] serves all virtual routers of an interface and address family. It keeps no router's
+// state: the caller passes each advertisement to the [vrrp.Machine] of its VRID.
 package conn
 
 import (
