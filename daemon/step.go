@@ -123,7 +123,8 @@ func (s *stepper) stepSession(now time.Duration, e claim.Event) {
 		})
 	}
 	if end := s.session.End(); end != was {
-		s.log.Error("this node can no longer hold or take over groups", "reason", end)
+		s.log.Error("this node can no longer hold or take over groups",
+			"reason", end, "ended", string(s.session.WhyEnded().Code))
 		if s.session.Copied() {
 			s.o.disown(s.log)
 		}

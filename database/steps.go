@@ -56,7 +56,8 @@ func (k *Keeper) perform(ctx context.Context, step control.Step, log *slog.Logge
 		switch goal = "switch to asynchronous commits"; {
 		case step == control.ReplaceStandby:
 			goal = "replace the synchronous standby"
-			log.Info("replacing the synchronous standby", "from", g.Data.Partner, "to", m.Nominee())
+			log.Info("replacing the synchronous standby",
+				"step", string(step), "from", g.Data.Partner, "to", m.Nominee())
 		case m.StandbyLeaves():
 			log.Info("commits become asynchronous until a standby is ready again")
 		default:

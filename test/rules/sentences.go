@@ -5,6 +5,7 @@ import (
 	"go/token"
 	"path"
 	"slices"
+	"strings"
 )
 
 // These are the functions of strings and the methods of regexp that look into a text, and the
@@ -21,14 +22,15 @@ var (
 	}
 )
 
-// sentenceReads finds where product code searches a sentence, cuts it, or compares it with a text.
-// It goes by names alone, so it misses a sentence that was put in another variable first.
+// sentenceReads finds where product code or the simulation searches a sentence, cuts it, or compares
+// it with a text. It goes by names alone, so it misses a sentence that was put in another variable.
 func sentenceReads(f source) (out []string) {
-	if !f.product() || readsSentences[path.Join(f.dir, f.name)] != "" {
+	simulation := strings.HasPrefix(f.dir+"/", "test/sim/")
+	if !f.product() && !simulation || readsSentences[path.Join(f.dir, f.name)] != "" {
 		return nil
 	}
 	ast.Inspect(f.ast, func(n ast.Node) bool {
-		if readsSentence(n) {
+		if readsSentence(n) || simulation && readsMessage(n) {
 			out = append(out, f.says(n.Pos(), "a sentence is read: give it a code or a field, or list the file in readsSentences"))
 		}
 		return true
@@ -50,6 +52,21 @@ func readsSentence(n ast.Node) bool {
 			sought := textOf(n.Args[1])
 			return sought == "; " || sought != "\n" && isSentence(n.Args[0])
 		}
+	}
+	return false
+}
+
+// readsMessage reports whether the message of a log record is compared or searched.
+func readsMessage(n ast.Node) bool {
+	isMessage := func(e ast.Expr) bool { return nameOf(e) == "Message" }
+	switch n := n.(type) {
+	case *ast.BinaryExpr:
+		return (n.Op == token.EQL || n.Op == token.NEQ) && (isMessage(n.X) || isMessage(n.Y))
+	case *ast.SwitchStmt:
+		return n.Tag != nil && isMessage(n.Tag)
+	case *ast.CallExpr:
+		looks := slices.Contains(slices.Concat(searches, matches), nameOf(n.Fun))
+		return looks && slices.ContainsFunc(n.Args, isMessage)
 	}
 	return false
 }

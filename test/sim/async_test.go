@@ -33,7 +33,7 @@ var asyncMistakes = []mistake{
 // distant is the member that files may list as asynchronous.
 func (w *World) distant() *Node { return w.nodes[w.plan.Members-1] }
 
-// needsNoPromiseOf is the exception to G6: an asynchronous member that is not the standby.
+// needsNoPromiseOf reports whether a member can't take over: it is asynchronous, and not the standby.
 func (p *Process) needsNoPromiseOf(n *Node) bool {
 	data := p.n.ledger.record.Groups["g1"].Data
 	return p.file.async && n == n.w.distant() && data.Partner != n.name

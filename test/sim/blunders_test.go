@@ -237,9 +237,7 @@ func (s *Server) putInPlace(k disk, reboots bool) {
 		if same := g.Trusts(s.n.name, k.copy); g.Epoch == 0 || same && (d.reported == 0 || d.rows(k)[d.reported]) {
 			has := d.rows(k)
 			for _, id := range d.acknowledged {
-				if !has[id] { // also one that another blunder excuses, because that excuse ends
-					d.excused[id]++
-				}
+				d.rolledBack[id] = d.rolledBack[id] || !has[id]
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // Data is the database behind a group: a server on each node, clients that write to them, and what those were told.
@@ -37,7 +38,7 @@ type Data struct {
 const clients = 4
 
 func newData(w *World, group string) *Data {
-	d := &Data{w: w, group: group, heartbeats: map[int]database.Heartbeat{}, losses: losses{excused: map[int]int{}}}
+	d := &Data{w: w, group: group, heartbeats: map[int]database.Heartbeat{}, losses: newLosses()}
 	for _, n := range w.nodes {
 		d.servers = append(d.servers, &Server{n: n, data: d, disk: disk{copy: d.newCopy()}})
 	}
@@ -137,7 +138,7 @@ func (d *Data) acknowledge(by *Server, id int) {
 
 // opened judges a server that accepts writes from now on: it has whatever any client was told is committed.
 func (d *Data) opened(s *Server) {
-	if lacks := d.lacking(s.disk); len(lacks) > 0 {
+	if lacks := d.lost(s.disk); len(lacks) > 0 {
 		d.w.fail("G7", "%s accepts writes to %s and lacks write %d, which was acknowledged", s.n.name, d.group, lacks[0])
 	}
 	d.promoted = s
@@ -145,38 +146,39 @@ func (d *Data) opened(s *Server) {
 }
 
 // look is the other half of G7: at no instant do two servers accept writes. One that hangs may go on.
-// A deposed primary does not count while its commits wait.
 func (d *Data) look() {
 	var open []string
+	deposed := 0 // of them, whose commits wait
 	for _, s := range d.servers {
 		s.observe()
-		switch {
-		case !s.up || !s.writable || !s.n.running:
-		case s.deposed && s.waits:
+		if !s.up || !s.writable || !s.n.running {
+			continue
+		}
+		if open = append(open, s.n.name); s.deposed && s.waits {
+			deposed++
 			s.observeDeposed()
-		default:
-			open = append(open, s.n.name)
 		}
 	}
-	if len(open) > 1 {
+	if len(open) > 1 && !d.w.excused(exception.DeposedPrimary, len(open)-deposed <= 1) {
 		d.w.fail("G7", "%s accepts writes on %v", d.group, open)
 	}
 }
 
-// unwell is what is still wrong with the database some time after the last fault, or "". Without an operator, a node with
-// writes of its own can't be a partner.
-func (d *Data) unwell(holder *Node, known arbiter.Data) string {
-	fits := func(s *Server) bool { return s.n != holder && (d.tended || prefix(s.log, d.on(holder).log)) }
+// unwell is what is still wrong with the database some time after the last fault, or "".
+func (d *Data) unwell(holder *Node, known arbiter.Data, excused excuser) string {
+	fits := func(s *Server) bool { return s.n != holder && prefix(s.log, d.on(holder).log) }
+	needsOperator := func() bool { return !d.tended && !slices.ContainsFunc(d.servers, fits) }
 	switch s := d.on(holder); {
 	case slices.ContainsFunc(d.servers, func(s *Server) bool { return len(s.blunders) > 0 }):
 		return fmt.Sprintf("a blunder on a server of %s is still in force", d.group)
-	case known.Partner == "" && slices.ContainsFunc(d.servers, fits):
+	case known.Partner == "" && !excused(exception.ErrantReplicas, needsOperator()):
 		return fmt.Sprintf("%s has no partner for the database of %s", holder.name, d.group)
 	case !s.works() || !s.writable:
 		return fmt.Sprintf("%s has %s up, and its database accepts no writes", holder.name, d.group)
 	case s.waits && len(s.commits) > 0 && len(s.replicas()) == 0:
 		return fmt.Sprintf("%d commits in %s wait for nobody", len(s.commits), d.group)
-	case known.Partner != "" && !s.says(known.Partner).MayTakeOver && !(s.says(known.Partner).Complete && d.w.pathsUnchecked()):
+	case known.Partner != "" && !s.says(known.Partner).MayTakeOver &&
+		!excused(exception.DeviceNotCheckedYet, s.says(known.Partner).Complete && d.w.pathsUnchecked()):
 		return fmt.Sprintf("%s doesn't say that %s may take over: %s", holder.name, known.Partner, s.says(known.Partner).Why)
 	case d.w.plan.Unfenced:
 		return d.unwellUnfenced(holder)

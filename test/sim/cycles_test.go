@@ -2,11 +2,13 @@ package sim
 
 import (
 	"context"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // witnessed is G2 for a reading by a member that takes nothing: it read off twice, and no boot of
@@ -17,7 +19,7 @@ func (a *Audit) witnessed(c arbiter.Witness, before arbiter.Record) {
 	a.declaredDead(c.Target, before)
 	a.believed(proof)
 	a.readTwice(proof)
-	if a.w.machine(c.Target).runs(c.Target) && !a.lied[lifeOf(c.Target)] {
+	if a.w.machine(c.Target).runs(c.Target) && !a.w.excused(exception.LyingDevice, a.lied[lifeOf(c.Target)]) {
 		a.w.fail("G2", "%v witnesses that %v is off, and it runs", c.Boot, c.Target)
 	}
 	a.evidence(string(arbiter.PowerOffVerified), func(_ string, b arbiter.Boot) bool { return b.Node == c.Target.Node })
@@ -33,7 +35,7 @@ func (a *Audit) mayCycle(c arbiter.Cycle, before arbiter.Record) {
 			a.w.fail("G3", "%v is to power-cycle %v, which holds %s", c.Boot, c.Target, name)
 		}
 	}
-	if !waits || c.Suspect.Kernel == c.Target.Kernel {
+	if !waits || c.Suspect.Kernel == c.Target.Kernel || !a.w.excused(exception.PowerCycle, a.w.plan.Virtual) {
 		a.w.fail("G3", "%v is to power-cycle %v, and no database waits for a former boot of it", c.Boot, c.Target)
 	}
 }
@@ -107,25 +109,26 @@ func (w *World) waitsForAHuman(writer *Node) {
 	if up := w.upOn("g1"); len(up) > 0 || w.audit.Shots > 0 {
 		w.fail("G3", "g1 is up on %v, and power was cut %d times", up, w.audit.Shots)
 	}
-	w.allSay("solevip fence confirm "+writer.name, w.nodes...)
+	confirm := problem.Solevip("fence", "confirm", writer.name)
+	w.allReport(confirm, func(p api.Problem) bool { return p.Command == confirm }, w.nodes...)
 }
 
-// allSay is that the status of these nodes warns with a text.
-func (w *World) allSay(want string, nodes ...*Node) {
+// allReport is that the status of these nodes has a problem that matches.
+func (w *World) allReport(what string, matches func(api.Problem) bool, nodes ...*Node) {
 	for _, n := range nodes {
 		if w.Found != "" {
 			return
 		}
-		told := make(chan string, 1)
+		told := make(chan []api.Problem, 1)
 		p := n.process
 		p.request(func(ctx context.Context) error {
 			s, err := p.Status(ctx)
-			told <- strings.Join(s.Warnings, "\n")
+			told <- s.Problems
 			return err
 		})
 		if w.awaits("the status comes", func() bool { return len(told) > 0 }) {
-			if text := <-told; !strings.Contains(text, want) {
-				w.fail("G5", "%s does not say %q: %q", n.name, want, text)
+			if problems := <-told; !slices.ContainsFunc(problems, matches) {
+				w.fail("G5", "%s does not report %s: %q", n.name, what, problems)
 			}
 		}
 	}
@@ -233,7 +236,8 @@ func refusesOn(w *World) {
 	if w.awaits("the writer is off", func() bool { return !writer.powered }) {
 		writer.bmc.mood = bmcRefuses
 		w.runTo(w.now + recovery)
-		w.allSay("if the node is off, power it on", w.anyone(writer).n)
+		leftOff := func(p api.Problem) bool { return p.Code == problem.NodeLeftOff && p.Node == writer.name }
+		w.allReport("the node that is left off", leftOff, w.anyone(writer).n)
 		writer.bmc.heal()
 		w.comesBack(1)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // Stories about replicas that can't continue. No operator rebuilds them.
@@ -43,7 +44,6 @@ func (s *Server) lacksLogOf(source *Server) bool {
 }
 
 // judgeRebuild is that no data are replaced without an operator which may be needed, or are a person's.
-// While faults go on, a member may miss another's claim, so the turns are only judged in stories.
 func (s *Server) judgeRebuild() {
 	w, name, data := s.n.w, s.n.name, s.data.record.Data
 	listed := data.CopyOf(name)
@@ -55,7 +55,8 @@ func (s *Server) judgeRebuild() {
 		w.fail("kept", "the data of %s were restored, and are rebuilt automatically", name)
 	case s.hasOld:
 		w.fail("kept", "%s is rebuilt automatically while the old data of the last time are kept", name)
-	case w.calm && slices.ContainsFunc(s.data.servers, func(o *Server) bool { return o != s && o.copying }):
+	case slices.ContainsFunc(s.data.servers, func(o *Server) bool { return o != s && o.copying }) &&
+		!w.excused(exception.RebuildsOverlap, !w.calm):
 		w.fail("serves", "%s is rebuilt automatically while another member is", name)
 	}
 	s.copying = true

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // policies follows which evidence suffices in each group: what everybody who held or took it since
@@ -35,9 +36,9 @@ func (a *Audit) suffices(c arbiter.Command, before, after arbiter.Record) {
 		}
 		for _, b := range []arbiter.Boot{now.Holder, now.Suspect} {
 			back := registers && b.Node == r.Boot.Node && b.Kernel != r.Boot.Kernel
-			// The ledger keeps the machine of a node's last boot alone. After a copy of the node ran elsewhere it can't tell which of
-			// them came back, and an operator must.
-			if back && !a.w.plan.Virtual && a.w.machine(b) == a.w.machine(r.Boot) && !a.copied[r.Boot.Node] {
+			if back && a.w.machine(b) == a.w.machine(r.Boot) &&
+				!a.w.excused(exception.VirtualReboot, a.w.plan.Virtual) &&
+				!a.w.excused(exception.ClonedNode, a.copied[r.Boot.Node]) {
 				a.w.fail("G5", "%v blocks %s, though its machine came back as %v", b, name, r.Boot)
 			}
 		}

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // checkWeight puts a member whose weighted check fails below all others.
@@ -87,17 +87,27 @@ func (w *World) tendFailback() {
 			w.resumeFailback(group)
 		}
 		n := w.preferred(group)
-		rank, _ := w.ledger.record.Nodes[n.name].Rank(group)
-		if strings.Contains(rank.Why, problem.PromoteFailed.Tag()) && n.process != nil && w.now > n.process.began+10*time.Second {
-			n.reload()
+		if n.process != nil && w.now > n.process.began+10*time.Second {
+			n.reloadAfterFailedStart(group)
 		}
 	}
+}
+
+// reloadAfterFailedStart reloads the node if its status says that it has failed to start a group.
+func (n *Node) reloadAfterFailedStart(group string) {
+	n.operate(func(ctx context.Context, p *Process) error {
+		s, err := p.Status(ctx)
+		if reports(s, n.name, group, problem.PromoteFailed) {
+			p.tell("operator", n.reload)
+		}
+		return err
+	})
 }
 
 // failBackAfterRest grants more time to a preferred member that rests after a service's failure.
 func (w *World) failBackAfterRest() {
 	away := func(group string) bool { return w.audit.offPreferred(group) != "" }
-	if !w.plan.hasServices() || !slices.ContainsFunc(w.groups, away) {
+	if !slices.ContainsFunc(w.groups, away) || !w.excused(exception.RestingMember, w.plan.hasServices()) {
 		return
 	}
 	for end := w.plan.Storm + restTime + 30*time.Second; w.Found == "" && w.now < end; w.runTo(w.now + time.Second) {
@@ -143,16 +153,16 @@ func (a *Audit) requestsFailback(p *Process, c arbiter.Command) {
 		return
 	}
 	w, h := a.w, p.health[m.Group]
-	// A frozen daemon sends what it decided before. So does one that first had to become the standby.
-	decidedEarlier := w.now-p.thawed < time.Second || w.serverOf(p.n, m.Group) != nil && w.plan.Members > 2
 	healthy := w.now - max(h.since, p.began)
 	switch {
 	case m.To != p.n.name:
 		w.fail("failback", "%s requests a failback to %s", p.n.name, m.To)
-	case decidedEarlier:
+	case !h.unfit && healthy >= w.plan.PreemptDelay*99/100:
+	case w.excused(exception.JustThawed, w.now-p.thawed < time.Second):
+	case w.excused(exception.FailbackToThirdMember, w.serverOf(p.n, m.Group) != nil && w.plan.Members > 2):
 	case h.unfit:
 		w.fail("failback", "%s asks for %s while its check fails", m.To, m.Group)
-	case healthy < w.plan.PreemptDelay*99/100:
+	default:
 		w.fail("failback", "%s asks for %s after only %v in good health", m.To, m.Group, healthy)
 	}
 }

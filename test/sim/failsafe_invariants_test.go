@@ -6,6 +6,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // The judgement of failsafe. It goes by the messages on the network and by the members in a
@@ -155,7 +156,7 @@ func (a *Audit) daemonStarts(p *Process) {
 // promiseLeft is for how long a boot that still runs may count on an heir's promise.
 func (a *Audit) promiseLeft(heir *Node, to arbiter.Boot) time.Duration {
 	holder := a.w.machine(to)
-	if holder == nil || !holder.runs(to) || holder.mayOverrun() {
+	if holder == nil || !holder.runs(to) {
 		return 0
 	}
 	return a.tenancy(to).given[heir] - holder.read()
@@ -165,12 +166,12 @@ func (a *Audit) promiseLeft(heir *Node, to arbiter.Boot) time.Duration {
 // whichever of its daemons or boots gave it.
 func (a *Audit) keepsPromise(p *Process, c arbiter.Command) {
 	var silent arbiter.Boot
+	outdated := false
 	switch c := c.(type) {
 	case arbiter.Take:
-		if silent = c.Seen.Holder; c.Seen.Beat != p.n.ledger.record.Nodes[silent.Node].Beat {
-			return // a thawed daemon may decide this by an old record, and no ledger agrees to it
-		}
-		a.meets(takenAfterHold, a.tenancy(silent).used > a.tenancy(silent).byBeats)
+		silent = c.Seen.Holder
+		outdated = c.Seen.Beat != p.n.ledger.record.Nodes[silent.Node].Beat
+		a.meets(takenAfterHold, !outdated && a.tenancy(silent).used > a.tenancy(silent).byBeats)
 	case arbiter.Cycle:
 		silent = c.Suspect
 	case arbiter.Clear:
@@ -179,7 +180,8 @@ func (a *Audit) keepsPromise(p *Process, c arbiter.Command) {
 			silent = c.Suspect
 		}
 	}
-	if left := a.promiseLeft(p.n, silent); left > 0 {
+	if left := a.promiseLeft(p.n, silent); left > 0 && !a.w.excused(exception.OutdatedRequest, outdated) &&
+		!a.w.excused(exception.ClockStoodStill, a.w.machine(silent).mayOverrun()) {
 		a.w.fail("failsafe", "%s proposes %q, and its promise to %v runs for another %v", p.n.name, c, silent, left)
 	}
 }
@@ -187,19 +189,20 @@ func (a *Audit) keepsPromise(p *Process, c arbiter.Command) {
 // sparesHolder is G3 for a holder that holds by promises: like one that beats, it is shot only for an
 // operator who insists, or for another group that it failed to stop.
 func (a *Audit) sparesHolder(p *Process, it *intent, target *Node, group string) {
-	// Promises that ran out during a pause still look valid by the machine's stopped clock.
 	expired := target.mayOverrun() && len(a.w.ledger.record.HeldBy(target.bootID())) == 0
-	if !it.forced && !expired && !a.tenancy(target.bootID()).dirty[group] && a.onPromises(target) {
+	if !it.forced && !a.tenancy(target.bootID()).dirty[group] && a.onPromises(target) &&
+		!a.w.excused(exception.ClockStoodStill, expired) {
 		a.w.fail("G3", "%v shoots %v, which holds by promises", p.boot, target.bootID())
 	}
 }
 
-// resets is that promises feed a watchdog, unless the daemon or the driver was held up.
+// resets is that promises feed the watchdog of a daemon that runs.
 func (a *Audit) resets(n *Node) {
 	a.Resets++
 	p, w := n.process, a.w
-	able := p != nil && !p.paused && max(p.began, p.thawed, n.dog.troubled) < w.now-2*w.plan.DogTime
-	if able && n.dog.owed > 0 && w.now > n.dog.owed+letGo && !slices.ContainsFunc(w.groups, n.overstays) {
+	able := p != nil && !p.paused && max(p.began, p.thawed) < w.now-2*w.plan.DogTime
+	if able && n.dog.owed > 0 && w.now > n.dog.owed+letGo && !slices.ContainsFunc(w.groups, n.overstays) &&
+		!w.excused(exception.WatchdogCallFails, n.dog.troubled >= w.now-2*w.plan.DogTime) {
 		w.fail("G3", "%s is reset by its watchdog, and holds by promises", n.name)
 	}
 }

@@ -2,13 +2,13 @@ package sim
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // greenTime is how long the status may stay red after all faults have healed.
@@ -75,17 +75,27 @@ var greenMistakes = []mistake{
 
 // awaitGreen checks the status of every node, once the faults have been healed for long enough.
 func (w *World) awaitGreen(healed time.Duration) {
-	why := w.whyRed()
-	for end := max(healed, w.settles) + greenTime; why != "" && w.Found == "" && w.now < end; why = w.whyRed() {
+	stale := w.staleProblems()
+	for end := max(healed, w.settles) + greenTime; len(stale) > 0 && w.Found == "" && w.now < end; {
 		w.runTo(min(w.now+2*time.Second, end))
+		stale = w.staleProblems()
 	}
-	if why != "" {
-		w.fail("green", "%s", why)
+	for _, p := range stale {
+		unproved := p.Code == problem.PromoteFailed && p.Advice() != "" && w.subjectOf(p.Problem).startIsUnproved()
+		if !w.excused(exception.FailedStartStaysShown, unproved) {
+			w.fail("green", "%s still says %q%s", p.on, p.Problem, p.Code.Tag())
+		}
 	}
 }
 
-// whyRed names a problem that some node shows although its cause is gone, or is "".
-func (w *World) whyRed() string {
+// shownProblem is a problem in the status of a node.
+type shownProblem struct {
+	api.Problem
+	on string
+}
+
+// staleProblems are those that the nodes show although their causes are gone.
+func (w *World) staleProblems() (stale []shownProblem) {
 	for _, s := range w.statuses() {
 		shown := slices.Clone(s.Problems)
 		for _, g := range s.Groups {
@@ -95,17 +105,22 @@ func (w *World) whyRed() string {
 		}
 		for _, p := range shown {
 			if !w.mayLast(p) {
-				return fmt.Sprintf("%s still says %q%s", s.Node, p, p.Code.Tag())
+				stale = append(stale, shownProblem{p, s.Node})
 			}
 		}
 	}
-	return ""
+	return stale
 }
 
-// mayLast reports whether a problem really needs a person.
+// subjectOf is the node that a problem is about.
+func (w *World) subjectOf(p api.Problem) *Node {
+	named := func(n *Node) bool { return n.name == cmp.Or(p.Node, p.ReportedBy) }
+	return w.nodes[max(0, slices.IndexFunc(w.nodes, named))]
+}
+
+// mayLast reports whether the cause of a problem is still there, and needs a person.
 func (w *World) mayLast(p api.Problem) bool {
-	n := w.nodes[max(0, slices.IndexFunc(w.nodes, func(n *Node) bool { return n.name == cmp.Or(p.Node, p.ReportedBy) }))]
-	switch {
+	switch n := w.subjectOf(p); {
 	case p.Code.Row().Until == problem.Quiet: // it reports an event, and no verdict depends on it
 		return true
 	case !p.Code.Row().Until.NeedsPerson() || p.Advice() == "":
@@ -114,8 +129,6 @@ func (w *World) mayLast(p api.Problem) bool {
 		return len(w.ledger.reads().Devices[n.name]) == 0
 	case p.Code == problem.WatchdogSoft:
 		return !n.dog.hard
-	case p.Code == problem.PromoteFailed:
-		return n.startIsUnproved()
 	}
 	return false
 }

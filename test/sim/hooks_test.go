@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // hooked is the service that hooks control, on one node. Only a finished demote hook, or the end of
@@ -65,9 +66,9 @@ func (p *Process) hook(ctx context.Context, h hook.Hook, stage string, f hook.Fa
 	open, stubborn := true, false
 	begin := func(done func()) {
 		s = n.service(group)
-		if stage == "promote" || !n.stack(group).stuck { // a demote hook doesn't wait for an item that won't stop
+		w.unless(exception.DemotionBesideHungService, stage == "demote" && n.stack(group).stuck, func() {
 			w.audit.hooksEnded(n, group, "begins to "+stage)
-		}
+		})
 		if stage == "promote" {
 			w.audit.promotes(p, group)
 			w.audit.upperRun(n.stack(group), "promotes")

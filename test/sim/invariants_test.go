@@ -7,6 +7,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // Audit judges a history by the guarantees G1 to G6 of docs/safety.md. It sees everything but the
@@ -89,8 +90,7 @@ func newAudit(w *World) *Audit {
 	}
 }
 
-// look is G1: at any instant at most one node answers for a group, a boot aside that a device lied
-// about.
+// look is G1: at any instant at most one node answers for a group.
 func (a *Audit) look() {
 	if a.w.plan.Observed {
 		a.chronicle.look(a.w)
@@ -102,9 +102,14 @@ func (a *Audit) look() {
 		a.oneStack(g)
 		up := 0
 		for _, n := range a.w.nodes {
-			if n.answers(g) && !a.betrayed(n) && !n.overruns(g) {
+			if n.answers(g) {
 				up++
 				a.overdue(n, g)
+			}
+		}
+		for _, n := range a.w.nodes {
+			if up > 1 && n.answers(g) && a.mayActWithout(n, g) {
+				up--
 			}
 		}
 		if up > 1 {
@@ -113,14 +118,21 @@ func (a *Audit) look() {
 	}
 }
 
+// mayActWithout reports whether an exception lets a node act for a group that it has lost.
+func (a *Audit) mayActWithout(n *Node, group string) bool {
+	return a.w.excused(exception.LyingDevice, a.betrayed(n)) || a.w.excused(exception.ResumesWithVIP, n.overruns(group))
+}
+
 // overdue is G6 where the kernel doesn't help: a daemon that runs has nothing up after its
 // deadline.
 func (a *Audit) overdue(n *Node, group string) {
 	p := n.process
-	if p == nil || p.paused || a.w.now < max(p.began, p.thawed, n.kernel.broken)+letGo {
+	if p == nil || p.paused || a.w.now < max(p.began, p.thawed)+letGo {
 		return
 	}
-	if late := n.read() - a.granted[n.kernel.up[group].boot]; late > 0 {
+	late := n.read() - a.granted[n.kernel.up[group].boot]
+	if late > 0 && !a.w.excused(exception.KernelRefuses, a.w.now < n.kernel.broken+letGo) &&
+		!a.mayActWithout(n, group) {
 		a.w.fail("G6", "%v has %s up %v after its newest agreed renewal allows it", p.boot, group, late)
 	}
 }
@@ -273,9 +285,9 @@ func (a *Audit) epochs(before, after arbiter.Record) {
 // notFromRunning is the first half of G3: nobody takes from a holder whose lease still runs by its
 // own clock. Who is taken from becomes the suspect and is shot.
 func (a *Audit) notFromRunning(c arbiter.Take, before arbiter.Group) {
-	if n := a.w.machine(before.Holder); n != nil && n.runs(before.Holder) && !n.mayOverrun() {
+	if n := a.w.machine(before.Holder); n != nil && n.runs(before.Holder) {
 		left := a.leases[lease{before.Holder, epochOf{c.Group, before.Epoch}}] - n.read()
-		if left > 0 {
+		if left > 0 && !a.w.excused(exception.ClockStoodStill, n.mayOverrun()) {
 			a.w.fail("G3", "%v took %s from %v, whose lease runs for another %v", c.Boot, c.Group, before.Holder, left)
 		}
 	}
@@ -290,9 +302,9 @@ func (a *Audit) released(c arbiter.Release, sent time.Duration) {
 	if n.runs(c.Boot) && n.service(c.Group).mayRun {
 		a.w.fail("G2", "%v released %s, and its service was not demoted", c.Boot, c.Group)
 	}
-	// A daemon can't know that its predecessor's release is still on its way, and demotes once more.
-	repeated := n.service(c.Group).demoteStuck > sent
-	if n.runs(c.Boot) && !n.stack(c.Group).stuckOnStray && !repeated {
+	if n.runs(c.Boot) && n.stuckHook(c.Group) != nil &&
+		!a.w.excused(exception.StrayHangs, n.stack(c.Group).stuckOnStray) &&
+		!a.w.excused(exception.RepeatedDemotion, n.service(c.Group).demoteStuck > sent) {
 		a.hooksEnded(n, c.Group, "released")
 	}
 	delete(a.unproved[c.Group], c.Boot)
@@ -315,7 +327,7 @@ func (a *Audit) cleared(c arbiter.Clear) {
 	switch {
 	case a.w.plan.Protection != arbiter.ProtectLease && (c.Evidence != arbiter.StandbyDetached || !a.w.isUnfenced(c.Group)):
 		a.w.fail("G2", "%v was cleared as %s in a group of protection %s", c.Suspect, c.Evidence, a.w.plan.Protection)
-	case n.runs(c.Suspect) && n.answers(c.Group) && !n.overruns(c.Group):
+	case n.runs(c.Suspect) && n.answers(c.Group) && !a.w.excused(exception.ResumesWithVIP, n.overruns(c.Group)):
 		a.w.fail("G2", "%v was cleared as %s, and answers for %s", c.Suspect, c.Evidence, c.Group)
 	}
 	delete(a.unproved[c.Group], c.Suspect)
@@ -332,9 +344,11 @@ func (a *Audit) evidence(why string, over func(group string, b arbiter.Boot) boo
 				continue
 			}
 			n := a.w.machine(b)
-			expired := a.w.plan.Protection == arbiter.ProtectLease && !n.answers(name) // which suffices there
+			expired := a.w.plan.Protection == arbiter.ProtectLease && !n.answers(name)
 			former := why == string(arbiter.OperatorAttested) && n.process != nil && n.process.boot != b && !n.answers(plain(name)) && !n.service(plain(name)).mayRun
-			if n.runs(b) && !expired && !former && !a.lied[lifeOf(b)] {
+			if n.runs(b) && !a.w.excused(exception.LyingDevice, a.lied[lifeOf(b)]) &&
+				!a.w.excused(exception.ExpirySuffices, expired) &&
+				!a.w.excused(exception.FormerDaemonConfirmed, former) {
 				a.w.fail("G2", "%v counts as %s and runs", b, why)
 			}
 			delete(boots, b)
@@ -355,16 +369,22 @@ func (a *Audit) mayBeUp(b arbiter.Boot, group string) {
 
 // promotes is the start of a promote hook: G2 for the service behind the addresses.
 func (a *Audit) promotes(p *Process, group string) {
-	if p.n.overruns(group) {
-		return
-	}
-	a.others(p.boot, group, "promotes")
-	a.mayBeUp(p.boot, group)
+	a.mayPromote(p, group)
+	a.started(p, group)
+}
+
+func (a *Audit) mayPromote(p *Process, group string) {
+	a.others(p, group, "promotes")
 	r := a.w.ledger.reads().Groups[group]
 	for _, other := range a.w.nodes {
-		deposed := a.w.isUnfenced(group) && !other.votesOnly() && a.w.data[0].on(other).deposed
-		certain := a.w.plan.Protection == arbiter.ProtectFence && !deposed || r.Evidence == arbiter.Released && r.Previous == other.name
-		if other != p.n && other.running && certain && !a.betrayed(other) && other.service(group).mayRun {
+		released := r.Evidence == arbiter.Released && r.Previous == other.name
+		mustHaveStopped := a.w.plan.Protection == arbiter.ProtectFence || released
+		if other == p.n || !other.running || !mustHaveStopped || !other.service(group).mayRun {
+			continue
+		}
+		deposed := !released && a.w.isUnfenced(group) && !other.votesOnly() && a.w.data[0].on(other).deposed
+		if !a.w.excused(exception.DeposedPrimary, deposed) && !a.w.excused(exception.LyingDevice, a.betrayed(other)) &&
+			!a.w.excused(exception.ResumesWithVIP, p.n.overruns(group)) {
 			a.w.fail("G2", "%s promotes %s, which was not demoted on %s", p.n.name, group, other.name)
 		}
 	}
@@ -374,18 +394,20 @@ func (a *Audit) promotes(p *Process, group string) {
 func (a *Audit) permitted(p *Process, permit claim.Permit) {
 	group, boot, n := plain(permit.Group()), p.boot, p.n
 	r := n.ledger.reads().Groups[group]
-	if a.betrayed(n) || n.overruns(group) {
+	lost := r.Holder != boot || r.Epoch != permit.Epoch()
+	if lost && a.mayActWithout(n, group) {
 		return
 	}
 	a.mayTake(boot, "brings up", group)
-	if n.dated && r.Holder == boot && permit.Epoch() < r.Epoch && n.kernel.shortens(boot, permit) {
-		return // an old file named the epoch, and the permit gives nothing
+	givesNothing := r.Holder == boot && permit.Epoch() < r.Epoch && n.kernel.shortens(boot, permit)
+	if lost && a.w.excused(exception.OldEpochInRunDirectory, n.dated && givesNothing) {
+		return
 	}
-	sealed := r.Suspect == boot && r.Epoch>>32 > permit.Epoch()>>32 // the rest of a lease from before an import
-	// Another boot has taken its name, and nobody the group: the heirs still outwait their promises.
+	imported := r.Suspect == boot && r.Epoch>>32 > permit.Epoch()>>32
 	superseded := p.failsafe() && r.Suspect == boot && r.Holder.IsZero() && r.Epoch == permit.Epoch() && !n.ledger.record.Current(boot)
-	resumed := n.mayOverrun() && r.Suspect == boot // with a clock that stood still; its successor waits for a fence
-	if !sealed && !superseded && !resumed && (r.Holder != boot || r.Epoch != permit.Epoch()) {
+	if lost && !a.w.excused(exception.LeaseFromBeforeImport, imported) &&
+		!a.w.excused(exception.SupersededBoot, superseded) &&
+		!a.w.excused(exception.ClockStoodStill, n.mayOverrun() && r.Suspect == boot) {
 		a.w.fail("G1", "%v has %v; in the ledger %v holds it at epoch %d", boot, permit, r.Holder, r.Epoch)
 	}
 	if last := a.granted[boot] - a.w.plan.Margin; permit.Until() > last {
@@ -395,8 +417,9 @@ func (a *Audit) permitted(p *Process, permit claim.Permit) {
 	if !n.stack(group).hooked() {
 		return
 	}
-	s, heard := n.service(group), a.w.now > p.thawed+justNow // how its hooks ended while it was frozen
-	if s.epoch != permit.Epoch() || !s.good && !s.ending && heard && !n.dated && a.w.now > s.ended+justNow {
+	s := n.service(group)
+	demoted := !s.good && !s.ending && a.w.now > s.ended+justNow
+	if s.epoch != permit.Epoch() || demoted && !p.excusedByThaw() && !a.w.excused(exception.OldRunDirectory, n.dated) {
 		a.w.fail("G4", "%v brings %s up at epoch %d; its service was promoted at %d (good: %v)", boot, group, permit.Epoch(), s.epoch, s.good)
 	}
 }
@@ -407,11 +430,8 @@ func (a *Audit) bound(p *Process, group string) {
 	p.n.stack(group).resumes()
 	a.upperRun(p.n.stack(group), "binds")
 	p.n.stack(group).bound = true
-	if p.n.overruns(group) {
-		return
-	}
-	a.others(p.boot, group, "binds")
-	a.mayBeUp(p.boot, group)
+	a.others(p, group, "binds")
+	a.started(p, group)
 }
 
 // kept is what a daemon goes on with: only what its very boot brought up.
@@ -422,11 +442,18 @@ func (a *Audit) kept(p *Process, up *address) {
 }
 
 // others is G2, and with it G5: every former holder has evidence, agreed before.
-func (a *Audit) others(boot arbiter.Boot, group, does string) {
+func (a *Audit) others(p *Process, group, does string) {
 	for b := range a.unproved[group] {
-		if b != boot && !a.lied[lifeOf(boot)] {
-			a.w.fail("G2", "%v %s %s, and there is no evidence about %v", boot, does, group, b)
+		if b != p.boot && !a.mayActWithout(p.n, group) {
+			a.w.fail("G2", "%v %s %s, and there is no evidence about %v", p.boot, does, group, b)
 		}
+	}
+}
+
+// started notes that a daemon has begun to bring a group up.
+func (a *Audit) started(p *Process, group string) {
+	if !p.n.overruns(group) { // the ledger has evidence about such a boot already
+		a.mayBeUp(p.boot, group)
 	}
 }
 
@@ -439,7 +466,9 @@ func (a *Audit) announced(p *Process, name string) {
 
 // unwell is what is still wrong some time after the last fault, or "": each group should be held,
 // and be up there.
-func (a *Audit) unwell() string {
+func (a *Audit) unwell() string { return a.unwellExcept(uncounted) }
+
+func (a *Audit) unwellExcept(excused excuser) string {
 	r := a.w.ledger.reads()
 	if m := r.Maintenance; m.On {
 		return fmt.Sprintf("the maintenance of %v since %v has not ended", m.For(), a.maintained)
@@ -470,7 +499,7 @@ func (a *Audit) unwell() string {
 		}
 	}
 	for _, d := range a.w.data {
-		if why := d.unwell(a.w.machine(r.Groups[d.group].Holder), r.Groups[d.group].Data); why != "" {
+		if why := d.unwell(a.w.machine(r.Groups[d.group].Holder), r.Groups[d.group].Data, excused); why != "" {
 			return why
 		}
 	}
@@ -479,7 +508,7 @@ func (a *Audit) unwell() string {
 
 // recovered is liveness.
 func (a *Audit) recovered() {
-	if why := a.unwell(); why != "" {
+	if why := a.unwellExcept(a.w.excused); why != "" {
 		a.w.fail("liveness", "%s", why)
 	}
 	for _, name := range a.w.groups {
@@ -487,12 +516,13 @@ func (a *Audit) recovered() {
 	}
 }
 
-// quiet is that nothing moves without cause. A writer may pair once more: a copy of its former opening makes it alone for a moment.
+// quiet is that nothing moves without cause.
 func (a *Audit) quiet() {
 	for _, name := range a.w.groups {
 		g := a.w.ledger.reads().Groups[name]
-		if g.Data.Writer == a.settled[name].Data.Writer {
-			g.Data = a.settled[name].Data
+		was := a.settled[name].Data
+		if g.Data != was && a.w.excused(exception.AddsStandbyAgain, g.Data.Writer == was.Writer) {
+			g.Data = was
 		}
 		if g != a.settled[name] {
 			a.w.fail("liveness", "%s does not rest: %+v became %+v", name, a.settled[name], g)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/internal/service"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // withServices is a world whose groups have lists of items. In some histories little else goes wrong,
@@ -194,7 +195,7 @@ func (w *World) finishEditsAfterRest() {
 		unfit := func(n *Node) bool { return w.ledger.record.Nodes[n.name].WhyUnfit(group) != "" }
 		return holder != nil && !holder.stack(group).onlyGrew(w.listing) && slices.ContainsFunc(w.members(), unfit)
 	}
-	if w.plan.Edits == 0 || !slices.ContainsFunc(w.groups, waits) {
+	if w.plan.Edits == 0 || !w.excused(exception.RestingMember, slices.ContainsFunc(w.groups, waits)) {
 		return
 	}
 	for end := w.plan.Storm + restTime + 20*time.Second; w.Found == "" && w.now < end; {

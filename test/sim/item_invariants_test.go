@@ -7,6 +7,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/internal/service"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // situation is something that the histories must have met, or they prove nothing about it.
@@ -68,10 +69,11 @@ type itemNotes struct {
 	startingAt time.Duration // when a look last found its start unfinished
 
 	// These are about the time since the node last took the group.
-	came       bool          // it was seen running
-	needless   bool          // it was stopped while it and all above it were well
-	unbindable bool          // it was stopped just after the kernel had refused the addresses
-	leftFor    time.Duration // the beginning of the maintenance in which it died, or 0
+	came        bool          // it was seen running
+	needless    bool          // it was stopped while it and all above it were well
+	justStarted bool          // at each such stop, one of them had only just finished its start
+	unbindable  bool          // it was stopped just after the kernel had refused the addresses
+	leftFor     time.Duration // the beginning of the maintenance in which it died, or 0
 }
 
 // stray is an item that somebody else started.
@@ -102,14 +104,15 @@ func (a *Audit) starts(p *Process, it *Item) {
 	w.log("%v: start", it)
 	s.resumes()
 	a.itemCalls++
-	// Without a fence, nothing holds back what a frozen daemon had decided.
-	if w.plan.Protection == fenced || !p.justThawed() {
+	if w.plan.Protection != fenced && p.justThawed() {
+		w.unless(exception.StartsAfterThaw, true, func() { a.mayPromote(p, s.group) })
+	} else {
 		a.promotes(p, s.group)
 	}
 	if it.state != service.Running {
 		a.hooksEnded(s.n, s.group, "starts "+label(it.spec)+" of")
 		a.startsInOrder(p, it)
-		a.noStrayElsewhere(p, it)
+		w.unless(exception.JustThawed, p.justThawed(), func() { a.noStrayElsewhere(p, it) })
 		a.restartsWithCause(p, it)
 		it.proved, it.ailing = false, true
 	}
@@ -117,6 +120,8 @@ func (a *Audit) starts(p *Process, it *Item) {
 }
 
 func (p *Process) justThawed() bool { return p.thawed > 0 && p.n.w.now <= p.thawed+justNow }
+
+func (p *Process) excusedByThaw() bool { return p.n.w.excused(exception.JustThawed, p.justThawed()) }
 
 func (a *Audit) startsInOrder(p *Process, it *Item) {
 	s := it.stack
@@ -126,7 +131,8 @@ func (a *Audit) startsInOrder(p *Process, it *Item) {
 	if lower := s.startedBelow(it.spec); lower != nil && lower.came {
 		a.w.fail("order", "%v is started, and %v below it was not stopped first", it, lower)
 	}
-	if s.above(marker, it.spec) && !s.n.answers(s.group) && !p.justThawed() && !(s.bound && s.n.kernel.failedLately()) {
+	if s.above(marker, it.spec) && !s.n.answers(s.group) && !p.excusedByThaw() &&
+		!a.w.excused(exception.KernelRefuses, s.bound && s.n.kernel.failedLately()) {
 		a.w.fail("order", "%v is started, and the addresses are down", it)
 	}
 }
@@ -139,21 +145,28 @@ func (s *Stack) startedBelow(spec service.Spec) *Item {
 	return s.first(func(o *Item) bool { return o.ours && s.above(spec, o.spec) })
 }
 
-// restartsWithCause is that nothing healthy is restarted, and nothing at all in a maintenance. A
-// database that refuses a hand-over has the items below it started again.
+// restartsWithCause is that nothing healthy is restarted, and nothing at all in a maintenance.
 func (a *Audit) restartsWithCause(p *Process, it *Item) {
 	s := it.stack
 	if !it.came || !s.bound { // a promotion that was cancelled may begin again in its epoch
 		return
 	}
 	a.met[restarted]++
+	needless := it.needless && !a.w.excused(exception.KernelRefuses, it.unbindable) && !it.excusedByStart()
+	inMaintenance := it.leftFor > 0 && it.leftFor == a.maintenanceOn(p.n)
 	switch {
-	case a.w.serverOf(s.n, s.group) != nil && !s.above(it.spec, marker):
-	case it.needless && !it.unbindable: // a takeover that has failed may begin again in its epoch
+	case !needless && !inMaintenance:
+	case a.w.excused(exception.RefusedSwitchover, a.w.serverOf(s.n, s.group) != nil && !s.above(it.spec, marker)):
+	case needless:
 		a.w.fail("restart", "%v is restarted, and it was well, like all above it", it)
-	case it.leftFor > 0 && it.leftFor == a.maintenanceOn(p.n):
+	default:
 		a.w.fail("maintenance", "%v is restarted in the maintenance in which it died", it)
 	}
+}
+
+// excusedByStart reports whether each needless stop of the item came just as a slow start ended.
+func (it *Item) excusedByStart() bool {
+	return it.stack.n.w.excused(exception.StartJustEnded, it.justStarted)
 }
 
 // maintenanceOn is the beginning of the maintenance that a node knows to be on, or 0.
@@ -190,12 +203,15 @@ func (a *Audit) stops(p *Process, it *Item) {
 		if !slices.Contains(s.listed(p.file.listing), it) {
 			a.met[unlistedStopped]++
 		}
-		// A start may end between the look that decides a restart and the one that reads the stop's time limit.
 		const oneLook = 50 * time.Millisecond
-		isCause := func(o *Item) bool {
-			return (o.ailing || o.startingAt > 0 && w.now <= o.startingAt+oneLook) && !s.above(it.spec, o.spec)
+		isCause := func(o *Item) bool { return o.ailing && !s.above(it.spec, o.spec) }
+		wasCause := func(o *Item) bool {
+			return o.startingAt > 0 && w.now <= o.startingAt+oneLook && !s.above(it.spec, o.spec)
 		}
-		it.needless = it.needless || s.first(isCause) == nil
+		if s.first(isCause) == nil {
+			it.justStarted = s.first(wasCause) != nil && (it.justStarted || !it.needless)
+			it.needless = true
+		}
 		// A demotion that has begun for that cause is finished, even if the kernel recovers meanwhile.
 		began := func(o *Item) bool { return o.unbindable && o.stopping && s.above(it.spec, o.spec) }
 		it.unbindable = s.n.kernel.failedLately() && !s.n.answers(s.group) || s.first(began) != nil
@@ -203,7 +219,7 @@ func (a *Audit) stops(p *Process, it *Item) {
 		switch lower := s.startedBelow(it.spec); {
 		case lower != nil:
 			w.fail("order", "%v is stopped, and %v below it is %s", it, lower, lower.state)
-		case it.needless && inUse && s.above(it.spec, marker):
+		case it.needless && inUse && s.above(it.spec, marker) && !it.excusedByStart():
 			w.fail("order", "%v is well, and is stopped before the addresses or the demote hook", it)
 		}
 	}
@@ -250,11 +266,15 @@ func (a *Audit) lowerStopped(s *Stack, does string) {
 	}
 }
 
-// unbinds judges addresses that go down. They go first only if the lease or the kernel fails.
+// unbinds judges addresses that go down. They go first only if the lease ends.
 func (a *Audit) unbinds(p *Process, name string) {
-	if n := p.n; p.permits[name].Valid(n.read()) && !n.kernel.failedLately() && a.w.ledger.record.Groups[name].Holder == p.boot {
-		a.lowerStopped(n.stack(plain(name)), "unbinds")
-		n.stack(plain(name)).withdrawn = p.failsafe()
+	n, s := p.n, p.n.stack(plain(name))
+	if !p.permits[name].Valid(n.read()) || a.w.ledger.record.Groups[name].Holder != p.boot {
+		return
+	}
+	a.w.unless(exception.KernelRefuses, n.kernel.failedLately(), func() { a.lowerStopped(s, "unbinds") })
+	if !n.kernel.failedLately() {
+		s.withdrawn = p.failsafe()
 	}
 }
 
@@ -288,7 +308,7 @@ func (a *Audit) couldReport(p *Process, sent time.Duration, r arbiter.Record) {
 func (a *Audit) noStrayElsewhere(p *Process, it *Item) {
 	for _, n := range a.w.members() {
 		beats := a.w.now < a.stirred[n.name]+a.w.plan.TTL && p.n.replica.Nodes[n.name].Beat == a.w.ledger.record.Nodes[n.name].Beat
-		if n == p.n || n.process == nil || !beats || p.justThawed() {
+		if n == p.n || n.process == nil || !beats {
 			continue
 		}
 		for _, o := range n.stack(it.stack.group).items {
@@ -353,7 +373,7 @@ func (a *Audit) releasesItems(s *Stack, c arbiter.Release) {
 	switch it := s.started(); {
 	case !c.Dirty && it != nil:
 		a.w.fail("G2", "%v released %s, and %v is %s", c.Boot, c.Group, it, it.state)
-	case c.Dirty && !s.fenceable && a.w.serverOf(s.n, s.group) == nil:
+	case c.Dirty && !s.fenceable && !a.w.excused(exception.DatabaseFailsToStop, a.w.serverOf(s.n, s.group) != nil):
 		a.w.fail("G3", "%v released %s as dirty, and no stop has failed", c.Boot, c.Group)
 	case c.Dirty:
 		s.fenceable = true

@@ -1,10 +1,12 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // life is what a power device can be wrong about: a boot of a machine, whatever ran on it.
@@ -54,11 +56,13 @@ func (a *Audit) drops(p *Process) {
 		if p.dead.Load() {
 			return // the next one reads it, too
 		}
-		if able := max(p.thawed, n.kernel.broken) + letGo; p.paused || a.w.now < able {
+		refused := a.w.now < n.kernel.broken+letGo
+		if p.paused || a.w.now < p.thawed+letGo ||
+			slices.ContainsFunc(a.w.groups, n.answers) && a.w.excused(exception.KernelRefuses, refused) {
 			a.drops(p)
 			return
 		}
-		if p.ended == "" && !p.stopping {
+		if p.ended == "" && !a.w.excused(exception.NoAlarmWhileStopping, p.stopping) {
 			a.w.fail("alarm", "%v reads that it was declared dead, and says nothing", p.boot)
 		}
 		for _, g := range a.w.groups {

@@ -18,6 +18,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/vrrp"
 )
 
@@ -54,7 +55,7 @@ type Process struct {
 	held     []func()                // what is done when it is thawed
 	readAt   time.Duration           // when it was last answered a reading of the ledger
 	permits  map[string]claim.Permit // by which its kernel's adapter has groups up
-	ended    string                  // why it says that its boot may do nothing more
+	ended    problem.Code            // why it says that its boot may do nothing more
 
 	failedToPromote map[string]bool // at the last attempt, by group
 	// unproved has the groups with a failed start, if only another start can show that it works now.
@@ -371,8 +372,8 @@ func (p *Process) request(do func(ctx context.Context) error) {
 // silence is for how long a node must be watched to stand still, by the plan's ttl.
 func (w *World) silence() time.Duration { return claim.Takeover(w.plan.TTL, w.plan.Margin) }
 
-// diary is the daemon's log. What the judgement needs of it is that a boot which was declared dead
-// says so, and when a replacement begins.
+// diary is the daemon's log. The checks read two of its fields, and never a message: the code with
+// which a boot ends, and the step that replaces a standby.
 type diary struct {
 	p    *Process
 	with string
@@ -381,18 +382,19 @@ type diary struct {
 func (d *diary) Enabled(context.Context, slog.Level) bool { return !d.p.dead.Load() }
 
 func (d *diary) Handle(_ context.Context, r slog.Record) error {
-	text := r.Message
+	text, fields := r.Message, map[string]string{}
 	r.Attrs(func(a slog.Attr) bool {
 		text += " " + a.String()
+		fields[a.Key] = a.Value.String()
 		return true
 	})
-	if r.Message == "this node can no longer hold or take over groups" {
-		d.p.tell("log", func() { d.p.ended = text })
-	}
-	if r.Message == "replacing the synchronous standby" {
+	switch code := problem.Code(fields["ended"]); {
+	case code != "":
+		d.p.tell("log", func() { d.p.ended = code })
+	case fields["step"] != "replace":
+	case fields["error"] == "":
 		d.p.tell("log", func() { d.p.n.w.data[0].on(d.p.n).beginsReplacement(d.p) })
-	}
-	if r.Message == "could not replace the synchronous standby" {
+	default:
 		d.p.tell("log", func() { d.p.n.w.data[0].on(d.p.n).replacing.failed = true })
 	}
 	d.p.n.w.log("%s:   %s%s", d.p.n.name, text, d.with)

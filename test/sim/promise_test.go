@@ -6,6 +6,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // The judgement of "may take over", and of the writes that are lost.
@@ -13,11 +14,22 @@ import (
 // losses are the acknowledged writes that may be missing.
 type losses struct {
 	// excused counts by write the blunders that put it at risk, and that no daemon had two heartbeats
-	// to report. The docs name that window.
-	excused  map[int]int
+	// to report.
+	excused map[int]int
+	// rolledBack has the writes that a primary lost with a snapshot which nothing tells from its data.
+	rolledBack map[int]bool
+
 	givenUp  []int // by an operator
 	reported int   // the newest heartbeat of which the ledger must know
 	spoiled  bool  // somebody gave cause to doubt a copy
+}
+
+func newLosses() losses { return losses{excused: map[int]int{}, rolledBack: map[int]bool{}} }
+
+// mayLose reports whether an exception covers the loss of an acknowledged write.
+func (l *losses) mayLose(id int, excused excuser) bool {
+	return excused(exception.RecentSnapshot, l.rolledBack[id]) ||
+		excused(exception.UnsafeReplication, l.excused[id] > 0)
 }
 
 // window is two heartbeats, within which a change must show.
@@ -137,7 +149,8 @@ func (s *Server) judgeStatus() {
 	}
 	for _, o := range d.servers {
 		said := s.says(o.n.name)
-		if (said.Outdated && !d.lostExcused(o) || said.Untrusted && said.Up && o.unlisted == 0) && !d.spoiled {
+		if !d.spoiled && (said.Outdated && !d.lostExcused(o) ||
+			said.Untrusted && said.Up && !w.excused(exception.NewCopyNotListedYet, o.unlisted != 0)) {
 			w.fail("promise", "%s doubts the data of %s without cause: %s", s.n.name, o.n.name, said.Why)
 		}
 		if !said.MayTakeOver || o.n.name == s.status.Writer {
@@ -145,20 +158,28 @@ func (s *Server) judgeStatus() {
 		}
 		w.audit.Promised++
 		if why := o.whyUnable(); why != "" {
-			if since := o.unableSince(); w.known(since) && !s.missedNews(since) {
+			if since := o.unableSince(); w.known(since) &&
+				!w.excused(exception.StatusWhileCutOff, s.missedNews(since)) {
 				w.fail("promise", "%s says that %s may take over, and since %v %s", s.n.name, o.n.name, since, why)
 			}
-		} else if lacks := d.lacking(o.disk, o.received...); len(lacks) > 0 {
+		} else if lacks := d.lost(o.disk, o.received...); len(lacks) > 0 {
 			w.fail("promise", "%s says that %s may take over, which lacks the acknowledged write %d", s.n.name, o.n.name, lacks[0])
 		}
 	}
 }
 
 // lacking are the acknowledged writes that a disk lacks without an excuse.
-func (d *Data) lacking(k disk, received ...int) (out []int) {
+func (d *Data) lacking(k disk, received ...int) []int {
+	return d.lackingExcept(uncounted, k, received)
+}
+
+// lost is [Data.lacking] for a check, so it counts the exceptions.
+func (d *Data) lost(k disk, received ...int) []int { return d.lackingExcept(d.w.excused, k, received) }
+
+func (d *Data) lackingExcept(excused excuser, k disk, received []int) (out []int) {
 	has := d.rows(k, received...)
 	for _, id := range d.acknowledged {
-		if !has[id] && d.excused[id] == 0 {
+		if !has[id] && !d.mayLose(id, excused) {
 			out = append(out, id)
 		}
 	}
@@ -168,7 +189,7 @@ func (d *Data) lacking(k disk, received ...int) (out []int) {
 // lostExcused reports whether a server lacks a write that a blunder acknowledged in its stead.
 func (d *Data) lostExcused(s *Server) bool {
 	has := d.rows(s.disk, s.received...)
-	return slices.ContainsFunc(d.acknowledged, func(id int) bool { return !has[id] && d.excused[id] > 0 })
+	return slices.ContainsFunc(d.acknowledged, func(id int) bool { return !has[id] && d.mayLose(id, uncounted) })
 }
 
 // keepOnly forgets the acknowledged writes that a server lacks, and returns them.
@@ -181,6 +202,13 @@ func (d *Data) keepOnly(s *Server) (lost []int) {
 		return !has[id]
 	})
 	return lost
+}
+
+// giveUp forgets what a server lacks that an operator has chosen with db accept-loss.
+func (d *Data) giveUp(s *Server) {
+	if lost := d.keepOnly(s); d.w.excused(exception.AcceptedLoss, len(lost) > 0) {
+		d.givenUp = append(d.givenUp, lost...)
+	}
 }
 
 // committed notes a heartbeat, of which the ledger will know unless something comes between.
@@ -209,12 +237,16 @@ func (d *Data) agreed(c arbiter.Command, after arbiter.Record) {
 	switch c := c.(type) {
 	case arbiter.Entrust:
 		d.w.audit.Entrusted++
-		d.givenUp, d.reported, d.spoiled = append(d.givenUp, d.keepOnly(d.named(c.To))...), 0, true
+		d.giveUp(d.named(c.To))
+		d.reported, d.spoiled = 0, true
 	case arbiter.Detach: // anybody may write to an ordinary replica
 		d.spoiled = true
 	case arbiter.Pair:
 		s := d.named(c.Partner)
-		if lacks := d.lacking(s.disk, s.received...); s.up && s.life() == c.Life && len(lacks) > 0 {
+		if !s.up || s.life() != c.Life { // the ledger lets it take over only in that life
+			return
+		}
+		if lacks := d.lost(s.disk, s.received...); len(lacks) > 0 {
 			d.w.fail("G7", "the ledger names %s as the partner, which lacks the acknowledged write %d", c.Partner, lacks[0])
 		}
 	}
@@ -224,7 +256,7 @@ func (d *Data) agreed(c arbiter.Command, after arbiter.Record) {
 func (d *Data) cuts(s *Server, tail []int) {
 	d.w.audit.Rewound++
 	for _, id := range tail {
-		if d.excused[id] == 0 && (slices.Contains(d.acknowledged, id) || slices.Contains(d.givenUp, id)) {
+		if (slices.Contains(d.acknowledged, id) || slices.Contains(d.givenUp, id)) && !d.mayLose(id, d.w.excused) {
 			d.w.fail("kept", "%s cuts off write %d, which was acknowledged", s.n.name, id)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // reconnections is a world with outages of the ledger, after which nodes need their time to reach it.
@@ -16,10 +17,11 @@ func reconnections(p *Plan) {
 func (p Plan) latestReturn() time.Duration { return max(p.Reconnect, p.Grace-p.TTL) }
 
 // reconnects is that no fence begins while its target, which is well, can't have beaten since an
-// outage. A late copy of a beat looks like a return, so that excuses the fencer.
+// outage.
 func (a *Audit) reconnects(p *Process, s fence.Shot, target *Node) {
 	l, began := a.w.ledger, a.intents[target.name].began
-	if a.stirred[target.name] < l.upAt && began > l.upAt && began < l.backAt[target]+claim.Beat(a.w.plan.TTL) {
+	if began > l.upAt && began < l.backAt[target]+claim.Beat(a.w.plan.TTL) && l.upAt > 0 &&
+		!a.w.excused(exception.LateRenewal, a.stirred[target.name] >= l.upAt) {
 		a.w.fail("G3", "%v shoots %v, which is well, and needs %v to reconnect", p.boot, s.Boot, l.backAt[target]-l.upAt)
 	}
 }

@@ -27,9 +27,12 @@ func (d *statements) Rehearse(ctx context.Context) ([]database.Finding, error) {
 		return nil, nil
 	}
 	found := database.Finding{Needs: "table cards"}
-	found.Code, found.Text, found.Remedy = problem.DataUnreadable, "the table cards can't be opened", "copy the key"
+	found.Code, found.Text, found.Remedy = problem.DataUnreadable, "the table cards can't be opened", keyRemedy
 	return []database.Finding{found}, nil
 }
+
+// keyRemedy is the simulated driver's own text, which the status must pass on.
+const keyRemedy = "copy the key"
 
 var rehearsing = under(fenced, withDatabases, observed, two)
 
@@ -73,7 +76,8 @@ func (w *World) unrehearsed() (primary, standby *Server, ok bool) {
 // wantCause requires that all nodes give a cause with its fix, or none.
 func (w *World) wantCause(code problem.Code) {
 	for _, v := range verdictsOn("g1", w.statuses()) {
-		if v.Cause.Code != code || (v.State == api.StateReady) != (code == "") || code != "" && v.Cause.Remedy != "copy the key" {
+		if v.Cause.Code != code || (v.State == api.StateReady) != (code == "") ||
+			code != "" && v.Cause.Remedy != keyRemedy {
 			w.fail("rehearsal", "a status says %+v, want the cause %q", v, code)
 		}
 	}

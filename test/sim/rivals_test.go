@@ -8,6 +8,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // As on MariaDB and MySQL, any replica's acknowledgement ends a commit, and a former standby
@@ -21,6 +22,7 @@ type rivalry struct {
 
 	stallBegan, stallSeen time.Duration // of its standby
 	replacing             replacing
+	unreplicated          time.Duration // when it last received from no source, or its daemon could not report that
 }
 
 // replacing is a replacement that a primary has begun.
@@ -89,11 +91,11 @@ func (s *Server) reaches(source *Server) bool {
 }
 
 // judgeAcknowledgement is the invariant that only the ledger's standby ends commits, if it names one.
-// An acknowledgement may also arrive after its sender was promoted, if the sender has those writes.
 func (s *Server) judgeAcknowledgement(by *Server, upTo int) {
 	standby := s.data.record.Data.Partner
 	promoted := by.source == nil && s.data.record.Data.Writer == by.n.name && prefix(s.log[:min(upTo, len(s.log))], by.log)
-	if !promoted && standby != "" && standby != by.n.name && len(s.commits) > 0 && s.commits[0].at <= upTo {
+	ends := len(s.commits) > 0 && s.commits[0].at <= upTo
+	if ends && standby != "" && standby != by.n.name && !s.n.w.excused(exception.LateAcknowledgement, promoted) {
 		s.n.w.fail("one standby", "%s ends a commit of %s, and the ledger names %s", by.n.name, s.n.name, standby)
 	}
 }
@@ -103,6 +105,9 @@ const stallMemory = 3 * time.Second
 
 // observeStall notes after each event since when a primary may consider its standby silent.
 func (s *Server) observeStall() {
+	if !s.connected() || !s.watched() {
+		s.unreplicated = s.n.w.now
+	}
 	if !s.writable {
 		s.replacing.by = nil
 		return
@@ -140,19 +145,23 @@ func (d *Data) noteReplacement(c arbiter.Command) {
 }
 
 // judgeUnpair is the invariant that a replacement leaves no commit with one copy before alone_after.
-// There is nobody to wait for once an operator has stopped the nominee or detached the database, or
-// has stopped a standby that kept its role because the replacement failed to begin.
 func (s *Server) judgeUnpair(by *Process) {
 	const inexact = 200 * time.Millisecond // clocks drift, and the daemon polls
 	w, r := s.n.w, s.replacing
 	s.replacing.by = nil
-	stopped := func(o *Server) bool {
-		return o != s && (o.n.name != r.from || r.failed) && o.stoppedAt > r.since-stopHeard
-	}
-	if r.by != by || !s.waits || s.data.record.Data.IsDetached() || slices.ContainsFunc(s.data.servers, stopped) {
+	if r.by != by || !s.waits || !w.plan.Never && w.now >= r.since+w.plan.aloneAfter()-inexact {
 		return
 	}
-	if w.plan.Never || w.now < r.since+w.plan.aloneAfter()-inexact {
+	standby := s.data.named(r.from)
+	others := slices.DeleteFunc(slices.Clone(s.data.servers), func(o *Server) bool { return o == s || o == standby })
+	stopped := func(o *Server) bool { return o != nil && o.stoppedAt > r.since-stopHeard }
+	replicates := func(o *Server) bool { return w.now > o.unreplicated+stallMemory }
+	noSpare := !slices.ContainsFunc(others, replicates)
+	switch {
+	case w.excused(exception.DetachedDuringReplacement, s.data.record.Data.IsDetached()):
+	case w.excused(exception.NextStandbyStopped, slices.ContainsFunc(others, stopped)):
+	case w.excused(exception.LastStandbyStopped, r.failed && stopped(standby) && noSpare):
+	default:
 		w.fail("two copies", "%s stops waiting for a replacement of %s after %v", s.n.name, r.from, w.now-r.since)
 	}
 }

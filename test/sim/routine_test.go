@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // routineStories are events of an ordinary week. No operator helps, and only a machine that had to
@@ -159,9 +160,8 @@ func restartsUnderFire(w *World) {
 	recorded := func(state arbiter.FenceState) bool {
 		return slices.ContainsFunc(w.ledger.record.Fences, func(f arbiter.Fence) bool { return f.State == state })
 	}
-	// A daemon that never renewed its lease may pass for a new boot, whose power-on the ledger orders.
-	ordered := w.plan.Revive || diesAgain && recorded(arbiter.FenceOn)
-	if want := ordered || !recorded(arbiter.FenceOff); holder.powered != want {
+	want, ordered := w.plan.Revive || !recorded(arbiter.FenceOff), diesAgain && recorded(arbiter.FenceOn)
+	if want = want || w.excused(exception.PassesForNewBoot, ordered); holder.powered != want {
 		w.fail("then: on", "%s has power: %v, want %v", holder.name, holder.powered, want)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // intent is one agreed right to shoot, by the rule or by an operator's order.
@@ -49,7 +50,8 @@ func (a *Audit) intends(c arbiter.Command, before, after arbiter.Record) {
 	case arbiter.Order:
 		a.replaces(c.Boot, c.Target, before)
 		a.intents[c.Target.Node] = &intent{by: c.Boot, target: c.Target, forced: c.Force, began: a.w.now, fired: map[*Process]int{}}
-		if left := a.leaseLeft(c.Target); left > 0 && !c.Force && !a.w.machine(c.Target).mayOverrun() {
+		if left := a.leaseLeft(c.Target); left > 0 && !c.Force &&
+			!a.w.excused(exception.ClockStoodStill, a.w.machine(c.Target).mayOverrun()) {
 			a.w.fail("G3", "%s orders that %v is fenced, whose lease runs for another %v", c.Operator, c.Target, left)
 		}
 	}
@@ -88,7 +90,7 @@ func (a *Audit) fires(p *Process, s fence.Shot, target *Node) {
 	case it == nil:
 		a.w.fail("G3", "%v shoots %v, and nobody announced that", by, s.Boot)
 		return
-	case now > p.readAt+justNow && p.thawed+justNow < now:
+	case now > p.readAt+justNow && !p.excusedByThaw():
 		a.w.fail("G3", "%v shoots %v, and read the ledger %v ago", by, s.Boot, now-p.readAt)
 	case (it.by != by || it.target.String() != s.Boot) && now > it.began+stale:
 		a.w.fail("G3", "%v shoots %v; announced is since %v that %v shoots %v", by, s.Boot, it.began, it.by, it.target)
@@ -100,8 +102,9 @@ func (a *Audit) fires(p *Process, s fence.Shot, target *Node) {
 		a.fired[powerOff{by, it.target}] = true
 		a.entitled(p, s, target)
 	}
-	if !it.former.IsZero() && it.fired[p] > 0 && target.boots > it.boots && it.repeats < 2 {
-		it.repeats++ // something else switched the machine on between the readings: see [fence.Cut]
+	switchedOn := !it.former.IsZero() && target.boots > it.boots && it.repeats < 2
+	if it.fired[p] > 0 && a.w.excused(exception.SwitchedOnBetweenReadings, switchedOn) {
+		it.repeats++
 		it.fired[p]--
 		a.cycled[it.former]--
 	}
@@ -133,8 +136,7 @@ func (a *Audit) entitled(p *Process, s fence.Shot, target *Node) {
 }
 
 // shot is the second half of G3: who shoots owns the newest epoch and shoots its suspect, or was
-// ordered to; and no other machine is hit. A command that is on its way may arrive within the
-// margin after its right ended (assumption 5).
+// ordered to; and no other machine is hit.
 func (a *Audit) shot(p *Process, s fence.Shot, victim *Node) {
 	a.Shots++
 	a.shotForCause(victim, s.Boot, plain(s.Group))
@@ -150,20 +152,22 @@ func (a *Audit) shot(p *Process, s fence.Shot, victim *Node) {
 		a.cycles(it, victim)
 	case s.Group == "":
 		a.Orders++
-	case a.holders[epoch] != by || a.w.now > a.owned[epoch]+a.w.plan.Margin && g.Epoch != s.Epoch:
+	case a.holders[epoch] != by ||
+		g.Epoch != s.Epoch && !a.w.excused(exception.CommandUnderWay, a.w.now <= a.owned[epoch]+a.w.plan.Margin):
 		a.w.fail("G3", "%v shoots %s for epoch %d of %s, which %v holds at epoch %d", by, victim.name, s.Epoch, s.Group, g.Holder, g.Epoch)
-	case g.Suspect.String() != s.Boot && !g.Suspect.IsZero() && !justSuspect:
+	case g.Suspect.String() != s.Boot && !g.Suspect.IsZero() && !a.w.excused(exception.CommandUnderWay, justSuspect):
 		a.w.fail("G3", "%v shoots %v; the suspect of %s is %v", by, s.Boot, s.Group, g.Suspect)
 	}
-	settled := s.Group != "" || a.w.now > it.ended+a.w.plan.longest()
-	if now := victim.bootID(); settled && victim.running && now.String() != s.Boot && !victim.runs(it.target) &&
-		a.leaseLeft(now) > 0 && !a.waitsOnlyFor(now, by) {
+	now := victim.bootID()
+	if victim.running && now.String() != s.Boot && !victim.runs(it.target) && a.leaseLeft(now) > 0 &&
+		!a.w.excused(exception.OrderJustEnded, s.Group == "" && a.w.now <= it.ended+a.w.plan.longest()) &&
+		!a.w.excused(exception.RebootedTogether, a.w.plan.Virtual && a.waitsOnlyFor(now, by)) {
 		a.w.fail("G3", "%v means to shoot %v, and shoots %v, which holds a group", by, s.Boot, now)
 	}
 }
 
-// waitsOnlyFor is G3's exception for virtual machines that have rebooted together: the holder can't
-// start any of its groups before it has fenced a former boot of the other node.
+// waitsOnlyFor reports whether a holder can't start any of its groups before it has fenced a former
+// boot of the other node.
 func (a *Audit) waitsOnlyFor(holder, other arbiter.Boot) bool {
 	for _, g := range a.w.ledger.reads().Groups {
 		if g.Holder == holder && (g.Suspect.Node != other.Node || g.Suspect.Kernel == other.Kernel) {
@@ -185,7 +189,7 @@ func (a *Audit) revived(p *Process, s fence.Shot) {
 	switch {
 	case s.Group == "" && a.owed[s.Target]:
 		a.owed[s.Target] = r.Nodes[s.Target].Cycle.Owed
-	case !proved && a.calledOff(p, s, r):
+	case !proved && a.w.excused(exception.FenceCalledOff, a.calledOff(p, s, r)):
 	case !proved:
 		a.w.fail("then: on", "%v gives %v its power back, which the ledger doesn't have as proved off by it", p.boot, s.Boot)
 	case s.Group != "" && !p.n.answers(plain(s.Group)):

@@ -8,6 +8,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/test/kit/replay"
 	"github.com/solevip/solevip/test/kit/tier"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 var (
@@ -18,7 +19,7 @@ var (
 	oneMistake = flag.String("sim.mistake", "", "look for this planted mistake alone; a pattern")
 )
 
-func TestMain(m *testing.M) { replay.Main(m) }
+func TestMain(m *testing.M) { replay.Main(m, exception.ReportIfVerbose) }
 
 // kind is a kind of world: a protection, and what is different there.
 type kind struct {

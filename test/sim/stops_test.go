@@ -5,6 +5,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // Stopped reads the notes that the server's unit leaves: [database.Stoppable].
@@ -61,7 +62,7 @@ func (a *Audit) respectsStop(p *Process, s *Server, does string) {
 	}
 }
 
-// proposes judges a command when it is sent. The group of a detached database is only an address.
+// proposes judges a command when it is sent.
 func (a *Audit) proposes(p *Process, c arbiter.Command) {
 	if c, is := c.(arbiter.Pair); is {
 		a.w.data[0].proposed = c.Partner
@@ -74,8 +75,8 @@ func (a *Audit) proposes(p *Process, c arbiter.Command) {
 	if !takes || !a.w.plan.Stops {
 		return
 	}
-	if s := a.w.serverOf(p.n, take.Group); s != nil && a.Detached == 0 {
-		a.respectsStop(p, s, "asks for "+take.Group)
+	if s := a.w.serverOf(p.n, take.Group); s != nil {
+		a.w.unless(exception.DetachedGroup, a.Detached > 0, func() { a.respectsStop(p, s, "asks for "+take.Group) })
 	}
 }
 

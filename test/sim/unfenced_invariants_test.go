@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // The judgement of failovers without a power fence. A deposed primary may stay writable, so G7 is
@@ -61,7 +62,7 @@ func (d *Data) agreedUnfenced(from *Process, c arbiter.Command, before, after ar
 	case arbiter.Open:
 		s := d.on(from.n)
 		if s.deposed = false; was.Data.Epoch == 0 { // an accepted loss lasts until the former primary has stopped
-			d.givenUp = append(d.givenUp, d.keepOnly(s)...)
+			d.giveUp(s)
 		}
 	}
 	if f, open := after.OpenFence(is.Suspect.Node); open {
@@ -120,7 +121,7 @@ func (d *Data) leaseRuns(b arbiter.Boot) bool {
 	n := d.w.machine(b)
 	for l, until := range d.w.audit.leases {
 		if l.boot == b && l.group == d.group && n.read() < until {
-			return n.runs(b) && !n.mayOverrun()
+			return n.runs(b) && !d.w.excused(exception.ClockStoodStill, n.mayOverrun())
 		}
 	}
 	return false

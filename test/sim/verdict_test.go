@@ -9,6 +9,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/service"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // The judgement of the verdicts, once a history is calm.
@@ -73,22 +74,17 @@ const newsTime = 250 * time.Millisecond
 // whether they were right.
 func (w *World) judgeVerdicts() {
 	said := w.statuses()
-	// Fence devices are checked once a minute, so a standby may be replaced long after the last fault.
 	changing := func(group string) bool {
 		verdicts := verdictsOn(group, said)
 		return w.plan.Observed && len(slices.Compact(slices.Clone(verdicts))) > 1 ||
 			slices.ContainsFunc(verdicts, func(v api.Verdict) bool { return v.Cause.Code == problem.DatabaseSettling })
 	}
 	if slices.ContainsFunc(w.groups, changing) {
+		w.unless(exception.VerdictIsChanging, true, func() { w.judgeStatuses(said) })
 		w.runTo(w.now + newsTime)
 		said = w.statuses()
 	}
-	for _, s := range said {
-		w.checkCandidates(s)
-	}
-	for _, group := range w.groups {
-		w.judgeNow(group, said)
-	}
+	w.judgeStatuses(said)
 	if w.Found != "" {
 		return
 	}
@@ -100,36 +96,53 @@ func (w *World) judgeVerdicts() {
 		if !w.survivesCrash(group) {
 			w.fail("verdict", "a status said %q, and nobody took over", verdicts[ready].Text(group, "is"))
 		}
-	case len(verdicts) > 0 && w.servedOn(group) != nil && w.rulesOutTakeOver(group, verdicts[0]):
+	case len(verdicts) > 0 && w.servedOn(group) != nil && w.plan.Observed && verdicts[0].State == api.StateNoFailover:
 		w.audit.NoFailover++
-		holder := w.servedOn(group)
-		doubted := func(node string) bool {
-			return node != holder.name && onlyFailedToStart(node, verdicts[0], group, said)
-		}
-		// A member whose start fails again has fenced the holder by then, which lets any other follow.
-		if w.survivesCrash(group) && !doubted(w.openOn(group).name) && !doubted(w.ledger.record.Groups[group].Previous) {
-			w.fail("verdict", "a status said %q, and %v took over", verdicts[0].Text(group, "is"), w.upOn(group))
-		}
+		w.judgeNoFailover(group, said[slices.IndexFunc(said, func(s api.Status) bool { return s.Quorum })])
 	}
 }
 
-// rulesOutTakeOver reports whether a verdict says that a take-over will fail, and not only that it
-// lacks proof. A start that failed once may work now, and a partner may have all writes unproved.
-func (w *World) rulesOutTakeOver(group string, v api.Verdict) bool {
-	unproved := v.Cause.Code == problem.PromoteFailed || v.Cause.Code == problem.DemoteFailed || w.serverOf(w.nodes[0], group) != nil
-	if w.isUnfenced(group) && slices.Contains([]problem.Code{problem.FencePathBroken, problem.NoFenceDevice, problem.Maintenance}, v.Cause.Code) {
-		unproved = false
+func (w *World) judgeStatuses(said []api.Status) {
+	for _, s := range said {
+		w.checkCandidates(s)
 	}
-	return w.plan.Observed && v.State == api.StateNoFailover && !unproved
+	for _, group := range w.groups {
+		w.judgeNow(group, said)
+	}
 }
 
-// onlyFailedToStart reports whether a verdict's cause is about another member, and a failed start was
-// held against this one.
-func onlyFailedToStart(node string, v api.Verdict, group string, said []api.Status) bool {
-	failed := func(p api.Problem) bool {
-		return p.Code == problem.PromoteFailed && p.Node == node && plain(p.Group) == group
+// judgeNoFailover crashes the holder of a group of which a status says that nobody can take over.
+func (w *World) judgeNoFailover(group string, s api.Status) {
+	v, holder, before := verdictOn(group, s), w.servedOn(group), w.ledger.record.Groups[group]
+	if !w.survivesCrash(group) {
+		return
 	}
-	return v.Cause.Node != "" && v.Cause.Node != node && slices.ContainsFunc(said[0].Problems, failed)
+	successor, previous := w.openOn(group).name, w.ledger.record.Groups[group].Previous
+	failed := func(node string) bool {
+		return node != holder.name && reports(s, node, group, problem.PromoteFailed, problem.DemoteFailed)
+	}
+	switch {
+	case w.excused(exception.FailedStartWorks, failed(successor)):
+	case w.excused(exception.FailedMemberFences, failed(previous) && v.Cause.Code == problem.FencePathBroken):
+	case w.excused(exception.UnprovedStandby, successor == before.Data.Partner && lacksProof(s, successor, group)):
+	default:
+		w.fail("verdict", "a status said %q%s, and %s took over", v.Text(group, "is"), v.Cause.Code.Tag(), successor)
+	}
+}
+
+// reports reports whether a status has a problem with one of these codes, about a node and a group.
+func reports(s api.Status, node, group string, codes ...problem.Code) bool {
+	return slices.ContainsFunc(s.Problems, func(p api.Problem) bool {
+		return slices.Contains(codes, p.Code) && p.Node == node && plain(p.Group) == group
+	})
+}
+
+// lacksProof reports whether a status has no proof that a node's server has every commit.
+func lacksProof(s api.Status, node, group string) bool {
+	unproved := func(n api.DatabaseNode) bool { return n.Node == node && !n.Complete }
+	return slices.ContainsFunc(s.Groups, func(g api.Group) bool {
+		return plain(g.Name) == group && g.Database != nil && slices.ContainsFunc(g.Database.Nodes, unproved)
+	})
 }
 
 // judgeNow compares the verdicts on a group with the world, and with each other.
@@ -148,7 +161,8 @@ func (w *World) judgeNow(group string, said []api.Status) {
 			w.fail("verdict", "%s says %q, and nobody sees whether its items run", s.Node, text)
 		case !s.Quorum && v.State == api.StateUnknown:
 		case v.State == api.StateUnknown && w.outOfSight(group):
-		case v.State == api.StateNoFailover && holder == nil && w.outOfSight(group): // a known fault comes before a doubt
+		case v.State == api.StateNoFailover && holder == nil &&
+			w.excused(exception.DownOutOfSight, w.outOfSight(group)):
 		case holder == nil && v.State != api.StateDown, holder != nil && v.UpOn != holder.name:
 			w.fail("verdict", "%s says %q, and it is up on %v", s.Node, text, w.upOn(group))
 		case !w.plan.Observed: // nothing is published, so each knows only its own fence paths

@@ -8,6 +8,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // Dog is a node's watchdog device. A hard one resets the machine; a soft one, which is a timer of
@@ -108,7 +109,7 @@ func (d *driver) Close() error {
 	lost := d.call("close", func(dog *Dog) {
 		w := dog.n.w
 		dog.stop()
-		if dog.told() && !p.stopping {
+		if dog.told() && !w.excused(exception.WatchdogEndsWithDaemon, p.stopping) {
 			w.fail("G2", "%s stops a watchdog that the ledger says is armed", dog.n.name)
 		}
 		if !w.calm && w.dogs.IntN(20) == 0 { // it is stopped all the same
@@ -126,13 +127,12 @@ func (a *Audit) fed(n *Node) {
 	}
 }
 
-// armed is that what is told of a watchdog is true: while the daemon goes on that told it. Of one
-// that has ended, and had nothing up then, it may still come: until the next one is registered, or
-// takes something, which makes the ledger forget it.
+// armed is that what is told of a watchdog is true.
 func (a *Audit) armed(p *Process, c arbiter.Arm) {
 	n := p.n
-	goesOn := n.process == p && !p.stopping
-	if c.Watchdog.Proves() && n.runs(c.Boot) && goesOn && !(n.dog.runs && n.dog.hard) {
+	ends := n.process != p || p.stopping
+	if c.Watchdog.Proves() && n.runs(c.Boot) && !(n.dog.runs && n.dog.hard) &&
+		!a.w.excused(exception.WatchdogEndsWithDaemon, ends) {
 		a.w.fail("G2", "%v is agreed, and it has none", c)
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/test/kit/memdir"
 	"github.com/solevip/solevip/test/kit/replay"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // World is one history. One goroutine, the test's, owns it: it acts only while every daemon waits
@@ -61,6 +62,9 @@ type World struct {
 	poke  chan struct{} // something was asked for
 
 	crashed *Node // to test a verdict
+
+	tally  exception.Tally
+	waiver *exception.Exception // see [World.unless]
 }
 
 // ask is something that a daemon wants of the world.
@@ -76,6 +80,7 @@ func run(t *testing.T, p Plan, trace func(string), play func(*World)) *World {
 	var w *World
 	replay.Run(t, p.Seed, func(t *testing.T) {
 		w = newWorld(p, dir, trace)
+		w.tally = exception.Tally{History: exception.History{Test: "sim " + t.Name(), Seed: p.Seed}, Log: w.log}
 		defer w.end()
 		play(w)
 	})
@@ -233,7 +238,7 @@ func (w *World) after(d time.Duration, do func()) { w.queue.add(w.now+max(d, 0),
 
 // fail notes the first violation of an invariant.
 func (w *World) fail(rule, format string, args ...any) {
-	if w.Found == "" {
+	if w.Found == "" && !w.excused(w.waiver, w.waiver != nil) {
 		w.Found = fmt.Sprintf("%s at %v: %s", rule, w.now, fmt.Sprintf(format, args...))
 		w.log("VIOLATION of %s", w.Found)
 	}

@@ -36,8 +36,9 @@ var Unseeded error
 
 // Main is the TestMain of a package with histories. With -run, with a -sim flag and in "make
 // test-all", it builds the package again on the seeded runtime, and runs that program instead.
-// Otherwise, or if that fails, it runs the tests as they are, and sets [Unseeded].
-func Main(m *testing.M) {
+// Otherwise, or if that fails, it runs the tests as they are, and sets [Unseeded]. The functions in
+// after run when the tests have ended.
+func Main(m *testing.M, after ...func()) {
 	flag.Parse()
 	runtime.GOMAXPROCS(1)
 	_ = os.Setenv("GODEBUG", os.Getenv("GODEBUG")+",tracebacklabels=1") // a panic names its test and seed
@@ -53,7 +54,11 @@ func Main(m *testing.M) {
 	default:
 		Unseeded = ErrNotRequested
 	}
-	os.Exit(m.Run())
+	code := m.Run()
+	for _, f := range after {
+		f()
+	}
+	os.Exit(code)
 }
 
 // Run is [synctest.Test], with the runtime's choices and all random numbers drawn from a seed. Only

@@ -8,6 +8,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/raftnode"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // rule is something that must hold in every history. The rules use these words:
@@ -246,7 +247,7 @@ func (a *audit) bound(p *process, group string, epoch uint64) {
 	}
 	switch was, is := a.epochs[group], (tenure{epoch, p.boot}); {
 	case is == was:
-	case epoch <= was.epoch && a.forgotten == nil:
+	case epoch <= was.epoch && !a.w.tally.Excuses(exception.RestoredVoter, a.forgotten != nil):
 		a.broken(epochFalls, "%s comes up as %v after %v", group, is, was)
 	default:
 		a.w.log("%s has %s up, epoch %d", p.name, group, epoch)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/test/kit/replay"
 	"github.com/solevip/solevip/test/kit/tier"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 var (
@@ -20,7 +21,13 @@ var (
 	trace = flag.Bool("sim.trace", false, "print the whole history of each seed")
 )
 
-func TestMain(m *testing.M) { replay.Main(m) }
+func TestMain(m *testing.M) { replay.Main(m, exception.ReportIfVerbose) }
+
+// TestEveryExceptionIsNeeded fails for an exception that no history uses any more.
+func TestEveryExceptionIsNeeded(t *testing.T) {
+	tier.Long(t)
+	exception.AllNeeded(t, "ledgers")
+}
 
 // run plays one history.
 func run(t *testing.T, p plan, story func(*world)) *world {

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/kit/memdir"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // world is one history.
@@ -38,6 +39,7 @@ type world struct {
 	voters   []*machine
 	net      network
 	audit    audit
+	tally    exception.Tally
 	logs     []io.Closer // of all Raft nodes that ever ran
 	lines    []string
 	over     bool
@@ -48,6 +50,7 @@ type world struct {
 // play runs a story in a new world. It must be called in a bubble of virtual time.
 func (w *world) play(t *testing.T, story func(*world)) {
 	w.t, w.began = t, time.Now()
+	w.tally = exception.Tally{History: exception.History{Test: "ledgers " + t.Name(), Seed: w.plan.seed}, Log: w.log}
 	w.dice, w.noise = rand.New(rand.NewPCG(w.plan.seed, 1)), rand.New(rand.NewPCG(w.plan.seed, 2))
 	w.mu.Lock()
 	defer w.mu.Unlock()
