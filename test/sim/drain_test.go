@@ -29,6 +29,7 @@ var drainStories = []story{
 	{"a failback waits for the last node", spoilable(withFailback, observed, two, goesAlone), failbackAfterDrain},
 	{"slow reboots alert nobody", drainedPair, slowReboots},
 	{"only the primary asks", drainedPair, onlyPrimaryDrains},
+	{"the command waits for a former primary that rejoins slowly", drainedPair, primaryRejoinsSlowly},
 	{"an update breaks a server", drainedPair, updateBreaksServer},
 	{"an update breaks the third member's server", drainedThree, updateBreaksServer},
 	{"a command fails and is repeated", drainedPair, commandFails},
@@ -64,7 +65,7 @@ var drainMistakes = []mistake{
 	{name: "the drain lock ends although a check with a weight fails", in: failbackPair, play: updateFailsWeightedCheck, edits: []edit{
 		{"daemon/internal/operator/drain.go", "len(failing) > own.Failing {", "len(failing) > own.Failing && !planted {"},
 	}},
-	{name: "a drain's command interrupts the former primary's rejoin", in: drainedPair, play: onlyPrimaryDrains, edits: []edit{
+	{name: "a drain's command interrupts the former primary's rejoin", in: drainedPair, play: primaryRejoinsSlowly, edits: []edit{
 		{"daemon/internal/operator/drain_handover.go", "for _, m := range moves {", "for _, m := range map[bool][]api.SwitchoverAnswer{false: moves}[planted] {"},
 	}},
 	{name: "a drained node remains the synchronous standby", in: drainedThree, play: allDrain, edits: []edit{
@@ -251,6 +252,18 @@ func onlyPrimaryDrains(w *World) {
 		succeeds(c)
 	}))
 	w.wantMoves(epoch, 1)
+}
+
+func primaryRejoinsSlowly(w *World) {
+	primary := w.settled()
+	server := w.serverOf(primary, "g1")
+	server.cutLink(drainYield + 20*time.Second) // this has no effect until it is a replica
+	w.awaitsDrains(w.drain(primary, func(c *drainClient) {
+		if !server.connected() {
+			w.fail("drain", "the command begins before %s replicates", primary.name)
+		}
+		succeeds(c)
+	}))
 }
 
 // readersDrain wants no move of the readers' VIP but to leave a drained node, or to return to the standby.
