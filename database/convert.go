@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/solevip/solevip/database/internal/control"
-	"github.com/solevip/solevip/database/internal/dbstate"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // This file translates between the released types and those of the state machine.

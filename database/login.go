@@ -2,7 +2,7 @@ package database
 
 import (
 	"github.com/solevip/solevip/database/internal/control"
-	"github.com/solevip/solevip/database/internal/dbstate"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
 )

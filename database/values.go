@@ -1,8 +1,8 @@
 package database
 
 import (
-	"github.com/solevip/solevip/database/internal/dbstate"
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/lag"
 	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -23,9 +23,9 @@ type (
 	// FindingProblem is the problem of a [Finding]. A [Problem] converts to it.
 	FindingProblem = dbstate.Problem
 	// LogPosition is how far a server is in the primary's log.
-	LogPosition = proof.Position
+	LogPosition = lag.Position
 	// LogOffset is a place in that log.
-	LogOffset = proof.Offset
+	LogOffset = lag.Offset
 	// LogMissing is the error of a replica that needs log which the primary no longer has.
 	LogMissing = dbstate.LogMissing
 	// Logins is how the newest test login to a server ended, and why.
@@ -41,7 +41,7 @@ type (
 	// Recovery is the progress of an operator's recovery from a backup.
 	Recovery = dbstate.Recovery
 	// Tables is how many tables of users a server had during a range of heartbeats.
-	Tables = proof.Tables
+	Tables = dbstate.Tables
 	// Task is an action that changes a server, but never its role.
 	Task = dbstate.Task
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/internal/dbstate"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // automaticSuffix ends the name of old data that an automatic rebuild has kept.

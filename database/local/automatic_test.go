@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/internal/dbstate"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 func TestOnlyTheDataOfAnAutomaticRebuildHaveItsToken(t *testing.T) {

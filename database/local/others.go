@@ -10,7 +10,7 @@ import (
 	"net/netip"
 	"syscall"
 
-	"github.com/solevip/solevip/database/internal/dbstate"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Process is one life of a process.

@@ -16,11 +16,11 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/internal/dbstate"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/lag"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -242,7 +242,7 @@ func (pr *probe) lastSettings() map[string]string {
 }
 
 // logPosition is the server's position for db status.
-func (pr *probe) logPosition(f facts) *proof.Position {
+func (pr *probe) logPosition(f facts) *lag.Position {
 	if f.writable() {
 		return pr.host.PrimaryPosition(f.position().String(), f.set["log_bin_index"])
 	}

@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/internal/dbstate"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/lag"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -257,7 +257,7 @@ func (w *waitTimer) stuck(now time.Time, f facts) bool {
 
 // logPosition is the server's position for db status. gtid_executed grows by a UUID with each new
 // primary, so only the part of the current one is reported.
-func (p *probe) logPosition(f facts) *proof.Position {
+func (p *probe) logPosition(f facts) *lag.Position {
 	executed := f.set["gtid_executed"]
 	if !f.on("read_only") {
 		return p.host.PrimaryPosition(partOf(executed, f.set["server_uuid"]), f.set["log_bin_index"])

@@ -22,8 +22,8 @@ import (
 	driver "github.com/go-sql-driver/mysql"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/internal/dbstate"
 	"github.com/solevip/solevip/database/internal/drivertest"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/mysqld"
 	"github.com/solevip/solevip/test/kit/need"
 	"github.com/solevip/solevip/test/kit/ports"

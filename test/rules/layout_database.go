@@ -5,9 +5,10 @@ var databaseArea = area{
 	rows: map[string]row{
 		"database": {
 			may: []string{
-				"database/internal/control", "database/internal/runner", "database/internal/dbstate",
+				"database/internal/control", "database/internal/runner", "internal/db/dbstate",
 				"database/internal/poll", "database/internal/gauge", "arbiter", "database/internal/hold",
-				"internal/private", "internal/db/proof", "proc",
+				"internal/private", "internal/db/proof",
+				"internal/db/lag", "proc",
 			},
 			why: "it keeps the order between a server and the ledger, and knows neither which server nor who asks",
 		},
@@ -21,14 +22,15 @@ var databaseArea = area{
 		},
 		"database/internal/drivertest": {
 			may: []string{
-				"database/internal/control", "database/internal/runner", "database/internal/dbstate",
+				"database/internal/control", "database/internal/runner", "internal/db/dbstate",
 				"database/internal/syncset", "arbiter", "database",
 			},
 			why: "one test bench for every kind of server knows none of them",
 		},
 		"database/internal/control": {
 			may: []string{
-				"arbiter", "database/internal/dbstate", "database/internal/hold", "internal/db/proof",
+				"arbiter", "internal/db/dbstate", "database/internal/hold", "internal/db/proof",
+				"internal/db/lag",
 				"database/internal/syncset",
 			},
 			why: "it is pure: the keeper's decisions",
@@ -47,17 +49,17 @@ var databaseArea = area{
 			may: []string{
 				"internal/db/drift", "database/internal/relaysync", "internal/db/logincheck",
 				"internal/host/systemctl", "internal/network/rawio", "internal/db/locate",
-				"database/internal/runner", "database/internal/dbstate", "database", "database/account",
+				"database/internal/runner", "internal/db/dbstate", "database", "database/account",
 				"database/internal/backup", "database/internal/demote", "database/internal/gauge",
 				"database/internal/logfile", "database/internal/poll", "database/internal/rehearsal",
 				"database/internal/setup", "database/internal/tool", "database/internal/unit",
-				"database/local", "internal/private", "proc", "internal/db/proof",
+				"database/local", "internal/private", "proc", "internal/db/lag",
 			},
 			why: "it has what two adapters share, and knows neither",
 		},
 		"database/internal/poll": {why: "it waits, and knows no question"},
 		"database/internal/rehearsal": {
-			may: []string{"database/local", "database/internal/dbstate"},
+			may: []string{"database/local", "internal/db/dbstate"},
 			why: "it paces a rehearsal and tests files, and knows no kind of server",
 		},
 		"database/internal/relaysync": {
@@ -79,36 +81,36 @@ var databaseArea = area{
 		"database/local": {
 			may: []string{
 				"database/internal/poll", "proc", "database/internal/gauge", "database", "durable",
-				"database/internal/dbstate", "internal/host/sockdiag",
+				"internal/db/dbstate", "internal/host/sockdiag",
 			},
 			why: "it knows this machine, and no kind of server",
 		},
 		"database/mariadb": {
 			may: []string{
 				"internal/db/logincheck", "internal/db/locate", "database/internal/runner",
-				"database/internal/dbstate", "database/internal/poll", "database/internal/relaysync",
+				"internal/db/dbstate", "database/internal/poll", "database/internal/relaysync",
 				"database/internal/backup", "database/internal/gauge", "database", "database/account",
 				"database/internal/logfile", "durable", "database/internal/setup", "database/internal/unit",
 				"database/internal/mysqlbase", "database/internal/tool", "database/local", "internal/private",
-				"proc", "internal/db/proof",
+				"proc", "internal/db/lag",
 			},
 			why: adapter,
 		},
 		"database/mysql": {
 			may: []string{
 				"internal/db/logincheck", "internal/db/locate", "database/internal/runner",
-				"database/internal/dbstate", "database/internal/poll", "database/internal/relaysync",
+				"internal/db/dbstate", "database/internal/poll", "database/internal/relaysync",
 				"database/internal/backup", "database/internal/gauge", "database", "database/account",
 				"database/internal/logfile", "database/internal/setup", "database/internal/unit",
 				"database/internal/mysqlbase", "database/internal/tool", "database/local", "durable",
-				"internal/private", "proc", "internal/db/proof",
+				"internal/private", "proc", "internal/db/lag",
 			},
 			why: adapter,
 		},
 		"database/postgresql": {
 			may: []string{
 				"internal/host/systemctl", "internal/db/logincheck", "internal/db/locate",
-				"database/internal/runner", "database/internal/dbstate", "database", "database/account",
+				"database/internal/runner", "internal/db/dbstate", "database", "database/account",
 				"database/internal/backup", "database/internal/demote", "database/internal/gauge",
 				"database/internal/poll", "database/internal/rehearsal", "database/internal/setup",
 				"database/internal/tool", "database/internal/unit", "database/local", "durable",
@@ -176,7 +178,7 @@ var databaseArea = area{
 			may: []string{
 				"database/postgresql/internal/pgsql", "database/internal/poll", "database",
 				"database/postgresql/internal/kept", "database/postgresql/internal/postmaster",
-				"database/local", "database/internal/dbstate",
+				"database/local", "internal/db/dbstate",
 			},
 			why: "it tries logins, and decides nothing",
 		},
@@ -202,7 +204,7 @@ var databaseArea = area{
 				"database/postgresql/internal/autoconf", "database/postgresql/internal/datadir",
 				"database/postgresql/internal/pgsql", "database/postgresql/internal/postmaster",
 				"database/postgresql/internal/standbys", "database/postgresql/internal/wal",
-				"internal/db/proof",
+				"internal/db/lag",
 			},
 			why: "it interprets the server's state, and takes no step",
 		},
@@ -243,7 +245,7 @@ var databaseArea = area{
 		"database/postgresql/internal/standbys": {
 			may: []string{
 				"database", "database/postgresql/internal/datadir", "database/postgresql/internal/pgsql",
-				"database/postgresql/internal/wal", "database/internal/dbstate",
+				"database/postgresql/internal/wal", "internal/db/dbstate",
 			},
 			why: "it identifies connections, and changes nothing",
 		},
@@ -267,16 +269,17 @@ var databaseArea = area{
 			},
 			why: "it alone knows every driver, and it knows neither the file nor the daemon",
 		},
-		"database/internal/dbstate": {
-			may: []string{"internal/db/proof", "internal/private"},
+		"internal/db/dbstate": {
+			may: []string{"internal/db/lag", "internal/private"},
 			why: "it has only values",
 		},
+		"internal/db/lag": {why: "it is pure: arithmetic on log positions"},
 		"database/internal/hold": {
-			may: []string{"database/internal/dbstate"},
+			may: []string{"internal/db/dbstate"},
 			why: "it is pure: when answers to clients are held back",
 		},
 		"database/internal/syncset": {
-			may: []string{"database/internal/dbstate"},
+			may: []string{"internal/db/dbstate"},
 			why: "it is pure: whether the right standby acknowledged",
 		},
 		"internal/db/locate": {

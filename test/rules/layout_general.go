@@ -104,7 +104,7 @@ var generalArea = area{
 			why: "it packs values, and knows neither the ledger nor who reads them",
 		},
 		"internal/db/proof": {
-			may: []string{"arbiter"},
+			may: []string{"arbiter", "internal/db/dbstate", "internal/db/lag"},
 			why: "it is pure: the verdict on a partner, from what the nodes report",
 		},
 		"internal/db/drift": {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/private"
 )
 
@@ -142,7 +141,7 @@ func (s *Server) state() database.State {
 	if s.queried {
 		out.Unsure, out.Replay.Blocked = "a query blocks replay", "a query blocks replay"
 	}
-	out.Tables = proof.Tables{Count: s.tables, From: 1, To: 1} // no logged write makes one, so lag is of no account
+	out.Tables = database.Tables{Count: s.tables, From: 1, To: 1} // no logged write makes one, so lag is of no account
 	out.Logins.Result = s.loginResult()
 	s.showAilments(&out)
 	s.showBlunders(&out)

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/solevip/solevip/database/internal/dbstate"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
 )

@@ -3,7 +3,8 @@ package control
 import (
 	"time"
 
-	"github.com/solevip/solevip/database/internal/dbstate"
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/lag"
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
@@ -11,7 +12,7 @@ import (
 const longestGTID = 256
 
 // replication measures a server's position and lag. The standing must be older than the state: see
-// [lagBytes].
+// [lag.Bytes].
 func (g Standing) replication(s dbstate.State, r Reading) proof.Replication {
 	if !s.Up || s.Log == nil {
 		return proof.Replication{}
@@ -36,7 +37,7 @@ func (g Standing) replication(s dbstate.State, r Reading) proof.Replication {
 	}
 	// A disconnected replica that seems to have everything may be on another timeline.
 	if primary.Replication != nil {
-		if bytes, known := lagBytes(primary.Replication.Position, out.Position); known && (s.Connected || bytes > 0) {
+		if bytes, known := lag.Bytes(primary.Replication.Position, out.Position); known && (s.Connected || bytes > 0) {
 			out.LagBytes = &bytes
 		}
 	}
@@ -62,25 +63,4 @@ func (g Standing) lag(s dbstate.State, r Reading) time.Duration {
 		return s.Lag
 	}
 	return max(s.Lag, time.Duration(primary.Applied-r.Applied.Number)*proof.Every)
-}
-
-// lagBytes returns how far a replica is behind. The result is only shown to people: no failover
-// depends on it. The primary's position must be the older reading, so that writes between the two
-// readings don't count as lag.
-func lagBytes(primary, replica proof.Position) (bytes uint64, known bool) {
-	from, end := replica.At, primary.At
-	if from == (proof.Offset{}) || end == (proof.Offset{}) || from.File+uint64(len(primary.Sizes)) < end.File {
-		return 0, false
-	}
-	if from.File > end.File { // the primary has begun a new file since its reading
-		end = from
-	}
-	if replica.Received.File == end.File {
-		end.Byte = max(end.Byte, replica.Received.Byte)
-	}
-	total := end.Byte
-	for _, size := range primary.Sizes[:end.File-from.File] {
-		total += size
-	}
-	return total - min(from.Byte, total), true
 }

@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/database/internal/dbstate"
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/lag"
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
@@ -15,7 +16,7 @@ func TestUnknownLagIsNotZero(t *testing.T) {
 	address := netip.MustParseAddrPort("10.0.0.1:5432")
 	primary := proof.Facts{
 		Up: true, Open: true, Data: "d", Applied: 50,
-		Replication: &proof.Replication{Position: proof.Position{At: proof.Offset{Byte: 900}}},
+		Replication: &proof.Replication{Position: lag.Position{At: lag.Offset{Byte: 900}}},
 	}
 	for name, row := range map[string]struct {
 		change func(*Member, *dbstate.State, *Reading)
@@ -35,7 +36,7 @@ func TestUnknownLagIsNotZero(t *testing.T) {
 	} {
 		m := Member{Peer: dbstate.Peer{Node: "a", Address: address}, Fresh: true, Report: arbiter.Served{Facts: primary.String()}}
 		s := dbstate.State{
-			Up: true, Source: address, Connected: true, Log: &proof.Position{At: proof.Offset{Byte: 900}},
+			Up: true, Source: address, Connected: true, Log: &lag.Position{At: lag.Offset{Byte: 900}},
 		}
 		r := Reading{Applied: dbstate.Heartbeat{Data: "d", Number: 50}}
 		row.change(&m, &s, &r)
@@ -51,7 +52,7 @@ func TestAPositionWaitsForTheNextLeaseRenewalAndExpires(t *testing.T) {
 	var m Machine
 	m.server.at = now
 	before := m.Served(now, "", false)
-	m.server.replication = proof.Replication{Position: proof.Position{LSN: "0/5000"}, LagBytes: new(uint64(7))}
+	m.server.replication = proof.Replication{Position: lag.Position{LSN: "0/5000"}, LagBytes: new(uint64(7))}
 	if after := m.Served(now, "", false); after.Facts == before.Facts || after.Gist != before.Gist {
 		t.Errorf("before: %+v\nafter: %+v", before, after)
 	}

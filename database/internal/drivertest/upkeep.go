@@ -8,9 +8,9 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/control"
-	"github.com/solevip/solevip/database/internal/dbstate"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/internal/syncset"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Driver is what [Upkeep] needs of a driver.

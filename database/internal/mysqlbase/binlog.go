@@ -13,17 +13,17 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database/internal/logfile"
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/internal/db/lag"
 )
 
 // offset reads binary log coordinates such as "binlog.000007" and "1234". It is zero if either is
 // missing.
-func offset(file, position string) proof.Offset {
+func offset(file, position string) lag.Offset {
 	at, err := strconv.ParseUint(position, 10, 64)
 	if number := logNumber(file); err == nil && number > 0 {
-		return proof.Offset{File: number, Byte: at}
+		return lag.Offset{File: number, Byte: at}
 	}
-	return proof.Offset{}
+	return lag.Offset{}
 }
 
 func logNumber(file string) uint64 {
@@ -33,15 +33,15 @@ func logNumber(file string) uint64 {
 
 // PrimaryPosition returns the end of the binary log, with the sizes of the files before it. It reads
 // the file system, because SHOW BINARY LOGS needs a lock that waiting commits may hold.
-func (h *Host) PrimaryPosition(gtid, index string) *proof.Position {
-	p := &proof.Position{GTID: gtid}
+func (h *Host) PrimaryPosition(gtid, index string) *lag.Position {
+	p := &lag.Position{GTID: gtid}
 	files, _ := h.logs(index) // without it the lag in bytes is unknown
 	for i, file := range slices.Backward(files) {
 		switch info, err := os.Stat(file); {
-		case err != nil || len(p.Sizes) == proof.MaxFiles:
+		case err != nil || len(p.Sizes) == lag.MaxFiles:
 			return p
 		case i == len(files)-1:
-			p.At = proof.Offset{File: logNumber(file), Byte: uint64(info.Size())}
+			p.At = lag.Offset{File: logNumber(file), Byte: uint64(info.Size())}
 		case logNumber(file)+1 == logNumber(files[i+1]):
 			p.Sizes = append(p.Sizes, uint64(info.Size()))
 		default:
@@ -60,8 +60,8 @@ func (h *Host) logs(index string) ([]string, error) {
 }
 
 // ReplicaPosition returns how far a replica has received and applied its source's log.
-func ReplicaPosition(gtid string, status map[string]string) *proof.Position {
-	return &proof.Position{
+func ReplicaPosition(gtid string, status map[string]string) *lag.Position {
+	return &lag.Position{
 		GTID:     gtid,
 		At:       offset(column(status, "relay_source_log_file"), column(status, "exec_source_log_pos")),
 		Received: offset(column(status, "source_log_file"), column(status, "read_source_log_pos")),

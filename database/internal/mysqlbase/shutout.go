@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/internal/dbstate"
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // The server accepts any replica's acknowledgement, and a former standby reconnects by itself. So

@@ -12,7 +12,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 const (
@@ -27,7 +27,7 @@ var mayBeDDL = regexp.MustCompile(`(?is)^\s*((/\*|--|#|SET\s).*)?(CREATE|ALTER|R
 
 // tableCount is the result of the counts since the last DDL statement.
 type tableCount struct {
-	proof.Tables
+	dbstate.Tables
 	process local.Process
 	ddl     map[string]string // the server's counters of such statements
 	admins  []string          // the sessions that could switch sql_log_bin off at the first count
@@ -36,11 +36,11 @@ type tableCount struct {
 
 // Tables returns [database.State.Tables], and counts again when that is due. Many tables are counted
 // less often. It looks for a loader among the threads.
-func (h *Host) Tables(lane *runner.Lane, process local.Process, threads []map[string]string) proof.Tables {
+func (h *Host) Tables(lane *runner.Lane, process local.Process, threads []map[string]string) dbstate.Tables {
 	every := time.Second/2 + time.Duration(h.tables.Last().Count)*5*time.Millisecond
 	t := InBackground(h.o.Log, lane, &h.tables, "count-tables", every, h.countTables)
 	if t.process != process {
-		return proof.Tables{}
+		return dbstate.Tables{}
 	}
 	for _, thread := range threads {
 		if thread["db"] != "" && slices.Contains(t.admins, thread["id"]) {

@@ -1,6 +1,6 @@
 package syncset
 
-import "github.com/solevip/solevip/database/internal/dbstate"
+import "github.com/solevip/solevip/internal/db/dbstate"
 
 // Who may release a waiting commit?
 //

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -73,7 +74,7 @@ type Facts struct {
 	Spare   string `json:"spare,omitempty"`
 	Nominee string `json:"nominee,omitempty"`
 
-	Tables Tables `json:"tables,omitzero"` // each replica compares its own with them
+	Tables dbstate.Tables `json:"tables,omitzero"` // each replica compares its own with them
 
 	// Hindrance is what a late heartbeat waits for, unless that is the partner. It only explains.
 	Hindrance     string       `json:"hindrance,omitempty"`
@@ -147,7 +148,7 @@ func Parse(text string) (Facts, bool) {
 // every second, and the wording of a reason, can wait for the next beat.
 func (f Facts) Gist() string {
 	f.Applied, f.Received, f.Position, f.Replication = min(f.Applied, 1), 0, "", nil
-	f.Tables = Tables{}
+	f.Tables = dbstate.Tables{}
 	if f.CheckAge = min(f.CheckAge, 1); f.CheckAge == 0 {
 		f.Check = 0
 	}

@@ -8,7 +8,7 @@ import "github.com/solevip/solevip/internal/problem"
 type Rehearsal struct {
 	// Pending says why there is no result for the running server yet.
 	Pending string `json:"pending,omitempty"`
-	// Done says that Lacks is known: short hashes of what the server can't use, see database.Finding.
+	// Done says that Lacks is known: short hashes of what the server can't use, see [dbstate.Finding].
 	Done  bool   `json:"done,omitempty"`
 	Lacks string `json:"lacks,omitempty"`
 

@@ -1,9 +1,11 @@
 package proof
 
+import "github.com/solevip/solevip/internal/db/lag"
+
 // Replication is what a member reports for its row in db status. No [Level] follows from it, and it
 // never causes a ledger write: it is sent with the next lease renewal.
 type Replication struct {
-	Position
+	lag.Position
 	// LagMS and LagBytes are relative to [Facts.Source]. They are nil when unknown.
 	LagMS    *int64  `json:"lag_ms,omitempty"`
 	LagBytes *uint64 `json:"lag_bytes,omitempty"`

@@ -1,4 +1,6 @@
-package proof
+// Package lag measures how many bytes of the primary's log a replica has yet to replay. The results
+// are only shown to people: no failover depends on them.
+package lag
 
 // Offset is a place in the primary's log. File is the number of a binary log, and 0 for WAL. The zero
 // value is unknown.
@@ -30,12 +32,22 @@ func (p Position) Since(file uint64) Position {
 	return p
 }
 
-// Tables is how many tables of users a server had at each heartbeat from From to To. A heartbeat
-// has the same place in every member's log, so servers can be compared whatever their lag.
-type Tables struct {
-	Count int    `json:"count,omitempty"`
-	From  uint64 `json:"from,omitempty"` // 0 where nothing is known
-	To    uint64 `json:"to,omitempty"`
-	// Loader is a session that may have created tables past the log, and may still be filling them.
-	Loader string `json:"loader,omitempty"`
+// Bytes returns how far a replica is behind. The primary's position must be the older reading, so
+// that writes between the two readings don't count as lag.
+func Bytes(primary, replica Position) (bytes uint64, known bool) {
+	from, end := replica.At, primary.At
+	if from == (Offset{}) || end == (Offset{}) || from.File+uint64(len(primary.Sizes)) < end.File {
+		return 0, false
+	}
+	if from.File > end.File { // the primary has begun a new file since its reading
+		end = from
+	}
+	if replica.Received.File == end.File {
+		end.Byte = max(end.Byte, replica.Received.Byte)
+	}
+	total := end.Byte
+	for _, size := range primary.Sizes[:end.File-from.File] {
+		total += size
+	}
+	return total - min(from.Byte, total), true
 }

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/internal/db/lag"
 	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -32,8 +32,8 @@ type State struct {
 	Process   Process
 	Stall     Stall
 	Recovery  Recovery
-	Log       *proof.Position
-	Tables    proof.Tables
+	Log       *lag.Position
+	Tables    Tables
 	Rebuild   Rebuild
 	Acks      *Acks
 	Due       []Task
@@ -119,9 +119,18 @@ func FirstProblem(s State, matches func(Problem) bool) string {
 	return ""
 }
 
+// Tables is how many tables of users a server had at each heartbeat from From to To. A heartbeat
+// has the same place in every member's log, so servers can be compared whatever their lag.
+type Tables struct {
+	Count int    `json:"count,omitempty"`
+	From  uint64 `json:"from,omitempty"` // 0 where nothing is known
+	To    uint64 `json:"to,omitempty"`
+	// Loader is a session that may have created tables past the log, and may still be filling them.
+	Loader string `json:"loader,omitempty"`
+}
+
 // SaveOnlyCopy is the remedy for [problem.OnlyCopy].
-const SaveOnlyCopy = `this server may have the only complete copy, so keep its data; ` +
-	`see "Data that only a replica has" in docs/backups.md`
+const SaveOnlyCopy = `this server may have the only complete copy, so keep its data; see "Data that only a replica has" in docs/loading.md`
 
 // Bypassed is the problem of a replica that lacks data which are not in the primary's log.
 func Bypassed(text string) Problem {
