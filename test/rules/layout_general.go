@@ -165,7 +165,10 @@ var generalArea = area{
 		"test/kit/mysqld":    {may: []string{"test/kit/tier"}, why: "a real server knows nothing of who calls it"},
 		"test/kit/smtpd":     {why: "a mail server knows nothing of who calls it"},
 		"test/kit/lab": {
-			may: []string{"api", "cert", "test/kit/bmc", "test/kit/guest", "test/kit/ports", "test/kit/simnet"},
+			may: []string{
+				"api", "cert", "internal/status/tasks",
+				"test/kit/bmc", "test/kit/guest", "test/kit/ports", "test/kit/simnet",
+			},
 			why: "the lab drives the built binary from outside, as a user does",
 		},
 		"test/kit/demo": {

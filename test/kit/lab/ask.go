@@ -11,9 +11,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/status/tasks"
 )
 
 // Ask runs solevip's client on a machine, as an operator who is logged in there, and returns what
@@ -56,8 +58,12 @@ func (l *Lab) Status(ctx context.Context, node string) (api.Status, error) {
 func (l *Lab) AwaitStatus(ctx context.Context, node string, says func(api.Status) bool) (api.Status, error) {
 	var last api.Status
 	var lastErr error
+	status := l.Status
 	err := pollEvery(ctx, l.statusInterval(), func() bool {
-		last, lastErr = l.Status(ctx, node)
+		last, lastErr = status(ctx, node)
+		if !l.Virtual() {
+			status = l.statusBySocket // repeating the command would keep a processor busy
+		}
 		return lastErr == nil && says(last)
 	})
 	if err != nil {
@@ -66,12 +72,26 @@ func (l *Lab) AwaitStatus(ctx context.Context, node string, says func(api.Status
 	return last, nil
 }
 
+// clients has an [api.Client] for each run directory, so that their connections are used again.
+var clients sync.Map
+
+// statusBySocket is [Lab.Status] without a process.
+func (l *Lab) statusBySocket(ctx context.Context, node string) (api.Status, error) {
+	client, _ := clients.LoadOrStore(l.RunDir(node), api.NewClient(l.RunDir(node)))
+	s, err := client.(*api.Client).Status(ctx)
+	if err != nil {
+		return s, fmt.Errorf("status of %s: %w", node, err)
+	}
+	s.Problems = tasks.Filled(s).Problems
+	return s, nil
+}
+
 // statusInterval is long for guests, where starting the client takes much of the processor's time.
 func (l *Lab) statusInterval() time.Duration {
 	if l.Virtual() {
 		return 2 * time.Second
 	}
-	return max(l.StatusInterval, pollInterval)
+	return max(l.StatusInterval, 20*time.Millisecond)
 }
 
 // GroupOf is the lab's one group in a status.

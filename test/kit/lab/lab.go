@@ -77,7 +77,7 @@ type Options struct {
 	// use the loopback interface and package simnet. This implies Webhook.
 	Simnet string `json:"simnet"`
 
-	// StatusInterval is the time between runs of solevip status while waiting; 5 ms unless given.
+	// StatusInterval is the time between requests for the status while waiting; 20 ms unless given.
 	StatusInterval time.Duration `json:"status_interval"`
 
 	// RunRoot has the run directories, for a lab whose other files are on a disk; Dir unless given.
