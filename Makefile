@@ -76,6 +76,10 @@ test: ## run the quick tests; needs only Go
 test-lab: ## run the tests with real packets, etcd, databases and systemd (root)
 	$(RUN) lab
 
+# The halves of test and test-lab that .ci/run runs side by side.
+suite-%:
+	$(RUN) $*
+
 test-all: ## run every test, which takes hours, or those of one PART (root)
 	$(RUN) $(or $(PART),all)
 

@@ -50,6 +50,28 @@ func TestEveryTestBelongsToATier(t *testing.T) {
 	}
 }
 
+func TestCIRunsEachTestOfTheTiersOnce(t *testing.T) {
+	tests := sourceTests(t)
+	script, err := os.ReadFile("../../.ci/run")
+	if err != nil {
+		t.Fatal(err)
+	}
+	runs := map[test]int{}
+	for _, s := range halves() {
+		if !strings.Contains(string(script), "make suite-"+s.name) {
+			t.Errorf(".ci/run doesn't run %s", s.name)
+		}
+		for each := range selectedBy(tests, s) {
+			runs[each]++
+		}
+	}
+	for each := range selectedBy(tests, quick, lab) {
+		if runs[each] != 1 {
+			t.Errorf("%d halves select %v", runs[each], each)
+		}
+	}
+}
+
 func TestEveryStepSelectsTests(t *testing.T) {
 	tests := sourceTests(t)
 	for _, s := range append(parts(), quick, lab, race) {

@@ -24,10 +24,25 @@ type suite struct {
 type step struct {
 	packages []string // directories, each perhaps with "/..."; they start in this order
 	except   []string
-	only     string // a regular expression for the names of top-level tests
-	without  string // the same, for those to leave out
+	within   []string // if set, the packages must be among these, too
+	only     string   // a regular expression for the names of top-level tests
+	without  string   // the same, for those to leave out
 	flags    string
 	env      []string
+}
+
+// split divides a suite into the tests of the packages that run in virtual time, and all others.
+func (s suite) split(packages []string) (virtual, others suite) {
+	virtual = suite{name: s.name + "-virtual", about: "the half of " + s.name + " that only computes", level: s.level}
+	others = suite{name: s.name + "-real", about: "the half of " + s.name + " in real time", level: s.level}
+	others.setup = s.setup
+	for _, st := range s.steps {
+		inside, outside := st, st
+		inside.within, inside.flags = packages, st.flags+" "+outlastLab
+		outside.except = slices.Concat(st.except, packages)
+		virtual.steps, others.steps = append(virtual.steps, inside), append(others.steps, outside)
+	}
+	return virtual, others
 }
 
 // selects lists the step's tests. Only the slowest tier repeats the tests of the others, because
@@ -37,7 +52,8 @@ func (s step) selects(level tier.Level, tests []test) []test {
 	var out []test
 	for _, t := range tests {
 		inTier := t.level == level || level == tier.LevelAll
-		inPackages := indexOf(s.packages, t.dir) >= 0 && indexOf(s.except, t.dir) < 0
+		inPackages := indexOf(s.packages, t.dir) >= 0 && indexOf(s.except, t.dir) < 0 &&
+			(s.within == nil || indexOf(s.within, t.dir) >= 0)
 		named := only.MatchString(t.name) && (s.without == "" || !without.MatchString(t.name))
 		if inTier && inPackages && named {
 			out = append(out, t)
@@ -80,7 +96,7 @@ func suitesNamed(names []string) ([]suite, error) {
 	if len(names) == 0 {
 		return nil, errors.New("name a suite: quick, lab, race, all, or a part of all")
 	}
-	known := append([]suite{quick, lab, race}, parts()...)
+	known := slices.Concat([]suite{quick, lab, race}, halves(), parts())
 	var out []suite
 	for _, name := range names {
 		switch i := slices.Index(namesOf(known), name); {

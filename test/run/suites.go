@@ -25,12 +25,15 @@ var quick = suite{
 	steps: []step{{packages: everyPackage, flags: "-p=6 -parallel=8"}},
 }
 
-// CI runs race at a low priority beside the lab, so its timeout must outlast the whole lab. Each test
-// program gets one processor, because the detector itself crashes when two threads run the timers of
-// one synctest bubble (go.dev/issue/78156). It reports unsynchronized accesses on one processor, too.
+// Each test program gets one processor, because the detector itself crashes when two threads run the
+// timers of one synctest bubble (go.dev/issue/78156). It reports unsynchronized accesses on one
+// processor, too.
 var race = suite{
 	name: "race", about: "quick tests under the race detector, which needs a C compiler", level: tier.LevelQuick,
-	steps: []step{{packages: []string{"raftnode", "daemon", "database"}, flags: "-race -cpu=1 -p=3 -parallel=8 -timeout=70m", env: []string{"CGO_ENABLED=1"}}},
+	steps: []step{{
+		packages: []string{"raftnode", "daemon", "database"},
+		flags:    "-race -cpu=1 -p=3 -parallel=8 " + outlastLab, env: []string{"CGO_ENABLED=1"},
+	}},
 }
 
 var lab = suite{
@@ -43,6 +46,18 @@ var lab = suite{
 		{packages: []string{"test/db"}, flags: "-parallel=3"},
 		{packages: []string{"test/systemd"}, flags: "-parallel=2"},
 	},
+}
+
+// outlastLab is the timeout of tests that CI runs at a low priority beside the lab.
+const outlastLab = "-timeout=70m"
+
+// halves divide quick and lab for .ci/run. The tests of a virtual half only compute, and a busy
+// machine can't fail them. So they use the processor time that the real halves leave.
+func halves() []suite {
+	quickVirtual, quickReal := quick.split(slices.Concat(sim, []string{"daemon"}))
+	labVirtual, labReal := lab.split(sim)
+	labVirtual.setup = []string{"setup-model.sh"}
+	return []suite{quickVirtual, quickReal, labVirtual, labReal}
 }
 
 // parts make up "make test-all".
