@@ -13,6 +13,16 @@ var exceptionStories = []story{
 	{"the standby is stopped while no other replicates", threeMembers(goesAlone), ofTrio(trio.stopsLastStandby)},
 	{"a failed start is repaired", under(fenced, observed, two), failedStartIsRepaired},
 	{"only a member that can't start reaches the device", under(fenced, observed, two, three), failedMemberFences},
+	{"the next standby is stopped", threeMembers(goesAlone), ofTrio(trio.stopsNextStandby)},
+	{"a lone primary is rolled back by a moment", ailingPair, rolledBackByAMoment},
+	{"a standby that applies nothing recovers in time", observedPair, unprovedStandbyTakesOver},
+	{"a short pause stops the primary's clock", leasedPair, ofPair(pairing.pausesBriefly)},
+	{"fence devices lie", under(fenced, liars), (*World).storm},
+	{"fencing nodes are frozen before their commands", under(fenced, heldUp), (*World).storm},
+	{"renewals arrive after the holder's crash", under(leased, observed, two), renewalsOutliveHolder},
+	{"a machine is switched on between two readings", under(fenced, virtual), switchedOnBetweenReadings},
+	{"the ledger learns late of a rebuild", threeMembers(), ofTrio(trio.rebuildIsRecordedLate)},
+	{"acknowledgements are slow during a failover", leasedTrio, ofPair(pairing.acknowledgesSlowly)},
 }
 
 func TestExceptionStories(t *testing.T) { playAll(t, exceptionStories, storySeeds(1)) }
@@ -79,4 +89,106 @@ func failedMemberFences(w *World) {
 		}
 	}
 	w.endure()
+}
+
+func (t trio) stopsNextStandby() {
+	t.muteNominee()
+	t.former.contract(slowStart, time.Hour)
+	t.former.die("crashes")
+	t.reach("the standby is dropped", t.dropped)
+	t.third.orderStop(time.Second)
+	t.reach("commits no longer wait", func() bool { return !t.primary.waits })
+	t.recovers()
+}
+
+// rolledBackByAMoment puts the primary back to a snapshot from just after its last heartbeat.
+func rolledBackByAMoment(w *World) {
+	primary, _, ok := w.proved()
+	if !ok {
+		return
+	}
+	d := w.data[0]
+	d.part(time.Hour)
+	w.awaits("commits no longer wait", func() bool { return !primary.waits })
+	last := len(d.heartbeats)
+	w.awaits("a heartbeat is committed", func() bool { return len(d.heartbeats) > last })
+	snapshot := primary.older(olderSnapshot)
+	w.runTo(w.now + 300*time.Millisecond)
+	primary.putInPlace(snapshot, false)
+	w.repaired()
+}
+
+// unprovedStandbyTakesOver has the standby's replay go on just after the primary's crash.
+func unprovedStandbyTakesOver(w *World) {
+	if _, standby, ok := w.proved(); ok {
+		standby.stuck = w.now + 35*time.Second
+		w.runTo(w.now + 30*time.Second)
+		w.judgeVerdicts()
+	}
+}
+
+// pausesBriefly ends before the takeover, so the primary's clock shows a lease that the others saw end.
+func (p pairing) pausesBriefly() {
+	p.primary.n.cutForGood = true
+	p.primary.n.partition(time.Hour)
+	p.primary.n.pauseWithClock(2 * time.Second)
+	p.takesOver(p.standby)
+}
+
+// renewalsOutliveHolder has copies of a renewal arrive for longer than the history's tolerance.
+func renewalsOutliveHolder(w *World) {
+	holder := w.begun()
+	if w.Found != "" {
+		return
+	}
+	var arrive func()
+	w.ledger.delays = func(c arbiter.Command, deliver func()) bool {
+		if beat, is := c.(arbiter.Beat); is && beat.Boot.Node == holder.name {
+			arrive = deliver
+		}
+		return false
+	}
+	w.awaits("the holder renews its lease", func() bool { return arrive != nil })
+	holder.halt("machine crashes")
+	for range 5 {
+		w.runTo(w.now + 2*time.Second)
+		arrive()
+	}
+	w.failsOver(holder)
+	w.runTo(w.now + 2*w.plan.TTL)
+}
+
+// switchedOnBetweenReadings may end with a group that waits for an operator, but never without power.
+func switchedOnBetweenReadings(w *World) {
+	primary, ok := w.lone()
+	if !ok {
+		return
+	}
+	primary.reboot()
+	if w.awaits("the primary is off", func() bool { return !primary.powered }) {
+		w.after(verifyPause*3/4, primary.boot)
+		if w.runTo(w.now + recovery); !primary.powered {
+			w.fail("then: on", "%s is left off", primary.name)
+		}
+	}
+}
+
+func (t trio) rebuildIsRecordedLate() {
+	old := t.third.copy
+	t.third.interruptRewind()
+	t.awaits("the copy begins", func() bool { return t.third.copying })
+	t.cutFromLedger(t.third.n, outbound, 6*time.Second)
+	if t.isRebuilt(t.third, old) {
+		t.runTo(t.now + 6*time.Second)
+		t.recovers()
+	}
+}
+
+// acknowledgesSlowly leaves acknowledgements under way when the standby is promoted.
+func (p pairing) acknowledgesSlowly() {
+	p.killsDaemon()
+	p.d.slow = p.now + time.Hour
+	p.awaits("the primary is replaced", func() bool { return p.primary.deposed })
+	p.d.slow = 0
+	p.takesOver(p.standby)
 }

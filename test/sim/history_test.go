@@ -9,6 +9,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/notify"
+	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // chronicle compares the ledger's history and the failover events with what really happened.
@@ -33,6 +34,8 @@ type outageWas struct {
 	node            string
 	lasted          time.Duration
 	silent, ordered bool // the holder lost the group without a release; it released it for a switchover
+	// hidden is for how long late renewals arrived, although their boot no longer ran.
+	hidden time.Duration
 }
 
 func (c *chronicle) look(w *World) {
@@ -83,9 +86,19 @@ func (c *chronicle) sent(kind notify.Kind) int {
 // agreed notes how a holder lost its group, and judges the changes that a node publishes.
 func (c *chronicle) agreed(w *World, cmd arbiter.Command, before arbiter.Record) {
 	switch cmd := cmd.(type) {
+	case arbiter.Beat:
+		for _, was := range c.last {
+			if was.boot == cmd.Boot && was.downAt != 0 && !w.machine(cmd.Boot).runs(cmd.Boot) {
+				was.hidden = w.now - was.downAt
+			}
+		}
 	case arbiter.Take:
-		if was, g := c.last[plain(cmd.Group)], before.Groups[cmd.Group]; was != nil && was.boot == g.Holder && was.epoch == g.Epoch {
+		switch was, g := c.last[plain(cmd.Group)], before.Groups[cmd.Group]; {
+		case was == nil || was.boot != g.Holder:
+		case was.epoch == g.Epoch:
 			was.silent = true
+		default: // it took the group back, and then failed before it had it up
+			was.ordered = false
 		}
 	case arbiter.Release:
 		if was := c.last[plain(cmd.Group)]; was != nil && was.boot == cmd.Boot && was.epoch == cmd.Epoch {
@@ -106,11 +119,12 @@ func (c *chronicle) judge(w *World, change arbiter.Change) {
 	events := c.events[key]
 	c.mu.Unlock()
 	reported := time.Duration(change.DownMS()) * time.Millisecond
+	tooShort := func(lasted time.Duration) bool { return reported < lasted*98/100-2*w.plan.longest() }
 	switch was := c.gaps[key]; {
 	case events > 1 || (events == 1) != (kind == api.ChangeFailover):
 		w.fail("history", "%d failover events for %+v", events, change)
 	case was == nil || change.Partial:
-	case reported < was.lasted*98/100-2*w.plan.longest():
+	case tooShort(was.lasted) && !w.excused(exception.LateRenewal, !tooShort(was.lasted-was.hidden)):
 		w.fail("history", "the group was down for %v, but the history has %+v", was.lasted, change)
 	case was.silent && kind != api.ChangeFailover && kind != api.ChangeRestart, was.ordered && change.From == was.node && kind != api.ChangePlanned:
 		w.fail("history", "the outage was %+v, but the history has %+v", *was, change)

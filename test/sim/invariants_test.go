@@ -400,7 +400,7 @@ func (a *Audit) permitted(p *Process, permit claim.Permit) {
 	}
 	a.mayTake(boot, "brings up", group)
 	givesNothing := r.Holder == boot && permit.Epoch() < r.Epoch && n.kernel.shortens(boot, permit)
-	if lost && a.w.excused(exception.OldEpochInRunDirectory, n.dated && givesNothing) {
+	if lost && a.w.excused(exception.OldRunDirectory, n.dated && givesNothing) {
 		return
 	}
 	imported := r.Suspect == boot && r.Epoch>>32 > permit.Epoch()>>32

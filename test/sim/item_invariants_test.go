@@ -105,7 +105,7 @@ func (a *Audit) starts(p *Process, it *Item) {
 	s.resumes()
 	a.itemCalls++
 	if w.plan.Protection != fenced && p.justThawed() {
-		w.unless(exception.StartsAfterThaw, true, func() { a.mayPromote(p, s.group) })
+		w.unless(exception.JustThawed, true, func() { a.mayPromote(p, s.group) })
 	} else {
 		a.promotes(p, s.group)
 	}

@@ -223,6 +223,7 @@ func gapOutlastsTestWrite(w *World) {
 	d := w.data[0]
 	d.blunder(filtered, 0)
 	w.awaits("the standby is dropped", func() bool { return d.record.Data.Partner == "" })
+	w.awaits("the filter is gone", func() bool { return !partner.suffersFrom(filtered) }) // or it spoils the new copy
 	primary.misconfigure(logOffUnseen, 30*time.Second)
 	partner.rebuild()
 	w.awaits("the primary reports the gap", func() bool { return primary.reported().Gap })
@@ -324,10 +325,11 @@ func thirdAhead(w *World) {
 	if !ok {
 		return
 	}
+	third := w.data[0].servers[3-writer.n.index-partner.n.index]
+	w.awaits("the third member replicates", third.connected) // it may have been shut out for the standby's proof
 	partner.hangs = w.now + 400*time.Millisecond
 	w.runTo(w.now + 300*time.Millisecond)
 	writer.n.halt("machine crashes")
-	third := w.data[0].servers[3-writer.n.index-partner.n.index]
 	w.awaits("the third member follows", func() bool { return third.source == partner })
 	if w.audit.Rewound == 0 {
 		w.fail("story", "the third member was not ahead")

@@ -27,7 +27,11 @@ func AllNeeded(t *testing.T, pkg string) {
 
 func (e *Exception) mustBeNeeded(t *testing.T, test string) {
 	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(strings.ReplaceAll(test, " ", "_")), "/", "$/^") + "$"
-	for seed := e.Example.Seed; seed < e.Example.Seed+patience; seed++ {
+	last := e.Example.Seed + patience - 1
+	if e.Example.Seed == 0 {
+		last = 0
+	}
+	for seed := e.Example.Seed; seed <= last; seed++ {
 		// The program's file is gone, see [replay.Main].
 		play := exec.CommandContext(t.Context(), "/proc/self/exe",
 			"-test.v", "-test.run", pattern, "-sim.seeds=1", fmt.Sprint("-sim.from=", seed))
@@ -42,5 +46,5 @@ func (e *Exception) mustBeNeeded(t *testing.T, test string) {
 			t.Fatalf("there is no test %q", test)
 		}
 	}
-	t.Errorf("%d seeds of %s don't need it: remove it, or give it another example", patience, test)
+	t.Errorf("%s doesn't need it: remove it, or give it another example", test)
 }
