@@ -8,7 +8,6 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // Ailments keep commits from ending, or only look as if they did. A writer is disturbed for its own
@@ -161,8 +160,7 @@ func (a *Audit) keepsPartner(p *Process, c arbiter.Command) {
 		return
 	}
 	for _, fault := range []ailment{diskFull, diskCrammed, diskHangs} {
-		if s.has(fault) && a.w.known(max(s.began[fault], p.began, p.thawed)) &&
-			!a.w.excused(exception.UnsafeStandbyIsDropped, a.w.plan.Blunders) {
+		if s.has(fault) && a.w.known(max(s.began[fault], p.began, p.thawed)) {
 			a.w.fail("serves", "%s drops its partner, and has had %s since %v", s.n.name, ailmentNames[fault], s.began[fault])
 		}
 	}

@@ -166,12 +166,10 @@ func (d *Data) look() {
 
 // unwell is what is still wrong with the database some time after the last fault, or "".
 func (d *Data) unwell(holder *Node, known arbiter.Data, excused excuser) string {
-	fits := func(s *Server) bool { return s.n != holder && prefix(s.log, d.on(holder).log) }
-	needsOperator := func() bool { return !d.tended && !slices.ContainsFunc(d.servers, fits) }
 	switch s := d.on(holder); {
 	case slices.ContainsFunc(d.servers, func(s *Server) bool { return len(s.blunders) > 0 }):
 		return fmt.Sprintf("a blunder on a server of %s is still in force", d.group)
-	case known.Partner == "" && !excused(exception.ErrantReplicas, needsOperator()):
+	case known.Partner == "":
 		return fmt.Sprintf("%s has no partner for the database of %s", holder.name, d.group)
 	case !s.works() || !s.writable:
 		return fmt.Sprintf("%s has %s up, and its database accepts no writes", holder.name, d.group)

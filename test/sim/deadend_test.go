@@ -8,7 +8,6 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // Stories about replicas that can't continue. No operator rebuilds them.
@@ -55,8 +54,7 @@ func (s *Server) judgeRebuild() {
 		w.fail("kept", "the data of %s were restored, and are rebuilt automatically", name)
 	case s.hasOld:
 		w.fail("kept", "%s is rebuilt automatically while the old data of the last time are kept", name)
-	case slices.ContainsFunc(s.data.servers, func(o *Server) bool { return o != s && o.copying }) &&
-		!w.excused(exception.RebuildsOverlap, !w.calm):
+	case slices.ContainsFunc(s.data.servers, func(o *Server) bool { return o != s && o.copying }):
 		w.fail("serves", "%s is rebuilt automatically while another member is", name)
 	}
 	s.copying = true

@@ -31,14 +31,10 @@ func (a *Audit) suffices(c arbiter.Command, before, after arbiter.Record) {
 			a.mayBeUp(now.Suspect, name)
 		}
 		r, registers := c.(arbiter.Register)
-		if last := before.Nodes[r.Boot.Node].Boot; registers && !last.IsZero() && a.w.machine(last) != a.w.machine(r.Boot) {
-			a.copied[r.Boot.Node] = true
-		}
 		for _, b := range []arbiter.Boot{now.Holder, now.Suspect} {
 			back := registers && b.Node == r.Boot.Node && b.Kernel != r.Boot.Kernel
 			if back && a.w.machine(b) == a.w.machine(r.Boot) &&
-				!a.w.excused(exception.VirtualReboot, a.w.plan.Virtual) &&
-				!a.w.excused(exception.ClonedNode, a.copied[r.Boot.Node]) {
+				!a.w.excused(exception.VirtualReboot, a.w.plan.Virtual) {
 				a.w.fail("G5", "%v blocks %s, though its machine came back as %v", b, name, r.Boot)
 			}
 		}

@@ -159,7 +159,6 @@ func (a *Audit) requestsFailback(p *Process, c arbiter.Command) {
 		w.fail("failback", "%s requests a failback to %s", p.n.name, m.To)
 	case !h.unfit && healthy >= w.plan.PreemptDelay*99/100:
 	case w.excused(exception.JustThawed, w.now-p.thawed < time.Second):
-	case w.excused(exception.FailbackToThirdMember, w.serverOf(p.n, m.Group) != nil && w.plan.Members > 2):
 	case h.unfit:
 		w.fail("failback", "%s asks for %s while its check fails", m.To, m.Group)
 	default:

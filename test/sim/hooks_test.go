@@ -17,8 +17,6 @@ type hooked struct {
 	ending bool          // a demote hook runs
 	ended  time.Duration // when it was done: what was decided until then is still carried out
 	epoch  uint64        // that the last promote hook was given
-
-	demoteStuck time.Duration // the node's clock when a demote hook last began to hang in the kernel
 }
 
 func (n *Node) service(group string) *hooked {

@@ -16,7 +16,6 @@ type Audit struct {
 	w        *World
 	holders  map[epochOf]arbiter.Boot         // G4: who was given an epoch
 	unproved map[string]map[arbiter.Boot]bool // G2: boots that were up in a group and have no evidence since
-	copied   map[string]bool                  // nodes of which a copy ran on another machine
 	owned    map[epochOf]time.Duration        // until when, as of the last change
 	accused  map[lease]time.Duration          // until when a boot was the suspect of an epoch
 	granted  map[arbiter.Boot]time.Duration   // G6: until when agreed renewals and promises let it act, by its node's clock
@@ -82,8 +81,9 @@ type lease struct {
 func newAudit(w *World) *Audit {
 	return &Audit{
 		stopFailed: map[string]bool{},
-		w:          w, holders: map[epochOf]arbiter.Boot{}, owned: map[epochOf]time.Duration{}, unproved: map[string]map[arbiter.Boot]bool{}, copied: map[string]bool{},
-		granted: map[arbiter.Boot]time.Duration{}, leases: map[lease]time.Duration{}, settled: map[string]arbiter.Group{},
+		w:          w, holders: map[epochOf]arbiter.Boot{}, owned: map[epochOf]time.Duration{},
+		unproved: map[string]map[arbiter.Boot]bool{},
+		granted:  map[arbiter.Boot]time.Duration{}, leases: map[lease]time.Duration{}, settled: map[string]arbiter.Group{},
 		stirred: map[string]time.Duration{}, intents: map[string]*intent{}, words: map[string]bool{}, barred: map[string]bool{}, fired: map[powerOff]bool{},
 		cycled: map[arbiter.Boot]int{}, owed: map[string]bool{}, met: map[situation]int{}, stopped: map[string]*stoppedItem{}, tenancies: map[arbiter.Boot]*tenancy{},
 		offs: map[reading]offReadings{}, lies: map[reading]bool{}, lied: map[life]bool{}, heard: map[*Process]bool{}, accused: map[lease]time.Duration{},
@@ -186,7 +186,7 @@ func (a *Audit) agreed(from *Process, c arbiter.Command, sent time.Duration, bef
 		a.notFromRunning(c, before.Groups[c.Group])
 	case arbiter.Release:
 		if !c.Dirty {
-			a.released(c, sent)
+			a.released(c)
 		}
 	case arbiter.Clear:
 		if !leavesRunning(c) {
@@ -294,7 +294,7 @@ func (a *Audit) notFromRunning(c arbiter.Take, before arbiter.Group) {
 }
 
 // released checks that who says it gave a group back did.
-func (a *Audit) released(c arbiter.Release, sent time.Duration) {
+func (a *Audit) released(c arbiter.Release) {
 	n := a.w.machine(c.Boot)
 	if n.runs(c.Boot) && n.answers(c.Group) {
 		a.w.fail("G2", "%v released %s, and answers for it", c.Boot, c.Group)
@@ -302,9 +302,7 @@ func (a *Audit) released(c arbiter.Release, sent time.Duration) {
 	if n.runs(c.Boot) && n.service(c.Group).mayRun {
 		a.w.fail("G2", "%v released %s, and its service was not demoted", c.Boot, c.Group)
 	}
-	if n.runs(c.Boot) && n.stuckHook(c.Group) != nil &&
-		!a.w.excused(exception.StrayHangs, n.stack(c.Group).stuckOnStray) &&
-		!a.w.excused(exception.RepeatedDemotion, n.service(c.Group).demoteStuck > sent) {
+	if n.runs(c.Boot) {
 		a.hooksEnded(n, c.Group, "released")
 	}
 	delete(a.unproved[c.Group], c.Boot)
@@ -344,11 +342,7 @@ func (a *Audit) evidence(why string, over func(group string, b arbiter.Boot) boo
 				continue
 			}
 			n := a.w.machine(b)
-			expired := a.w.plan.Protection == arbiter.ProtectLease && !n.answers(name)
-			former := why == string(arbiter.OperatorAttested) && n.process != nil && n.process.boot != b && !n.answers(plain(name)) && !n.service(plain(name)).mayRun
-			if n.runs(b) && !a.w.excused(exception.LyingDevice, a.lied[lifeOf(b)]) &&
-				!a.w.excused(exception.ExpirySuffices, expired) &&
-				!a.w.excused(exception.FormerDaemonConfirmed, former) {
+			if n.runs(b) && !a.w.excused(exception.LyingDevice, a.lied[lifeOf(b)]) {
 				a.w.fail("G2", "%v counts as %s and runs", b, why)
 			}
 			delete(boots, b)
@@ -404,9 +398,7 @@ func (a *Audit) permitted(p *Process, permit claim.Permit) {
 		return
 	}
 	imported := r.Suspect == boot && r.Epoch>>32 > permit.Epoch()>>32
-	superseded := p.failsafe() && r.Suspect == boot && r.Holder.IsZero() && r.Epoch == permit.Epoch() && !n.ledger.record.Current(boot)
 	if lost && !a.w.excused(exception.LeaseFromBeforeImport, imported) &&
-		!a.w.excused(exception.SupersededBoot, superseded) &&
 		!a.w.excused(exception.ClockStoodStill, n.mayOverrun() && r.Suspect == boot) {
 		a.w.fail("G1", "%v has %v; in the ledger %v holds it at epoch %d", boot, permit, r.Holder, r.Epoch)
 	}

@@ -373,7 +373,7 @@ func (a *Audit) releasesItems(s *Stack, c arbiter.Release) {
 	switch it := s.started(); {
 	case !c.Dirty && it != nil:
 		a.w.fail("G2", "%v released %s, and %v is %s", c.Boot, c.Group, it, it.state)
-	case c.Dirty && !s.fenceable && !a.w.excused(exception.DatabaseFailsToStop, a.w.serverOf(s.n, s.group) != nil):
+	case c.Dirty && !s.fenceable:
 		a.w.fail("G3", "%v released %s as dirty, and no stop has failed", c.Boot, c.Group)
 	case c.Dirty:
 		s.fenceable = true

@@ -170,20 +170,19 @@ func (it *Item) change(c itemCall, to service.State, why string) itemCall {
 // stick is a call that hangs in the kernel. No look sees it, and it takes effect after it was killed.
 func (it *Item) stick(to service.State) itemCall {
 	s, n, w := it.stack, it.stack.n, it.stack.n.w
-	onStray := to == service.Stopped && !it.ours
 	return itemCall{takes: time.Hour, killed: func() {
 		ended, long := make(chan struct{}), w.between(100*time.Millisecond, 12*time.Second)
 		if _, another := n.stuck.LoadOrStore(s.group, &proc.Hanging{Ended: ended, Processes: "process 8 (" + it.spec.Name + ")"}); another {
 			return
 		}
 		w.log("%v: its killed program hangs in the kernel for %v", it, long)
-		s.stuck, s.stuckOnStray, s.fenceable, w.settles = true, onStray, true, max(w.settles, w.now+long)
+		s.stuck, s.fenceable, w.settles = true, true, max(w.settles, w.now+long)
 		w.after(long, func() {
 			if s.gone() {
 				return
 			}
 			w.audit.met[lateEffect]++
-			s.stuck, s.stuckOnStray, it.ours, it.ailing = false, false, true, true
+			s.stuck, it.ours, it.ailing = false, true, true
 			it.become(to, "the call of its killed program returns")
 			n.stuck.Delete(s.group)
 			close(ended)

@@ -62,7 +62,7 @@ func (a *Audit) drops(p *Process) {
 			a.drops(p)
 			return
 		}
-		if p.ended == "" && !a.w.excused(exception.NoAlarmWhileStopping, p.stopping) {
+		if p.ended == "" {
 			a.w.fail("alarm", "%v reads that it was declared dead, and says nothing", p.boot)
 		}
 		for _, g := range a.w.groups {

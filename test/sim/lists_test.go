@@ -110,8 +110,6 @@ type Stack struct {
 	group string
 	items []*Item
 	stuck bool // a killed program of an item hangs in the kernel
-	// stuckOnStray says that this program stops what somebody else has started. No release is about that.
-	stuckOnStray bool
 
 	// These are about the time since the node last took the group.
 	listings  []listing // of its daemons; any of them may be in force

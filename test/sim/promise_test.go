@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/test/sim/exception"
 )
 
@@ -75,9 +74,6 @@ func (s *Server) observe() {
 	if s.whyUnable() == "" {
 		s.able = now
 	}
-	if !s.n.cutIn {
-		s.informed = now
-	}
 	if s.runs() {
 		s.ran = now
 	}
@@ -101,13 +97,6 @@ func (s *Server) unableSince() time.Duration {
 		return s.ran
 	}
 	return s.able
-}
-
-// missedNews reports whether the node was cut off before a change had to show, and so lately that
-// the last report that it got may still be fresh.
-func (s *Server) missedNews(changed time.Duration) bool {
-	w := s.n.w
-	return s.n.cutIn && s.informed <= changed+w.window() && w.now <= s.informed+proof.Fresh
 }
 
 // blockedShows is how much later than other changes a lock on the applier may show. The server
@@ -158,8 +147,7 @@ func (s *Server) judgeStatus() {
 		}
 		w.audit.Promised++
 		if why := o.whyUnable(); why != "" {
-			if since := o.unableSince(); w.known(since) &&
-				!w.excused(exception.StatusWhileCutOff, s.missedNews(since)) {
+			if since := o.unableSince(); w.known(since) {
 				w.fail("promise", "%s says that %s may take over, and since %v %s", s.n.name, o.n.name, since, why)
 			}
 		} else if lacks := d.lost(o.disk, o.received...); len(lacks) > 0 {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // A server that refuses new logins keeps its sessions, and those are the simulation's clients.
@@ -55,7 +54,7 @@ func (a *Audit) mayShutDown(p *Process, s *Server) {
 		w.fail("serves", "%s restarts its server, although no restart is known to help yet", s.n.name)
 	case w.ledger.record.Maintenance.On:
 		w.fail("serves", "%s restarts its server during a maintenance", s.n.name)
-	case s.data.record.Data.Partner == s.n.name && !w.excused(exception.StandbyRestartsWithNever, w.plan.Never):
+	case s.data.record.Data.Partner == s.n.name:
 		w.fail("serves", "%s restarts its server, for which commits wait", s.n.name)
 	}
 }

@@ -158,7 +158,6 @@ func (s *Server) judgeUnpair(by *Process) {
 	replicates := func(o *Server) bool { return w.now > o.unreplicated+stallMemory }
 	noSpare := !slices.ContainsFunc(others, replicates)
 	switch {
-	case w.excused(exception.DetachedDuringReplacement, s.data.record.Data.IsDetached()):
 	case w.excused(exception.NextStandbyStopped, slices.ContainsFunc(others, stopped)):
 	case w.excused(exception.LastStandbyStopped, r.failed && stopped(standby) && noSpare):
 	default:

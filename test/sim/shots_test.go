@@ -160,7 +160,6 @@ func (a *Audit) shot(p *Process, s fence.Shot, victim *Node) {
 	}
 	now := victim.bootID()
 	if victim.running && now.String() != s.Boot && !victim.runs(it.target) && a.leaseLeft(now) > 0 &&
-		!a.w.excused(exception.OrderJustEnded, s.Group == "" && a.w.now <= it.ended+a.w.plan.longest()) &&
 		!a.w.excused(exception.RebootedTogether, a.w.plan.Virtual && a.waitsOnlyFor(now, by)) {
 		a.w.fail("G3", "%v means to shoot %v, and shoots %v, which holds a group", by, s.Boot, now)
 	}

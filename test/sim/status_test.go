@@ -17,7 +17,6 @@ type sight struct {
 	able      time.Duration // when it was last able to take over
 	ran       time.Duration // when it and its daemon last ran
 	unnamed   time.Duration // when it was last not the ledger's partner
-	informed  time.Duration // when the ledger's news could last reach its node
 	barred    bool          // the ledger lets its node take nothing
 	outdated  time.Duration // since when its status says that it lacks writes; or 0
 }

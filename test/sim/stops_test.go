@@ -5,7 +5,6 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // Stopped reads the notes that the server's unit leaves: [database.Stoppable].
@@ -76,7 +75,7 @@ func (a *Audit) proposes(p *Process, c arbiter.Command) {
 		return
 	}
 	if s := a.w.serverOf(p.n, take.Group); s != nil {
-		a.w.unless(exception.DetachedGroup, a.Detached > 0, func() { a.respectsStop(p, s, "asks for "+take.Group) })
+		a.respectsStop(p, s, "asks for "+take.Group)
 	}
 }
 

@@ -19,9 +19,6 @@ func (n *Node) stick(group, stage string) time.Duration {
 	long := hookLimit + w.between(time.Millisecond, 20*time.Second)
 	w.log("%s: the %s hook of %s hangs in the kernel for %v", n.name, stage, group, long)
 	n.stuck.Store(group, &proc.Hanging{Ended: ended, Processes: "process 7 (" + stage + ")"})
-	if stage == "demote" {
-		s.demoteStuck = n.read()
-	}
 	w.after(long, func() {
 		if n.services[group] != s {
 			return // the machine has ended since

@@ -67,24 +67,16 @@ func stormAndVerdicts(w *World) {
 	w.judgeVerdicts()
 }
 
-// newsTime is how long nodes may differ, while one's findings are on their way to the others.
-const newsTime = 250 * time.Millisecond
-
 // judgeVerdicts checks what all nodes say of each group. Then the holder of one crashes, which shows
 // whether they were right.
 func (w *World) judgeVerdicts() {
 	said := w.statuses()
-	changing := func(group string) bool {
-		verdicts := verdictsOn(group, said)
-		return w.plan.Observed && len(slices.Compact(slices.Clone(verdicts))) > 1 ||
-			slices.ContainsFunc(verdicts, func(v api.Verdict) bool { return v.Cause.Code == problem.DatabaseSettling })
+	for _, s := range said {
+		w.checkCandidates(s)
 	}
-	if slices.ContainsFunc(w.groups, changing) {
-		w.unless(exception.VerdictIsChanging, true, func() { w.judgeStatuses(said) })
-		w.runTo(w.now + newsTime)
-		said = w.statuses()
+	for _, group := range w.groups {
+		w.judgeNow(group, said)
 	}
-	w.judgeStatuses(said)
 	if w.Found != "" {
 		return
 	}
@@ -99,15 +91,6 @@ func (w *World) judgeVerdicts() {
 	case len(verdicts) > 0 && w.servedOn(group) != nil && w.plan.Observed && verdicts[0].State == api.StateNoFailover:
 		w.audit.NoFailover++
 		w.judgeNoFailover(group, said[slices.IndexFunc(said, func(s api.Status) bool { return s.Quorum })])
-	}
-}
-
-func (w *World) judgeStatuses(said []api.Status) {
-	for _, s := range said {
-		w.checkCandidates(s)
-	}
-	for _, group := range w.groups {
-		w.judgeNow(group, said)
 	}
 }
 
@@ -161,8 +144,6 @@ func (w *World) judgeNow(group string, said []api.Status) {
 			w.fail("verdict", "%s says %q, and nobody sees whether its items run", s.Node, text)
 		case !s.Quorum && v.State == api.StateUnknown:
 		case v.State == api.StateUnknown && w.outOfSight(group):
-		case v.State == api.StateNoFailover && holder == nil &&
-			w.excused(exception.DownOutOfSight, w.outOfSight(group)):
 		case holder == nil && v.State != api.StateDown, holder != nil && v.UpOn != holder.name:
 			w.fail("verdict", "%s says %q, and it is up on %v", s.Node, text, w.upOn(group))
 		case !w.plan.Observed: // nothing is published, so each knows only its own fence paths

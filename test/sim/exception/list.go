@@ -128,22 +128,6 @@ var (
 			"of its services.",
 		Example: History{"sim TestGuarantees/fence", 39},
 	})
-	ExpirySuffices = add(Exception{
-		Name:    "a lease group counts a running boot as ended",
-		Reason:  "Under protection lease it is enough that the boot has the VIP down.",
-		Example: History{"sim TestGuarantees", 1},
-	})
-	FormerDaemonConfirmed = add(Exception{
-		Name:    "an operator confirms that a previous daemon left nothing",
-		Reason:  "The machine still runs, but with another daemon, and neither the VIP nor the service is up.",
-		Example: History{"sim TestGuarantees", 1},
-	})
-	ClonedNode = add(Exception{
-		Name: "a clone of the node has run elsewhere",
-		Reason: "The ledger keeps only the machine of a node's last boot. It can't tell which one came back, " +
-			"so an operator must.",
-		Example: History{"sim TestGuarantees", 1},
-	})
 	OldRunDirectory = add(Exception{
 		Name: "the run directory was put back",
 		Reason: "It names an earlier epoch, for which the permit extends nothing, or hides that a service has " +
@@ -155,26 +139,10 @@ var (
 		Reason:  "The import has made its holder the suspect. Nobody else starts before that lease has ended.",
 		Example: History{"sim TestMoveStories/the ledger moves, with a database", 1},
 	})
-	SupersededBoot = add(Exception{
-		Name: "another boot has taken the holder's name",
-		Reason: "The holder is in failsafe mode. Nobody holds the group, and the other members wait for their " +
-			"promises to end.",
-		Example: History{"sim TestGuarantees", 1},
-	})
 	OutdatedRequest = add(Exception{
 		Name:    "a request for a group names an old renewal",
 		Reason:  "A daemon that was frozen may send it despite its promise. No ledger accepts it.",
 		Example: History{"sim TestGuarantees/lease", 1036},
-	})
-	RepeatedDemotion = add(Exception{
-		Name:    "a demote hook began after the release was sent",
-		Reason:  "A new daemon can't know that its predecessor's release is still under way, and demotes once more.",
-		Example: History{"sim TestGuarantees", 1},
-	})
-	NoAlarmWhileStopping = add(Exception{
-		Name:    "a stopping daemon was declared dead",
-		Reason:  "It takes everything down, but may exit before it reports why.",
-		Example: History{"sim TestGuarantees", 1},
 	})
 	WatchdogEndsWithDaemon = add(Exception{
 		Name: "the watchdog stops with its daemon",
@@ -197,11 +165,6 @@ var (
 			"the outage in the history.",
 		Example: History{"sim TestExceptionStories/renewals arrive after the holder's crash", 1},
 	})
-	OrderJustEnded = add(Exception{
-		Name:    "an order or power cycle has just ended",
-		Reason:  "Its command was under way, and hits a machine that has booted and taken a group since.",
-		Example: History{"sim TestGuarantees", 1},
-	})
 	SwitchedOnBetweenReadings = add(Exception{
 		Name:    "a power-cycled machine was switched on too early",
 		Reason:  "Something else switched it on between the two readings, so the command is repeated, at most twice.",
@@ -221,11 +184,6 @@ var (
 
 // Exceptions in the checks of services.
 var (
-	StrayHangs = add(Exception{
-		Name:    "the stop of a service that was started by hand hangs",
-		Reason:  "A release is only about the services that solevip has started or adopted.",
-		Example: History{"sim TestGuarantees", 1},
-	})
 	DemotionBesideHungService = add(Exception{
 		Name:    "a demote hook runs while a service hangs",
 		Reason:  "The hook doesn't wait for a service that can't be stopped. The release is then not clean.",
@@ -235,11 +193,6 @@ var (
 		Name:    "a database has refused a switchover",
 		Reason:  "The services below it were stopped first, and are started again.",
 		Example: History{"sim TestServiceStories/a stop times out, and the switchover is refused", 1},
-	})
-	DatabaseFailsToStop = add(Exception{
-		Name:    "a group with a database is released as not stopped",
-		Reason:  "The check knows only the stops of services and hooks, and the database's demotion may have failed.",
-		Example: History{"sim TestGuarantees", 1},
 	})
 	StartJustEnded = add(Exception{
 		Name:    "a slow start ended just before the restart",
@@ -260,62 +213,15 @@ var (
 		Reason:  "A late copy of an earlier command has dropped the standby after all was well.",
 		Example: History{"sim TestGuarantees/databases", 6},
 	})
-	ErrantReplicas = add(Exception{
-		Name:    "every replica has errant transactions",
-		Reason:  "None can become the standby, and the story has no operator who rebuilds one.",
-		Example: History{"sim TestGuarantees", 1},
-	})
 	LateAcknowledgement = add(Exception{
 		Name:    "an acknowledgement arrives after its sender's promotion",
 		Reason:  "The ledger names another standby by then, but the new primary has those writes.",
 		Example: History{"sim TestExceptionStories/acknowledgements are slow during a failover", 1},
 	})
-	DetachedDuringReplacement = add(Exception{
-		Name:    "the database is detached during a replacement",
-		Reason:  "Commits no longer wait for any standby.",
-		Example: History{"sim TestGuarantees", 1},
-	})
-	DetachedGroup = add(Exception{
-		Name:    "the group of a detached database is taken",
-		Reason:  "It is only an address, so a stopped server doesn't matter.",
-		Example: History{"sim TestGuarantees", 1},
-	})
-	UnsafeStandbyIsDropped = add(Exception{
-		Name:    "a primary with a failing disk drops its standby",
-		Reason:  "In a world with unsafe settings the standby may lack commits, and must then be dropped.",
-		Example: History{"sim TestGuarantees", 1},
-	})
-	StandbyRestartsWithNever = add(Exception{
-		Name:    "the standby restarts with alone_after: never",
-		Reason:  "It can't be dropped first, so commits wait.",
-		Example: History{"sim TestGuarantees", 1},
-	})
-	RebuildsOverlap = add(Exception{
-		Name:    "two rebuilds overlap during faults",
-		Reason:  "A member may miss the other's report that it has begun.",
-		Example: History{"sim TestGuarantees", 1},
-	})
-	FailbackToThirdMember = add(Exception{
-		Name: "a failback first needs a new standby",
-		Reason: "The member decided while it was healthy, and sends its request only once it has become the " +
-			"standby.",
-		Example: History{"sim TestGuarantees", 1},
-	})
 )
 
 // Exceptions in the checks of the status.
 var (
-	VerdictIsChanging = add(Exception{
-		Name: "a verdict is just changing",
-		Reason: "Fence devices are checked once a minute, so that may happen long after the last fault. The " +
-			"nodes are asked again.",
-		Example: History{"sim TestGuarantees", 1},
-	})
-	DownOutOfSight = add(Exception{
-		Name:    "a group is down, and its services can't be checked",
-		Reason:  "The status reports a known obstacle to a failover rather than its doubt.",
-		Example: History{"sim TestGuarantees", 1},
-	})
 	FailedStartStaysShown = add(Exception{
 		Name:    "a failed start stays in the status",
 		Reason:  "Its cause is gone, but only another start can show that.",
@@ -325,11 +231,6 @@ var (
 		Name:    "a fence device has not been checked since the faults",
 		Reason:  "The standby has every commit, but the last check, up to a minute ago, still rules a failover out.",
 		Example: History{"sim TestGuarantees/services and databases", 1027},
-	})
-	StatusWhileCutOff = add(Exception{
-		Name:    "a node that is cut off repeats its last report",
-		Reason:  "That report is still fresh, and no newer one can reach the node.",
-		Example: History{"sim TestGuarantees", 1},
 	})
 	NewCopyNotListedYet = add(Exception{
 		Name:    "a rebuilt replica is not trusted yet",
