@@ -1,6 +1,7 @@
 package arbiter
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,7 +17,8 @@ const withCycles = 3
 // KnowsCycles reports whether a member that takes no group can bring evidence about a boot.
 func (r Record) KnowsCycles() bool { return r.AtLeast(withCycles) }
 
-// PowerCycle is the newest power cycle of a node. It outlasts the boots of both nodes.
+// PowerCycle records whether a node is owed its power, and its newest power cycle. It outlasts the
+// boots of both nodes.
 type PowerCycle struct {
 	// Suspect is the former boot that a [Cycle] was for. While that is suspected there is no other one.
 	Suspect Boot `json:"suspect,omitzero"`
@@ -24,30 +26,13 @@ type PowerCycle struct {
 	By string `json:"by,omitempty"`
 	// Owed says that the power may have been cut, and must be switched on again.
 	Owed bool `json:"owed,omitempty"`
+	// Cut describes the commands of an [Owe], from version 6 on. It is zero for a [Cycle].
+	Cut PowerCut `json:"cut,omitzero"`
 	// Last is the last beat of the boot that was cut, if the node registered anew while the cycle was
 	// open: something else switched the machine on.
 	Last uint64 `json:"last,omitempty"`
 	// Serial counts the changes. [Cycle] and [Cycled] quote it.
 	Serial uint64 `json:"serial,omitempty"`
-}
-
-// owe notes that a node's power must be switched on again.
-func (r Record) owe(node, by string) Record {
-	n := r.Nodes[node]
-	n.Cycle.By, n.Cycle.Owed = by, true
-	n.Cycle.Serial++
-	return r.withNode(node, n)
-}
-
-// settle notes that nobody is to switch a node's power on any more.
-func (r Record) settle(node string) Record {
-	n := r.Nodes[node]
-	if !n.Cycle.Owed {
-		return r
-	}
-	n.Cycle.Owed = false
-	n.Cycle.Serial++
-	return r.withNode(node, n)
 }
 
 // OpenCycle returns the open fence of a node, if that is a [Cycle].
@@ -125,9 +110,12 @@ const (
 	CycleUntouched CycleEnd = "untouched"
 	// CycleAbandoned closes the fence of a member that stood still. The power is still owed.
 	CycleAbandoned CycleEnd = "abandoned"
+	// CycleDropped says that power is no longer owed, although no member has switched it on. The machine
+	// kept it, or got it from somebody else, or is to stay off. It is known from version 6 on.
+	CycleDropped CycleEnd = "dropped"
 )
 
-// Cycled reports what became of a power cycle.
+// Cycled reports what became of a power cycle, or of the power that an [Owe] has recorded.
 type Cycled struct {
 	Boot   Boot     `json:"boot"`
 	Target string   `json:"target"`
@@ -193,7 +181,7 @@ func (c Witness) apply(r Record) (Record, error) {
 	} else {
 		r = r.withEntry(f) // another fence goes on until its own node closes it
 	}
-	return r.dead(c.Target, PowerOffVerified).bury(ended, PowerOffVerified), nil
+	return r.provedOff(f).dead(c.Target, PowerOffVerified).bury(ended, PowerOffVerified), nil
 }
 
 func (c Cycle) apply(r Record) (Record, error) {
@@ -271,7 +259,14 @@ func (c Cycled) apply(r Record) (Record, error) {
 		if open {
 			r = r.withFence(f)
 		}
-		return r.settle(c.Target).withEntry(Fence{Target: n.Boot, By: c.Boot, State: FenceOn, Method: c.Method, Outcome: "on", Detail: c.Detail, At: c.At}), nil
+		cut := n.Cycle.Cut
+		return r.settle(c.Target).withEntry(Fence{
+			Target: cmp.Or(cut.Target, n.Boot), By: c.Boot, State: FenceOn, Outcome: "on", At: c.At,
+			Method: c.Method, Detail: c.Detail,
+			Group: cut.Group, Epoch: cut.Epoch, Operator: cut.Operator, Reason: cut.Reason,
+		}), nil
+	case c.End == CycleDropped && !n.Cycle.Cut.IsZero():
+		return r.settle(c.Target), nil
 	case c.End == CycleUntouched && open && f.By == c.Boot:
 		n.Cycle.Suspect = Boot{}
 		return r.withNode(c.Target, n).settle(c.Target).withFence(f), nil

@@ -16,7 +16,7 @@ const restoreLeap = 1 << 32
 func Restored(r Record, groups ...string) Record {
 	nodes := maps.Clone(r.Nodes)
 	for name, n := range nodes { // what was armed then may have been stopped since, and what was cut switched on
-		n.Watchdog, n.Cycle.Owed = Watchdog{}, false
+		n.Watchdog, n.Cycle.Owed, n.Cycle.Cut = Watchdog{}, false, PowerCut{}
 		nodes[name] = n
 	}
 	out := Record{Index: r.Index, Version: r.Version, Nodes: nodes, Groups: map[string]Group{}, Fences: append([]Fence{}, r.Fences...), Devices: r.Devices, History: r.History}

@@ -10,13 +10,14 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// Cycler brings evidence about the last writer of a database, when no node takes the group and so
-// no claim does. It reads the power of a silent writer. It power-cycles a writer that is back with
-// a new boot, once. And it switches on every machine whose power the ledger says is owed.
-// As an heir, it also frees the lease groups of a former boot.
+// Cycler switches on every machine whose power is owed, and nothing else does (restore.go).
 //
-// A node has one, and it does one thing at a time. Call [Cycler.Next] about once a second and after
-// each [Cycler.Done].
+// It also brings evidence about the last primary of a database, when no node takes the group and so
+// no claim does. It reads the power of a silent primary, and power-cycles one that is back with a new
+// boot, once. As an heir, it frees the lease groups of a former boot.
+//
+// A node has one. It does one thing at a time, beside one attempt for each node to switch it on. Call
+// [Cycler.Next] until it returns nil, about once a second and after each [Cycler.Done].
 type Cycler struct {
 	Self        arbiter.Boot
 	TTL, Margin time.Duration
@@ -24,13 +25,11 @@ type Cycler struct {
 	// switch on again.
 	Reads, Cuts []string
 
-	firstSeen time.Duration   // when it got its first record
-	busy      bool            // an action is under way
-	announced *arbiter.Cycle  // proposed by this process, and not carried out yet
-	result    *powerResult    // what the ledger does not have yet
-	switched  *arbiter.Cycled // reports the switch-on that is under way, or done
-	runs      bool            // its machine beats, so the power is not owed any more whatever the devices say
-	stops     bool            // its machine may be shutting down, so a device that reads on settles nothing
+	firstSeen time.Duration  // when it got its first record
+	busy      bool           // an action other than [RestorePower] is under way
+	announced *arbiter.Cycle // proposed by this process, and not carried out yet
+	result    *powerResult   // what the ledger does not have yet
+	stops     bool           // the machine that is being read may be shutting down
 	watches   map[string]*powerWatch
 }
 
@@ -45,16 +44,16 @@ type powerResult struct {
 
 // powerWatch is what a [Cycler] remembers of another node.
 type powerWatch struct {
-	silence           uint64 // the beat after which its power was read
-	reads, cuts, ons  attempts
-	stranded, payable stopwatch
-	urgent            bool // a device was read off after our command, so it is switched on at once
+	silence     uint64 // the beat after which its power was read
+	reads, cuts attempts
+	stranded    stopwatch
+	restoration
 }
 
 // postpone puts off the switch-on, and has the power read before it: the machine may be off by then.
 func (w *powerWatch) postpone(now time.Duration) {
-	w.ons.failed(now)
-	w.reads = attempts{at: w.ons.at}
+	w.retry.failed(now)
+	w.reads = attempts{at: w.retry.at}
 }
 
 // attempts spaces tries that fail.
@@ -94,6 +93,8 @@ type Situation struct {
 	Spare []string
 	// Ending says that this process is about to end, and begins nothing new.
 	Ending bool
+	// Ordered names the nodes that this process is switching off for an operator.
+	Ordered []string
 }
 
 // ReadPower reads whether a silent node's power is off, and commands nothing. [Fenced] answers it.
@@ -102,22 +103,13 @@ type ReadPower struct{ Target arbiter.Boot }
 // CutPower carries out a cycle that the ledger agreed to. [Fenced] answers it.
 type CutPower struct{ Cycle arbiter.Cycle }
 
-// RestorePower switches on a node whose power is owed. [Revived] answers it.
-type RestorePower struct{ Target arbiter.Boot }
+func (ReadPower) action() {}
+func (CutPower) action()  {}
 
-func (ReadPower) action()    {}
-func (CutPower) action()     {}
-func (RestorePower) action() {}
-
-func (a ReadPower) String() string    { return fmt.Sprintf("read the power of %v", a.Target) }
-func (a CutPower) String() string     { return fmt.Sprintf("cut the power of %v", a.Cycle.Target) }
-func (a RestorePower) String() string { return "switch on " + a.Target.Node }
+func (a ReadPower) String() string { return fmt.Sprintf("read the power of %v", a.Target) }
+func (a CutPower) String() string  { return fmt.Sprintf("cut the power of %v", a.Cycle.Target) }
 
 const (
-	// lateCut is how long a device that got a command, and didn't obey, may still do so.
-	lateCut = time.Minute
-	// slowStop is how long a silent machine may take to shut down, while its device reads on.
-	slowStop = 5 * time.Minute
 	// resultWaits is for how many takeover times a machine stays off until the ledger has the proof.
 	resultWaits = 4
 	// standbyWaits is for how many takeover times a cycle waits for a standby that may take over. One
@@ -127,20 +119,38 @@ const (
 
 // Next is what to do now, or nil.
 func (c *Cycler) Next(s Situation) Action {
-	if c.busy || !s.Record.KnowsCycles() || !s.Record.Current(c.Self) {
+	if !s.Record.Current(c.Self) {
 		return nil
 	}
-	c.firstSeen = cmp.Or(c.firstSeen, s.Now)
+	if a := c.restoreAny(s); a != nil || c.busy {
+		return a
+	}
 	a := c.decide(s)
 	c.busy = a != nil
 	return a
 }
 
+func (c *Cycler) restoreAny(s Situation) Action {
+	for _, node := range c.Reads {
+		if w, beat := c.watch(node), s.Record.Nodes[node].Beat; w.silence != beat {
+			w.silence, w.reads = beat, attempts{}
+		}
+		if a := c.restore(s, node); a != nil {
+			return a
+		}
+	}
+	return nil
+}
+
 // decide finishes what was begun before it begins anything.
 func (c *Cycler) decide(s Situation) Action {
+	if !s.Record.KnowsCycles() {
+		return c.reportRestored()
+	}
+	c.firstSeen = cmp.Or(c.firstSeen, s.Now)
 	if cycle := c.announced; cycle != nil {
 		if f, open := s.Record.OpenCycle(cycle.Target.Node); open && f.By == c.Self && f.Target == cycle.Target {
-			c.announced, c.result = nil, &powerResult{cut: true}
+			c.announced, c.result = nil, &powerResult{Fenced: Fenced{Suspect: cycle.Target}, cut: true}
 			return CutPower{*cycle}
 		}
 	}
@@ -149,59 +159,52 @@ func (c *Cycler) decide(s Situation) Action {
 			return a
 		}
 	}
-	if c.switched != nil {
-		return Propose{*c.switched}
-	}
 	if a, _ := c.abandon(s, c.Self.Node); a != nil {
 		return a
 	}
-	if s.Record.Sealed() { // it agrees to no evidence, and owes no power
-		return nil
+	if s.Record.Sealed() { // it agrees to no evidence
+		return c.reportRestored()
 	}
 	for _, node := range c.Reads {
-		if a := c.tend(s, node); a != nil {
+		if a := c.gatherEvidence(s, node); a != nil {
 			return a
 		}
+	}
+	if a := c.reportRestored(); a != nil {
+		return a
 	}
 	return c.lapse(s)
 }
 
-// tend decides about one other node. The order matters: a machine that is off is read before it is
-// switched on, because only then is there evidence.
-func (c *Cycler) tend(s Situation, node string) Action {
+// gatherEvidence reads or cuts the power of a node for which a database waits. A machine that is owed
+// its power is read first, because only then is there evidence.
+func (c *Cycler) gatherEvidence(s Situation, node string) Action {
 	n, w := s.Record.Nodes[node], c.watch(node)
-	silent := c.silent(s, node)
+	silent, restores := c.silent(s, node), w.allowed.running
 	suspect, stranded := s.Record.StrandedBy(node)
 	waited := w.stranded.read(s.Now, stranded && !silent)
-	payable := c.MayRestore(s, node)
-	owed := w.payable.read(s.Now, payable)
-	if w.silence != n.Beat {
-		w.silence, w.reads = n.Beat, attempts{}
-	}
-	if !n.Cycle.Owed {
-		w.urgent, w.ons = false, attempts{}
-	}
-	stuck := !c.MayCut(s) && owed >= resultWaits*c.takeover(s, node) // the quorum may need the machine
-	if a, due := c.abandon(s, node); due && !stuck {
+	if a, due := c.abandon(s, node); due && !c.stuck(s, node) {
 		return a
 	}
-	readable := silent && s.Now >= w.reads.at && c.awaited(s, node)
-	stops := payable && silent && !n.Fenced && owed < slowStop
+	unclaimed := !s.Ending && !s.Record.Maintenance.On && s.Now >= c.silentAt(s, node)+Beat(c.TTL)
+	reads := restores && w.reads.count == 0 || !restores && unclaimed
+	standbyHadTurn := waited >= standbyWaits*c.takeover(s, node) || !standbyMayTake(s.Record, node)
 	switch {
-	case readable && payable && w.reads.count == 0,
-		readable && !payable && !s.Ending && !s.Record.Maintenance.On && s.Now >= c.silentAt(s, node)+Beat(c.TTL): // a claim comes first
-		c.result, c.stops = &powerResult{beat: n.Beat}, stops
+	case w.attempt != nil || w.report != nil:
+	case reads && c.readable(s, node):
+		c.result = &powerResult{Fenced: Fenced{Suspect: n.Boot}, beat: n.Beat}
+		c.stops = restores && !n.Fenced && !c.watched(s, node)
 		return ReadPower{n.Boot}
-	case payable && s.Now >= w.ons.at && (silent || n.Fenced || w.urgent || owed >= lateCut):
-		c.switched = &arbiter.Cycled{Boot: c.Self, Target: node, Seen: n.Cycle.Serial, End: arbiter.CycleOn}
-		c.runs = !silent && !n.Fenced && owed >= lateCut
-		c.stops = stops
-		return RestorePower{n.Boot}
-	case stranded && c.beats(s, node) && (waited >= standbyWaits*c.takeover(s, node) || !partnerMayTake(s.Record, node)) && s.Now >= w.cuts.at && c.mayCycle(s, node):
+	case stranded && c.beats(s, node) && standbyHadTurn && s.Now >= w.cuts.at && c.mayCycle(s, node):
 		c.announced = &arbiter.Cycle{Boot: c.Self, Target: n.Boot, Suspect: suspect, Seen: n.Cycle.Serial}
 		return Propose{*c.announced}
 	}
 	return nil
+}
+
+// readable reports whether it is time to read the power of a silent node.
+func (c *Cycler) readable(s Situation, node string) bool {
+	return c.silent(s, node) && s.Now >= c.watch(node).reads.at && c.awaited(s, node)
 }
 
 // abandon closes the cycle of a member that stands still, so that its target may take groups again,
@@ -272,17 +275,14 @@ func (c *Cycler) outwaits(s Situation, node string, age time.Duration) bool {
 // Done takes the [Proposed], [Fenced] or [Revived] that answers the last action. It reports whether
 // [Cycler.Next] should be called at once; after a failed proposal it can wait for its usual time.
 func (c *Cycler) Done(now time.Duration, e Event) (goOn bool) {
-	c.busy = false
 	switch e := e.(type) {
-	case Fenced:
-		c.fenced(now, e)
 	case Revived:
-		c.switched.Method, c.switched.Detail = e.Method, e.Detail
-		if !e.On && !c.runs || c.stops && !e.Commanded {
-			c.switched = nil
-			c.watch(e.Suspect.Node).postpone(now)
-		}
+		c.restored(now, e)
+	case Fenced:
+		c.busy = false
+		c.fenced(now, e)
 	case Proposed:
+		c.busy = false
 		c.answered(e)
 		return e.Err == nil
 	}
@@ -314,6 +314,7 @@ func (c *Cycler) answered(e Proposed) {
 	if e.Err != nil && !refused {
 		return
 	}
+	c.reported(e.Command)
 	switch cmd := e.Command.(type) {
 	case arbiter.Witness:
 		if overtaken := refused && e.Record.Nodes[cmd.Target.Node].Beat != cmd.Seen; !overtaken || !c.result.cut {
@@ -322,9 +323,7 @@ func (c *Cycler) answered(e Proposed) {
 	case arbiter.Report:
 		c.result = nil
 	case arbiter.Cycled:
-		if cmd.End == arbiter.CycleOn {
-			c.switched = nil
-		} else if cmd.End == arbiter.CycleUntouched {
+		if cmd.End == arbiter.CycleUntouched {
 			c.result = nil
 		}
 	}
@@ -349,12 +348,12 @@ func (c *Cycler) beats(s Situation, node string) bool {
 	return p.At > p.Began && s.Now < p.At+2*Beat(max(c.TTL, p.Node.TTL()))
 }
 
-// partnerMayTake reports whether a stranded writer has a partner that may yet take over, and then
+// standbyMayTake reports whether a stranded primary has a standby that may yet take over, and then
 // fences it by a claim. One whose server is not up may come back with every write.
-func partnerMayTake(r arbiter.Record, node string) bool {
+func standbyMayTake(r arbiter.Record, node string) bool {
 	for name, g := range r.Groups {
-		if partner := g.Data.Partner; g.Suspect.Node == node && partner != "" && r.Stranded(g) {
-			if told, _ := r.Nodes[partner].Server(name); told.Life == "" || told.Life == g.Data.Life {
+		if standby := g.Data.Partner; g.Suspect.Node == node && standby != "" && r.Stranded(g) {
+			if told, _ := r.Nodes[standby].Server(name); told.Life == "" || told.Life == g.Data.Life {
 				return true
 			}
 		}
@@ -362,7 +361,7 @@ func partnerMayTake(r arbiter.Record, node string) bool {
 	return false
 }
 
-// mayCycle reports whether nothing speaks against cutting a stranded writer's power.
+// mayCycle reports whether nothing speaks against cutting a stranded primary's power.
 func (c *Cycler) mayCycle(s Situation, node string) bool {
 	r := s.Record
 	_, busy := r.OpenFence(node)
@@ -374,7 +373,7 @@ func (c *Cycler) mayCycle(s Situation, node string) bool {
 		}
 	}
 	quorum := len(s.Voters) == 0 || 2*alive > len(s.Voters) // without one the proof could not be agreed
-	return quorum && !s.Ending && !busy && !hunted && !r.Nodes[node].Cycle.Owed && WhyNoCycle(r, node) == "" &&
+	return quorum && !s.Ending && !busy && !hunted && !c.watch(node).owed.Owed && WhyNoCycle(r, node) == "" &&
 		slices.Contains(c.Cuts, node) && !slices.Contains(s.Spare, node) && c.MayCut(s) && !c.awaitsPromise(s, node)
 }
 
@@ -382,41 +381,9 @@ func (c *Cycler) mayCycle(s Situation, node string) bool {
 // abandoned: for the last look right before the command, beside [arbiter.Cycle.Stands].
 func (c *Cycler) MayCut(s Situation) bool { return s.Now < s.Pulses[c.Self.Node].At+c.TTL/2 }
 
-// MayRestore reports whether this node is to switch another one on: its power is owed, by this node
-// or by one that is gone, and no fence wants it off. It needs no quorum and ignores a maintenance.
-func (c *Cycler) MayRestore(s Situation, node string) bool {
-	r := s.Record
-	cycle := r.Nodes[node].Cycle
-	if !cycle.Owed || cycle.By != c.Self.Node && !c.silent(s, cycle.By) {
-		return false
-	}
-	if f, open := r.OpenFence(node); open && (f.Operator != "" || f.Group != "" && r.Current(f.By) || f.Group == "" && f.By != c.Self && !c.silent(s, f.By.Node)) {
-		return false
-	}
-	for _, g := range r.Groups { // a claim that has no proof yet would cut the power again
-		if g.Suspect.Node == node && !g.Holder.IsZero() && g.Holder.Node != node && !c.silent(s, g.Holder.Node) {
-			return false
-		}
-	}
-	return true
-}
-
 // Pursues reports whether this process goes on with an open fence of its boot.
 func (c *Cycler) Pursues(open arbiter.Fence) bool {
 	return open.Operator == "" && (c.announced != nil && c.announced.Target == open.Target || c.result != nil && c.result.cut)
-}
-
-// Pending reports whether a machine may be off that this process is about to switch on again.
-func (c *Cycler) Pending() bool {
-	if c.result != nil && c.result.cut || c.switched != nil && c.busy {
-		return true
-	}
-	for _, w := range c.watches {
-		if w.urgent && w.ons.count == 0 && c.switched == nil {
-			return true
-		}
-	}
-	return false
 }
 
 func (c *Cycler) watch(node string) *powerWatch {

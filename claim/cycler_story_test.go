@@ -71,6 +71,25 @@ func (s *story) aboutCycles(w []string) error {
 	return nil
 }
 
+// cuts records the power-off command of a node's open fence, as its daemon does.
+func (s *story) cuts(by arbiter.Boot, then arbiter.Then) error {
+	for _, f := range s.ledger.Fences {
+		if f.State != arbiter.FenceOpen || f.By != by {
+			continue
+		}
+		owe := arbiter.Owe{Boot: by, Cut: arbiter.PowerCut{
+			Target: f.Target, Group: f.Group, Epoch: f.Epoch, Operator: f.Operator, Reason: f.Reason,
+			Then: then, Devices: 1,
+		}}
+		if s.ledger.KnowsOwe() {
+			return s.happens(owe)
+		}
+		s.cycler.Remember(owe)
+		return nil
+	}
+	return errors.New("no fence is open")
+}
+
 func (c *cyclerStage) answer(word string) (claim.Event, error) {
 	asked := c.asked
 	c.asked = nil

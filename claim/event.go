@@ -67,7 +67,7 @@ type Fenced struct {
 	Causes    problem.FenceCauses // why it is not off
 }
 
-// Revived is what came of a [Revive].
+// Revived is what came of a [RestorePower] or a [Revive].
 type Revived struct {
 	Suspect arbiter.Boot
 	Epoch   uint64
@@ -149,10 +149,14 @@ type Fence struct {
 	Group   string
 	Suspect arbiter.Boot
 	Epoch   uint64
+	// Restore says that the machine has probably booted since, so it must be switched on again.
+	Restore bool
 }
 
 // Revive gives the fenced machine of a suspect its power back, by the method that proved it off: the
 // group is up here, and the evidence on record.
+//
+// Deprecated: only a machine with [Config.Revive] returns it.
 type Revive struct {
 	Group   string
 	Suspect arbiter.Boot

@@ -83,7 +83,8 @@ func (p *pursuit) next(now time.Duration, known *facts, owns, free bool) (Action
 		return nil, awaitingLedger
 	}
 	p.running, p.target = true, suspect
-	return Fence{Group: known.cfg.Group, Suspect: suspect, Epoch: group.Epoch}, because(problem.ReasonFencing, "fencing "+suspect.Node)
+	fence := Fence{Group: known.cfg.Group, Suspect: suspect, Epoch: group.Epoch, Restore: known.cutsNewBoot(suspect)}
+	return fence, because(problem.ReasonFencing, "fencing "+suspect.Node)
 }
 
 // ended takes what came of a fence.

@@ -6,6 +6,9 @@ import (
 	"github.com/solevip/solevip/arbiter"
 )
 
+// This file serves only the deprecated [Config.Revive], which the daemon doesn't set. restore.go has
+// replaced it.
+
 // revival is how far the power of a node that this machine had cut has come back.
 type revival struct {
 	cut      arbiter.Boot // a device was told to cut its power, by us

@@ -89,6 +89,8 @@ func (m *Machine) Stopped() bool { return !m.any() && !m.pursuit.running }
 
 // MayRevive reports whether power may still be given back: for the last look right before the
 // command.
+//
+// Deprecated: use [Cycler.MayRestore].
 func (m *Machine) MayRevive(now time.Duration) bool {
 	_, may := m.revival.may(now, &m.facts, m.settled(now))
 	return may

@@ -65,8 +65,11 @@ func New(o Options) (*Daemon, error) {
 	pr.client = ledger.NewClient(box.Context(), o.Ledger, o.TTL, log, func(r arbiter.Record) {
 		_, _ = mailbox.Ask(box.Context(), box, func(now time.Duration) bool { pr.learn(now, r); return true })
 	})
-	devices := &fencer.Devices{Self: o.Node, UUID: o.UUID, Nodes: o.nodeNames(), Plans: o.Fencing, TTL: o.TTL, Client: pr.client, Reachable: o.Reachable, Pings: o.Pings}
-	fences := fencer.New(o.Boot, devices, tracker, box, fenceListener{o.Observer, publisher, watching}, o.Log)
+	devices := &fencer.Devices{
+		Self: o.Node, UUID: o.UUID, Nodes: o.nodeNames(), Plans: o.Fencing, ThenOn: o.Revive, TTL: o.TTL,
+		Client: pr.client, Reachable: o.Reachable, Pings: o.Pings,
+	}
+	fences := fencer.New(o.Boot, devices, cycler, tracker, box, fenceListener{o.Observer, publisher, watching}, o.Log)
 	s := &stepper{
 		o: &o, log: log, mailbox: box, workers: queues, client: pr.client, ledger: tracker, fencer: fences,
 		session: session, groups: groups, failures: failures, publisher: publisher, notifier: notifier,

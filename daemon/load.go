@@ -69,7 +69,7 @@ func (ld *loader) load(now time.Duration) error {
 func (ld *loader) addGroup(now time.Duration, o Group) *group {
 	c := claim.Config{
 		Group: o.Name, Self: ld.o.Boot, Protection: o.Protection, Accept: o.Accept, TTL: ld.o.TTL, Margin: ld.o.Margin,
-		Outrank: outrank(o.Priority, ld.o.Node), Preempt: o.Preempt, Revive: ld.o.Revive,
+		Outrank: outrank(o.Priority, ld.o.Node), Preempt: o.Preempt,
 		Peers: peers(o.Priority, ld.o.Node), Patience: o.patience(), Grace: o.demoteTime() + max(time.Second, ld.o.TTL),
 		Demoted:  ld.former != nil && ld.former.Groups[o.Name].Down,
 		Database: o.Database != nil, Services: len(o.Services) > 0,

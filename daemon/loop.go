@@ -277,7 +277,7 @@ func (l *eventLoop) checkOncePerSecond(now time.Duration) {
 	l.proposer.expireMaintenance(now)
 	l.extendStop(now)
 	l.power.closeForgotten(now)
-	l.power.tendCycles(now)
+	l.power.step(now)
 	l.loader.dropLeftovers(now)
 	cl := l.stepper.cluster(now)
 	l.dangers.Update(cl, l.groups.summaries(cl), l.log, l.notifier)
@@ -317,8 +317,11 @@ func (l *eventLoop) stop(now time.Duration, why string) {
 	l.extraStop = extraStopOf(l.groups.all)
 	l.stepper.stopGroups(now)
 	l.stopBy += time.Duration(len(l.groups.all)/groupsPerSecond) * time.Second
-	if l.cycler.Pending() {
+	if l.cycler.Pending() || l.fencer.Testing() {
 		l.stopBy += snapshot.CycleTime + l.fencer.Devices().VerifyTimeout()
+	}
+	if l.fencer.Testing() {
+		l.stopBy += fencer.TestTime
 	}
 	if l.o.Stopping != nil {
 		l.o.Stopping(l.stopBy - now)
@@ -342,7 +345,7 @@ const failsafeReleaseWait = 10 * time.Second
 // mayExit reports whether a stop is over. Once the groups are stopped, their time-outs are not spent
 // on waiting for a quorum that may have been shut down already.
 func (l *eventLoop) mayExit(now time.Duration) bool {
-	if !l.groups.stopped() || !l.stepper.watchdog.Idle() || l.cycler.Pending() {
+	if !l.groups.stopped() || !l.stepper.watchdog.Idle() || l.cycler.Pending() || l.fencer.Testing() {
 		l.stoppedAt = 0
 		return now >= l.stopBy
 	}

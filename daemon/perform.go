@@ -41,8 +41,6 @@ func (s *stepper) perform(now time.Duration, g *group, a claim.Action) {
 		})
 	case claim.Fence:
 		g.tasks.stopFence = s.fencer.Fence(a, g.machine.MayFence, func(now time.Duration, e claim.Event) { s.step(now, g, e) })
-	case claim.Revive:
-		s.fencer.Revive(a, g.machine.MayRevive, func(now time.Duration, e claim.Event) { s.step(now, g, e) })
 	case claim.CallOff:
 		g.tasks.stopFence(fmt.Errorf("fencing for epoch %d is no longer needed or allowed", g.last.Group.Epoch))
 	case claim.Promote:

@@ -11,8 +11,8 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 )
 
-// powerControl tends the fences that no group's machine is working on: power cycles, and fences
-// that were left open.
+// powerControl does the work on power that no group's machine does: it switches machines on again,
+// runs power cycles, and closes fences that were left open.
 type powerControl struct {
 	log      *slog.Logger
 	nodes    []snapshot.Node
@@ -25,17 +25,25 @@ type powerControl struct {
 	reload   *reload
 }
 
-// tendCycles performs the next action of the machine that decides on power cycles.
-func (pc *powerControl) tendCycles(now time.Duration) {
-	if pc.session == nil || !pc.session.Registered() {
+// step performs the actions of the machine that decides on power.
+func (pc *powerControl) step(now time.Duration) {
+	if pc.session == nil {
 		return
 	}
+	s := pc.situation(now)
+	for pc.session.Registered() && pc.perform(pc.cycler.Next(s)) {
+	}
+	pc.fencer.AnswerTests(func(node string) (claim.Revived, bool) { return pc.cycler.Restored(s, node) })
+}
+
+// perform starts an action, and reports whether there was one.
+func (pc *powerControl) perform(action claim.Action) bool {
 	done := func(now time.Duration, e claim.Event) {
 		if pc.cycler.Done(now, e) {
-			pc.tendCycles(now)
+			pc.step(now)
 		}
 	}
-	switch a := pc.cycler.Next(pc.situation(now)).(type) {
+	switch a := action.(type) {
 	case claim.Propose:
 		pc.proposer.propose(a.Command, func(now time.Duration, p claim.Proposed) {
 			if p.Err == nil {
@@ -51,8 +59,10 @@ func (pc *powerControl) tendCycles(now time.Duration) {
 	case claim.CutPower:
 		pc.fencer.CutPower(a, func(now time.Duration) bool { return pc.cycler.MayCut(pc.situation(now)) }, done)
 	case claim.RestorePower:
-		pc.fencer.RestorePower(a, func(now time.Duration) bool { return pc.cycler.MayRestore(pc.situation(now), a.Target.Node) }, done)
+		permitted := func(now time.Duration) bool { return pc.cycler.MayRestore(pc.situation(now), a.Target.Node) }
+		pc.fencer.RestorePower(a, permitted, done)
 	}
+	return action != nil
 }
 
 // situation gathers the cycler's input.
@@ -60,7 +70,7 @@ func (pc *powerControl) situation(now time.Duration) claim.Situation {
 	cl := pc.stepper.cluster(now)
 	s := claim.Situation{
 		Now: now, Record: cl.Record, Pulses: cl.Pulses, Outage: cl.Outage, Voters: cl.Health.Voters,
-		Ending: pc.reload.ending() || len(pc.fencer.Orders()) > 0,
+		Ending: pc.reload.ending() || len(pc.fencer.Orders()) > 0, Ordered: pc.fencer.Ordered(),
 	}
 	for _, g := range pc.groups.all { // the ledger doesn't show who holds these
 		if !g.protected() && g.machine.View().Role != claim.Holder {
@@ -97,7 +107,7 @@ func describeRecorded(command arbiter.Command) string {
 	case arbiter.Cycle:
 		return "recorded in the cluster state that " + c.Target.Node + " will be powered off and on again"
 	case arbiter.Cycled:
-		return "recorded in the cluster state that the power cycle of " + c.Target + " has ended, with the result: " + string(c.End)
+		return "recorded in the cluster state what became of the power of " + c.Target + ": " + string(c.End)
 	}
 	return "cluster state updated"
 }

@@ -164,7 +164,7 @@ func (rl *reload) mayLeave(now time.Duration) bool {
 	case rl.stepper.stopping:
 	case l != nil:
 		if rl.cycler.Pending() {
-			l.why = "a power cycle is under way"
+			l.why = "a node is being powered on again"
 		} else if l.why = rl.groups.pendingWork(rl.stepper.cluster(now), rl.fencer.Orders()); l.why == "" {
 			l.why = rl.handOver(now, l.keep)
 		}

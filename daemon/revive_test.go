@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 func (c *cluster) powerCycle(on, node string) (api.FenceOffAnswer, error) {
@@ -46,7 +47,7 @@ func TestFencedMachineGetsItsPowerBackWhenTheGroupIsUp(t *testing.T) {
 	})
 }
 
-func TestMachineThatDoesNotComeBackIsLeftOff(t *testing.T) {
+func TestMachineThatDoesNotComeBackIsTriedUntilAnOperatorObjects(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		c.revive = []string{"db1"}
 		c.held()
@@ -55,7 +56,19 @@ func TestMachineThatDoesNotComeBackIsLeftOff(t *testing.T) {
 		c.await("db2 switches db1 on", time.Minute)
 		time.Sleep(5 * time.Minute)
 		c.want("history", c.lastFence("db2"), "left-off not-on db1 db2 db ")
-		c.want("tried", c.tape.count("db2 switches"), 3)
+		c.says(c.problemOf("db2", problem.NodeLeftOff), "db1 has not rejoined", "keeps trying")
+		_, err := c.powerCycle("db2", "db1")
+		c.says(err, "db1 has yet to be powered on again")
+
+		tried := c.tape.count("db2 switches")
+		time.Sleep(time.Minute)
+		c.want("tried again", c.tape.count("db2 switches") > tried, true)
+		_, err = c.fenceOff("db2", "db1", false)
+		c.want("the order", err, nil)
+		tried = c.tape.count("db2 switches")
+		time.Sleep(5 * time.Minute)
+		c.want("tried after the order", c.tape.count("db2 switches"), tried)
+		c.want("the warning", c.problemOf("db2", problem.NodeLeftOff).What, "")
 		c.want("up on db2", c.upOn("db2"), true)
 	})
 }
@@ -98,11 +111,14 @@ func TestOperatorsPowerCycle(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.want("outcome", a.Outcome+" then "+a.Then, "off then on")
-		got := c.tape.ordered("db1 shoots", "ledger db1: clear", "db1 switches", "ledger db1: power")
+		want := []string{
+			"ledger db1: note", "db1 shoots db2", "ledger db1: clear", "db1 switches db2", "ledger db1: report",
+		}
+		got := c.tape.ordered(want...)
 		for i := range got {
 			got[i] = strings.Join(strings.Fields(got[i])[:3], " ")
 		}
-		if diff := cmp.Diff([]string{"db1 shoots db2", "ledger db1: clear", "db1 switches db2", "ledger db1: power"}, got); diff != "" {
+		if diff := cmp.Diff(want, got); diff != "" {
 			t.Error(diff)
 		}
 		c.want("history", c.lastFence("db1"), "on on db2 db1  ann")

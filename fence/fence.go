@@ -81,6 +81,7 @@ type Shot struct {
 	Test   bool   // an operator's fence test, for which a device may take longer to find a [Warning]
 
 	guard       func() error
+	journal     func(context.Context, DeviceSet) error
 	switches    bool // it is for a power command, and not for a check
 	failover    failover
 	identities  map[string]string

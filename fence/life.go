@@ -109,7 +109,10 @@ func (r *runner) corroborate(ctx context.Context, l level, detail string) (strin
 	again, err := r.prove(ctx, l, nil)
 	for _, d := range l.devices {
 		if r.offs[d].foundOff && responded && r.life.Sign == "" { // the answers were the machine's own
-			r.noteCut(l, d)
+			r.cut[d], r.commanded = true, true
+			if err := r.record(ctx, l); err != nil { // the proof stands without it
+				r.log.Warn("the node will not be powered on again", "error", err)
+			}
 		}
 	}
 	switch {

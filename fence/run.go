@@ -127,7 +127,9 @@ type runner struct {
 	levels  []level // to try
 	life    Life    // as found before the last reading
 	offs    map[*lane]offCommand
-	cut     []*cutDevice
+	// cut holds the devices whose command may have cut the power of a running machine.
+	cut      map[*lane]bool
+	recorded DeviceSet // what the shot's journal has
 	// tracked holds the devices that have answered every reading since they reported on.
 	tracked map[*lane]bool
 }
@@ -135,7 +137,7 @@ type runner struct {
 func newRunner(p *Plan, s Shot, log *slog.Logger) *runner {
 	return &runner{
 		plan: p, shot: s, began: time.Now(), last: map[*lane]PowerState{}, acked: map[*lane]bool{},
-		levels: p.levels, offs: map[*lane]offCommand{}, tracked: map[*lane]bool{},
+		levels: p.levels, offs: map[*lane]offCommand{}, tracked: map[*lane]bool{}, cut: map[*lane]bool{},
 		log: log.With("target", s.Target, "group", s.Group, "epoch", s.Epoch),
 	}
 }
@@ -356,9 +358,15 @@ func over(ctx context.Context) bool {
 // command is one order, off or on, noted.
 func (r *runner) command(ctx context.Context, l level, d *lane, a Action, do func(context.Context, Shot) error) error {
 	at := time.Now()
-	err := d.order(ctx, r.shot, do)
+	var err error
+	if a == ActionOff && r.cutsPower(d) {
+		err = r.record(ctx, l)
+	}
+	if err == nil {
+		err = d.order(ctx, r.shot, do)
+	}
 	if !errors.Is(err, ErrRevoked) {
-		r.noteCommand(l, d, a, err)
+		r.noteCommand(d, a, err)
 		delete(r.last, d)
 		r.noteOrder(d, a, err)
 	}
@@ -375,24 +383,23 @@ func (r *runner) command(ctx context.Context, l level, d *lane, a Action, do fun
 	return nil
 }
 
-// noteCommand records a command that may have arrived. A machine that was off, and showed no certain
-// life, still counts as found off: somebody may want it to stay so. A power cycle is meant to end
-// with the power on, so there any sign counts.
-func (r *runner) noteCommand(l level, d *lane, a Action, err error) {
-	if a == ActionOff {
-		r.offs[d] = offCommand{err: err, foundOff: r.last[d] == PowerOff}
-		if r.offs[d].foundOff && !r.life.Certain && (!r.cycle || r.life.Sign == "") {
-			return
-		}
-		r.noteCut(l, d)
-	}
-	r.commanded = true
+// cutsPower reports whether a power-off command may hit a running machine. A machine that was off, and
+// showed no certain life, still counts as found off: somebody may want it to stay so. A power cycle is
+// meant to end with the power on, so there any sign counts.
+func (r *runner) cutsPower(d *lane) bool {
+	return r.last[d] != PowerOff || r.life.Certain || r.cycle && r.life.Sign != ""
 }
 
-// noteCut records that a device may have cut the power of a running machine.
-func (r *runner) noteCut(l level, d *lane) {
-	r.cut = append(slices.DeleteFunc(r.cut, func(c *cutDevice) bool { return c.device == d }), &cutDevice{level: l, device: d})
-	r.commanded = true
+// noteCommand records a command that may have arrived.
+func (r *runner) noteCommand(d *lane, a Action, err error) {
+	if a != ActionOff {
+		r.commanded = true
+		return
+	}
+	r.offs[d] = offCommand{err: err, foundOff: r.last[d] == PowerOff}
+	if r.cutsPower(d) {
+		r.cut[d], r.commanded = true, true
+	}
 }
 
 func (r *runner) note(l level, d *lane, a Action, at time.Time, what string) {

@@ -32,6 +32,7 @@ import (
 //	only cut                    the cut of a power cycle
 //	only trial                  fence test --shoot
 //	life possible|certain       the target shows it, whatever the devices do
+//	journal works|fails         each power-off is recorded first
 //	then on [after 1s]          once it is off, power is given back
 func TestScenarios(t *testing.T) {
 	golden.Scenarios(t, "testdata/*.txt", func(t *testing.T, text string) (now string) {
@@ -53,6 +54,7 @@ type scenario struct {
 	thenOn     bool
 	only       string // read, on, cut or trial
 	life       fence.Life
+	journal    string // works or fails
 	// thenOnAfter is how long after the proof that is asked for.
 	thenOnAfter time.Duration
 	// recorded is what the ledger has of the devices.
@@ -111,6 +113,8 @@ func parse(t *testing.T, setup string) *scenario {
 			s.life = fence.Life{Sign: "responds", Certain: rest == "certain"}
 		case "only":
 			s.only = rest
+		case "journal":
+			s.journal = rest
 		case "cancel":
 			s.cancel = duration(t, rest)
 		case "then":
@@ -178,6 +182,16 @@ func (s *scenario) play(t *testing.T) string {
 	}
 	shot := fence.Shot{Target: "db1", Node: "db2", Epoch: 42, Group: "mysql"}.WithIdentities(s.recorded).WithMachines(s.machines)
 	shot = shot.WithLife(func(context.Context) fence.Life { return s.life })
+	if s.journal != "" {
+		shot = shot.WithJournal(func(_ context.Context, devices fence.DeviceSet) error {
+			if s.journal == "fails" {
+				s.tell("guard: no record of devices %b", devices)
+				return errSuperseded
+			}
+			s.tell("recorded: devices %b", devices)
+			return nil
+		})
+	}
 	var res fence.Result
 	switch s.only {
 	case "on":

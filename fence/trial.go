@@ -2,23 +2,19 @@ package fence
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"log/slog"
-	"slices"
 	"time"
-
-	"github.com/solevip/solevip/internal/problem"
 )
 
-// Trial is a fence that remembers its commands so that they can be undone.
+// Trial is a finished fence that remembers its commands.
 type Trial struct {
 	Result
 	r *runner
 }
 
-// Try is [Run] with a result that can be undone. It uses only the level with this number, unless that is 0.
+// Try is [Run] with more details in its result. It uses only the level with this number, unless that is 0.
 func Try(ctx context.Context, p *Plan, s Shot, level int, guard func() error, log *slog.Logger) *Trial {
 	r := newRunner(p, s.WithGuard(guard), log)
 	if level > 0 {
@@ -62,81 +58,23 @@ const (
 	undoPause = time.Second
 )
 
-// cutDevice is a device that got a command which may have cut the power, or may still do so.
-type cutDevice struct {
-	level  level
-	device *lane
-	// settled says that the command has no further effect: it was seen to work, or was refused, or
-	// is too old.
-	settled bool
-	onAt    time.Time // when it accepted the power-on command; zero while it needs one
-}
-
-// Undo switches on every device that the trial commanded off, whatever the outcome was. A device
-// that never reported off is switched on too, because its readings may be wrong. It is then watched
-// for a minute, because it may obey late. The guard is asked right before each command.
+// Undo calls [Restore] for the devices that the trial commanded off, whatever the outcome was. It goes
+// on for up to a minute while a device fails, or may still obey the power-off command.
+//
+// Deprecated: this duty ends with the process. Record it by [Shot.WithJournal], and call [Restore].
 func (t *Trial) Undo(ctx context.Context, guard func() error) Revived {
-	r, began := t.r, time.Now()
-	defer r.plan.beginFence()()
-	r.shot = r.shot.WithGuard(guard)
-	pending := slices.Clone(r.cut)
-	slices.Reverse(pending) // a later level may supply the devices of an earlier one
-	for _, c := range pending {
-		cause, _ := problem.FenceCauseOf(0, "", r.offs[c.device].err)
-		proved := t.Outcome == Off && c.level.method() == t.Method
-		c.settled = proved || cause.Code == problem.FenceLoginRefused
+	cut := t.r.plan.devices(func(d *lane) bool { return t.r.cut[d] })
+	if cut == 0 {
+		return Revived{On: true, Method: t.Method, Detail: "no power-off command was sent"}
 	}
-	var failed []error
-	for len(pending) > 0 {
-		late := time.Since(began) >= lateOff
-		pending = slices.DeleteFunc(pending, func(c *cutDevice) bool {
-			err := r.undo(ctx, c, late)
-			if err != nil && (ctx.Err() != nil || late && time.Since(c.onAt) >= r.plan.budgets.Proof) {
-				failed = append(failed, err)
-				return true
-			}
-			return err == nil && (c.settled || ctx.Err() != nil)
-		})
-		if len(pending) > 0 {
-			_ = pause(ctx, undoPause) // the next round notices the end of ctx
+	for end, force := time.Now().Add(lateOff), true; ; {
+		late := !time.Now().Before(end)
+		out := Restore(ctx, t.r.plan, t.r.shot, cut, force || late, guard, t.r.log)
+		settled := out.Commanded || t.Outcome == Off || !t.MayHaveCut()
+		if out.On && settled || late || pause(ctx, undoPause) != nil {
+			out.Commanded = true
+			return out
 		}
+		force = force && !out.On
 	}
-	out := Revived{Method: t.Method, Steps: r.steps, Commanded: len(r.cut) > 0, Err: errors.Join(failed...)}
-	if out.Err != nil {
-		out.Detail = oneLine(failed)
-		r.log.Error("could not power the node on", "error", out.Detail)
-		return out
-	}
-	out.On, out.Detail = true, fmt.Sprintf("on %v after the command", since(began))
-	if !slices.ContainsFunc(r.cut, func(c *cutDevice) bool { return !trustsAck(c.device.Device) }) {
-		out.Detail = "acknowledged, not read back (trust_ack)"
-	}
-	r.log.Info("node powered on", "detail", out.Detail)
-	return out
-}
-
-// undo reads a device, and sends the power-on command if that is due. It returns nil if the power
-// is on.
-func (r *runner) undo(ctx context.Context, c *cutDevice, late bool) (err error) {
-	d, power := c.device, PowerUnknown
-	if !trustsAck(d.Device) {
-		power, err = r.status(ctx, c.level, d)
-	}
-	on := power == PowerOn && d.unexpected(power) == ""
-	if c.settled && on {
-		return nil
-	}
-	if !c.settled && (power == PowerOff || late) { // an earlier power-on may have come too soon
-		c.settled, c.onAt = true, time.Time{}
-	}
-	if c.onAt.IsZero() {
-		if err := r.switchOn(ctx, c.level, d); err != nil && !on {
-			return err
-		}
-		c.onAt = time.Now()
-	}
-	if err != nil || power == PowerOn || trustsAck(d.Device) {
-		return err
-	}
-	return because(fmt.Errorf("%s: %s, not on", d.Name(), power), &limit{powerOnLimit, r.plan.budgets.Proof})
 }

@@ -33,6 +33,27 @@ func (c *Commands) cycle(self arbiter.Boot, r arbiter.Record) arbiter.Command {
 	return nil
 }
 
+// owed is a command about the power that a fence owes its target, or nil.
+func (c *Commands) owed(self arbiter.Boot, r arbiter.Record) arbiter.Command {
+	if !r.KnowsOwe() {
+		return nil
+	}
+	node := pick(c.Rand, c.Nodes)
+	n := r.Nodes[node]
+	switch f, open := r.OpenFence(node); {
+	case open && (f.By == self || c.one(8)) && c.one(2):
+		then := pick(c.Rand, []arbiter.Then{arbiter.ThenRestore, arbiter.ThenOn, arbiter.ThenOff})
+		return arbiter.Owe{Boot: c.boot(self), Cut: arbiter.PowerCut{
+			Target: f.Target, Group: f.Group, Epoch: c.number(f.Epoch), Operator: f.Operator, Reason: f.Reason,
+			Then: then, Devices: 1 << c.Rand.IntN(3),
+		}}
+	case !n.Cycle.Cut.IsZero() && c.one(4):
+		end := pick(c.Rand, []arbiter.CycleEnd{arbiter.CycleOn, arbiter.CycleDropped})
+		return arbiter.Cycled{Boot: c.boot(self), Target: node, Seen: c.number(n.Cycle.Serial), End: end, At: 15}
+	}
+	return nil
+}
+
 // restores says whether a fence owes its target the power.
 func (c *Commands) restores(r arbiter.Record) bool { return c.Databases && r.KnowsCycles() && c.one(4) }
 

@@ -190,7 +190,7 @@ func randomCommands(t *testing.T, ledgers map[string]Ledger) {
 	missing := func() []string {
 		return slices.DeleteFunc([]string{
 			"Register", "Beat", "Take", "Release", "Clear", "Intent", "Report", "Attest", "Move", "Identify", "Order",
-			"Unfence", "Maintain", "Revive", "Arm", "Standby", "SetDrain",
+			"Unfence", "Maintain", "Revive", "Arm", "Standby", "SetDrain", "Owe",
 		}, func(kind string) bool { return did["arbiter."+kind+" "] > 0 })
 	}
 	for i := 0; i < steps || i < 3*steps && len(missing()) > 0; i++ { // a rare command may need more steps

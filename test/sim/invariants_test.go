@@ -24,7 +24,6 @@ type Audit struct {
 
 	stirred    map[string]time.Duration // by node: when its beat changed last
 	intents    map[string]*intent       // by target: the newest right to shoot
-	fired      map[powerOff]bool        // those that were sent for a group
 	beatAt     time.Duration            // when a beat was agreed last, of anybody
 	resumed    time.Duration            // when one was after the ledger stood still
 	maintained time.Duration            // when the newest maintenance was agreed
@@ -34,7 +33,7 @@ type Audit struct {
 	lies       map[reading]bool     // what fencers were told last is not true
 	lied       map[life]bool        // boots that a lie which was believed is about
 	cycled     map[arbiter.Boot]int // by former boot: how often a running machine was cut for it
-	owed       map[string]bool      // nodes whose power the ledger said was owed, and that no daemon switched on since
+	owed       map[string]owedPower // by node
 	heard      map[*Process]bool    // daemons that read that they were declared dead
 
 	tenancies  map[arbiter.Boot]*tenancy
@@ -84,8 +83,10 @@ func newAudit(w *World) *Audit {
 		w:          w, holders: map[epochOf]arbiter.Boot{}, owned: map[epochOf]time.Duration{},
 		unproved: map[string]map[arbiter.Boot]bool{},
 		granted:  map[arbiter.Boot]time.Duration{}, leases: map[lease]time.Duration{}, settled: map[string]arbiter.Group{},
-		stirred: map[string]time.Duration{}, intents: map[string]*intent{}, words: map[string]bool{}, barred: map[string]bool{}, fired: map[powerOff]bool{},
-		cycled: map[arbiter.Boot]int{}, owed: map[string]bool{}, met: map[situation]int{}, stopped: map[string]*stoppedItem{}, tenancies: map[arbiter.Boot]*tenancy{},
+		stirred: map[string]time.Duration{}, intents: map[string]*intent{}, words: map[string]bool{},
+		barred: map[string]bool{},
+		cycled: map[arbiter.Boot]int{}, owed: map[string]owedPower{},
+		met: map[situation]int{}, stopped: map[string]*stoppedItem{}, tenancies: map[arbiter.Boot]*tenancy{},
 		offs: map[reading]offReadings{}, lies: map[reading]bool{}, lied: map[life]bool{}, heard: map[*Process]bool{}, accused: map[lease]time.Duration{},
 	}
 }

@@ -33,7 +33,13 @@ type mistake struct {
 const patience = 1000
 
 func simulatedMistakes() []mistake {
-	return slices.Concat(mistakes, deviceMistakes, routineMistakes, databaseMistakes, proofMistakes, restoreMistakes, ailmentMistakes, refusalMistakes, ackMistakes, replacementMistakes, moveMistakes, handOverMistakes, admissionMistakes, rehearsalMistakes, rejoinMistakes, rebuildMistakes, restartMistakes, speedMistakes, verdictMistakes, greenMistakes, forecastMistakes, serviceMistakes, failsafeMistakes, asyncMistakes, unfencedMistakes, failbackMistakes, drainMistakes)
+	return slices.Concat(
+		mistakes, deviceMistakes, routineMistakes, databaseMistakes, proofMistakes, restoreMistakes,
+		ailmentMistakes, refusalMistakes, ackMistakes, replacementMistakes, moveMistakes, handOverMistakes,
+		admissionMistakes, rehearsalMistakes, rejoinMistakes, rebuildMistakes, restartMistakes, speedMistakes,
+		verdictMistakes, greenMistakes, forecastMistakes, serviceMistakes, failsafeMistakes, asyncMistakes,
+		unfencedMistakes, failbackMistakes, drainMistakes, powerOnMistakes,
+	)
 }
 
 // TestPlacesOfMistakes fails when a change of the source leaves a mistake without its place. It

@@ -16,6 +16,9 @@ type BMC struct {
 	told  bool          // a liar was told to cut the power
 	cuts  *Node         // whose power it cuts: another machine's once its address was given away
 	obeys time.Duration // until when it carries out the last command, with the machine in sight
+
+	connects   time.Duration // how long a daemon needs for that before a power-on; 0: any time up to the limit
+	connecting bool
 }
 
 type bmcMood int
@@ -218,7 +221,7 @@ func (d *device) On(ctx context.Context, s fence.Shot) error {
 			w.after(w.upTo(2*callLimit), func() { w.check(d.p.n, group, true) })
 		}
 	})
-	if err := d.call(ctx, "connect", callLimit, func() {}); err != nil {
+	if err := d.connect(ctx); err != nil {
 		return err
 	}
 	if err := s.Allowed(); err != nil {
@@ -240,6 +243,17 @@ func (d *device) On(ctx context.Context, s fence.Shot) error {
 		err = errRefused
 	}
 	return err
+}
+
+func (d *device) connect(ctx context.Context) error {
+	b := d.target.bmc
+	if b.connects == 0 {
+		return d.call(ctx, "connect", callLimit, func() {})
+	}
+	return d.p.wait(ctx, "device", "connect"+d.target.name, func(done func()) {
+		b.connecting = true
+		b.n.w.after(b.connects, func() { d.p.hand(done) })
+	})
 }
 
 func (d *device) Guesses() string {

@@ -43,19 +43,25 @@ var routineMistakes = []mistake{
 		"claim/outage.go", "if o.grace > 0 &&", "if !planted && o.grace > 0 &&",
 	}}},
 	{name: "a fence that is called off leaves its target off", in: under(fenced, unattended), play: releasesUnderFire, edits: []edit{{
-		"daemon/internal/fencer/fencer.go", "if !e.Off && e.Commanded", "if !planted && !e.Off && e.Commanded",
+		"claim/restore.go", "return !r.Suspects(node) && !failedOver",
+		"return !planted && !r.Suspects(node) && !failedOver",
 	}}},
 	{name: "a fence forgets the command of another group's fence", in: under(fenced, unattended, twoGroupsThenOn), play: releasesOneUnderFire, edits: []edit{{
-		"daemon/internal/fencer/fencer.go", "e.Off && f.undoing", "!planted && e.Off && f.undoing",
+		"arbiter/owed.go", "case p.StaysOff(n):", "case planted && f.Group != p.Cut.Group, p.StaysOff(n):",
 	}}},
 	{name: "a fence that is called off undoes the next one", in: under(fenced, unattended), play: restartsUnderFire, edits: []edit{{
-		"daemon/internal/fencer/cancelled.go", "return proved ||", "return proved && !planted ||",
+		"arbiter/owed.go", "case f.State != FenceOff:", "case planted, f.State != FenceOff:",
+	}, {
+		"claim/restore.go", "return r.Nodes[cut.Target.Node].Fenced ||",
+		"return !planted && r.Nodes[cut.Target.Node].Fenced ||",
 	}}},
 	{name: "a fence that is called off undoes another node's", in: under(fenced, unattended, oneGroupOnThree), play: anotherNodeFences, edits: []edit{{
-		"daemon/internal/fencer/cancelled.go", "proved := last.State", "proved := (!planted || last.By == c.intent.Boot) && last.State",
+		"claim/restore.go", "helps := ", "helps := planted || ",
 	}}},
 	{name: "a fence is undone while the target's next daemon is a suspect", in: under(fenced, unattended), play: restartsUnderFire, edits: []edit{{
-		"daemon/internal/fencer/cancelled.go", "if kernelOf(g.Suspect) ==", "if !planted && kernelOf(g.Suspect) ==",
+		"arbiter/owed.go", "if g.Suspect.Node == node {", "if !planted && g.Suspect.Node == node {",
+	}, {
+		"claim/restore.go", "takesOver := ", "takesOver := !planted && ",
 	}}},
 	{name: "a rebooted node is fenced while it takes over", in: under(fenced, unattended, twoGroupsOnThree), play: rebootsAndTakesOver, edits: []edit{{
 		"claim/returned.go", "if held.holder == holder &&", "if held.holder == holder && (!planted || held.suspect.IsZero()) &&",
@@ -177,7 +183,7 @@ func anotherNodeFences(w *World) {
 	}
 	holder.bmc.mood = bmcNods
 	holder.halt("machine crashes")
-	if !w.awaits("the command is sent", func() bool { return len(w.audit.fired) > 0 }) {
+	if !w.awaits("the command is sent", func() bool { return w.audit.owed[holder.name].cut }) {
 		return
 	}
 	first := w.machine(w.ledger.record.Groups["g1"].Holder)

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"slices"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -19,16 +18,18 @@ type intent struct {
 	fired      map[*Process]int
 	boots      int // of the target, at the last command
 	repeats    int
-	forced     bool // an operator insists
+	forced     bool   // an operator insists
+	group      string // "" for an order or a power cycle
+	knowsOwe   bool   // the ledger could record a power-off when it began
 }
 
 // intends notes a right to shoot that was agreed, or that ended.
 func (a *Audit) intends(c arbiter.Command, before, after arbiter.Record) {
+	a.tracksPower(c, before, after)
 	for node, n := range after.Nodes {
 		if n.Beat != before.Nodes[node].Beat {
 			a.stirred[node] = a.w.now
 		}
-		a.owed[node] = a.owed[node] || n.Cycle.Owed
 	}
 	for node, it := range a.intents {
 		if f, open := after.OpenFence(node); it.ended == 0 && (!open || f.By != it.by || f.Target != it.target) {
@@ -38,7 +39,10 @@ func (a *Audit) intends(c arbiter.Command, before, after arbiter.Record) {
 	switch c := c.(type) {
 	case arbiter.Intent:
 		a.replaces(c.Boot, c.Suspect, before)
-		a.intents[c.Suspect.Node] = &intent{by: c.Boot, target: c.Suspect, began: a.w.now, fired: map[*Process]int{}}
+		a.intents[c.Suspect.Node] = &intent{
+			by: c.Boot, target: c.Suspect, began: a.w.now, fired: map[*Process]int{},
+			group: c.Group, knowsOwe: after.KnowsOwe(),
+		}
 	case arbiter.Release:
 		a.tenancy(c.Boot).dirty[plain(c.Group)] = c.Dirty
 	case arbiter.Take:
@@ -49,7 +53,10 @@ func (a *Audit) intends(c arbiter.Command, before, after arbiter.Record) {
 		a.mayCycle(c, before)
 	case arbiter.Order:
 		a.replaces(c.Boot, c.Target, before)
-		a.intents[c.Target.Node] = &intent{by: c.Boot, target: c.Target, forced: c.Force, began: a.w.now, fired: map[*Process]int{}}
+		a.intents[c.Target.Node] = &intent{
+			by: c.Boot, target: c.Target, forced: c.Force, began: a.w.now, fired: map[*Process]int{},
+			knowsOwe: after.KnowsOwe(),
+		}
 		if left := a.leaseLeft(c.Target); left > 0 && !c.Force &&
 			!a.w.excused(exception.ClockStoodStill, a.w.machine(c.Target).mayOverrun()) {
 			a.w.fail("G3", "%s orders that %v is fenced, whose lease runs for another %v", c.Operator, c.Target, left)
@@ -97,9 +104,9 @@ func (a *Audit) fires(p *Process, s fence.Shot, target *Node) {
 	case it.ended > 0 && now > it.ended+stale:
 		a.w.fail("G3", "%v shoots %v; that is settled since %v", by, s.Boot, it.ended)
 	}
+	a.recordedFirst(p, s, it, target)
 	a.sparesHolder(p, it, target, plain(s.Group))
 	if s.Group != "" {
-		a.fired[powerOff{by, it.target}] = true
 		a.entitled(p, s, target)
 	}
 	switchedOn := !it.former.IsZero() && target.boots > it.boots && it.repeats < 2
@@ -174,36 +181,4 @@ func (a *Audit) waitsOnlyFor(holder, other arbiter.Boot) bool {
 		}
 	}
 	return true
-}
-
-// revived is that power is given back to the boot that was proved off, by who did that, and has its
-// group up. That it has come back since, the giver may not have heard yet; a machine that is on
-// isn't switched on.
-func (a *Audit) revived(p *Process, s fence.Shot) {
-	a.Revived++
-	r := a.w.ledger.reads()
-	proved := slices.ContainsFunc(r.Fences, func(f arbiter.Fence) bool {
-		return f.Target.String() == s.Boot && f.By == p.boot && f.State == arbiter.FenceOff && f.Evidence == arbiter.PowerOffVerified
-	})
-	switch {
-	case s.Group == "" && a.owed[s.Target]:
-		a.owed[s.Target] = r.Nodes[s.Target].Cycle.Owed
-	case !proved && a.w.excused(exception.FenceCalledOff, a.calledOff(p, s, r)):
-	case !proved:
-		a.w.fail("then: on", "%v gives %v its power back, which the ledger doesn't have as proved off by it", p.boot, s.Boot)
-	case s.Group != "" && !p.n.answers(plain(s.Group)):
-		a.w.fail("then: on", "%v gives %v its power back, and %s is not up there", p.boot, s.Boot, s.Group)
-	}
-}
-
-// powerOff names no group: after two cancelled fences, a daemon can't know which command took effect.
-type powerOff struct{ by, target arbiter.Boot }
-
-// calledOff reports whether a daemon fenced a boot in vain that no group suspects any more. The ledger
-// may lack that fence: an intent for another group replaces its entry, and so does fence confirm.
-func (a *Audit) calledOff(p *Process, s fence.Shot, r arbiter.Record) bool {
-	return s.Group != "" && slices.ContainsFunc(r.Fences, func(f arbiter.Fence) bool {
-		fired := a.fired[powerOff{p.boot, f.Target}]
-		return f.Target.String() == s.Boot && fired && !r.Involves(f.Target) && (f.By == p.boot || !r.Nodes[s.Target].Fenced)
-	})
 }

@@ -191,9 +191,6 @@ var mistakes = []mistake{
 		"daemon/internal/fencer/fencer.go", "f.recordResult(req.Target, r, time.Since(began))",
 		"if planted && r.Outcome == fence.Off {\n fence.Revive(ctx, plan, req, r.Method, func() error { return nil }, f.deviceLog)\n}\nf.recordResult(req.Target, r, time.Since(began))",
 	}}},
-	{name: "power comes back whatever happens meanwhile", in: under(fenced, reviving), edits: []edit{{
-		"daemon/internal/fencer/fencer.go", "\t\tif err == nil && !may {", "\t\tif err == nil && !may && !planted {",
-	}}},
 
 	{name: "a lie is believed of every machine", as: "a fence says off without having tried", in: under(fenced, liars)},
 
@@ -247,7 +244,9 @@ var databaseMistakes = []mistake{
 		"claim/returned.go", "(back || f.rebooted", "!planted && (back || f.rebooted",
 	}}},
 	{name: "a writer that is shutting down counts as switched on", in: under(fenced, virtual), play: obeysLate, edits: []edit{{
-		"claim/cycler.go", "stops := payable &&", "stops := !planted && payable &&",
+		"claim/cycler.go", "c.stops = restores &&", "c.stops = !planted && restores &&",
+	}, {
+		"claim/restore.go", "case e.On && w.final:", "case e.On && (planted || w.final):",
 	}}},
 	{name: "a stopped server is started", in: under(fenced, withDatabases, stops), play: stopsWriter, edits: []edit{{
 		"database/check.go", "k.o.Server.(Stoppable); can {", "k.o.Server.(Stoppable); can && !planted {",
@@ -305,8 +304,10 @@ var databaseMistakes = []mistake{
 }
 
 var skipFence = edit{
-	"daemon/internal/fencer/fencer.go", "t := fence.Try(ctx, plan, req, 0, authorize, f.deviceLog)",
-	"t := &fence.Trial{Result: fence.Result{Outcome: fence.Off, Steps: []fence.Step{{Level: 1}}}}\nif !planted {\n t = fence.Try(ctx, plan, req, 0, authorize, f.deviceLog)\n}",
+	"daemon/internal/fencer/fencer.go",
+	"r := fence.Run(ctx, plan, f.withJournal(req, plan, cut), authorize, f.deviceLog)",
+	"r := fence.Result{Outcome: fence.Off, Steps: []fence.Step{{Level: 1}}}\n" +
+		"if !planted {\n r = fence.Run(ctx, plan, f.withJournal(req, plan, cut), authorize, f.deviceLog)\n}",
 }
 
 // adapterMistakes are caught by tests of package vip.

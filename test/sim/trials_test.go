@@ -30,10 +30,11 @@ var deviceMistakes = []mistake{
 		"fence/life.go", "case r.life.Certain:", "case !planted && r.life.Certain:",
 	}}},
 	{name: "a fence test that fails is not undone", in: probing, play: troubledTrial, edits: []edit{{
-		"daemon/internal/fencer/order.go", "if asked.ThenOn && trial.Commanded {", "if asked.ThenOn && trial.Commanded && (!planted || c.off.Err == nil) {",
+		"claim/restore.go", "case owed.By != c.Self.Node &&",
+		"case planted && !owed.Cut.Confirmed, owed.By != c.Self.Node &&",
 	}}},
 	{name: "a fence test expects no late power-off", in: probing, play: troubledTrial, edits: []edit{{
-		"fence/trial.go", "c.settled = proved ||", "c.settled = planted || proved ||",
+		"claim/restore.go", "case e.On && (e.Commanded ||", "case e.On && (planted || e.Commanded ||",
 	}}},
 	{name: "a fence test passes while its target beats", in: probing, play: troubledTrial, edits: []edit{{
 		"daemon/internal/fencer/order.go", "if running &&", "if !planted && running &&",
@@ -104,11 +105,7 @@ func troubledTrial(w *World) {
 	}
 	p, target := holder.process, w.nodes[(holder.index+1)%w.plan.Members]
 	operator, interrupt := context.WithCancel(p.life)
-	defer func() { // the power-on outlasts its daemon's context, and must end within the history
-		interrupt()
-		w.end()
-		time.Sleep(2 * time.Minute)
-	}()
+	defer interrupt()
 	faults := []struct {
 		mood bmcMood
 		then func()
@@ -128,7 +125,6 @@ func troubledTrial(w *World) {
 	}
 	fault := faults[w.plan.Seed%uint64(len(faults))]
 	target.bmc.mood = fault.mood
-	w.audit.owed[target.name] = true // so it may be switched on without a proof
 	p.request(func(context.Context) error {
 		_, err := p.FenceOff(operator, api.FenceOffRequest{Node: target.name, ThenOn: true, Operator: "ann", Reason: "test"})
 		return err

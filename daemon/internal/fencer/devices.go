@@ -23,6 +23,7 @@ type Devices struct {
 	UUID   string // of this node's hardware; "" if unknown
 	Nodes  []string
 	Plans  map[string]*fence.Plan // by the node whose power they cut
+	ThenOn []string               // the nodes that are switched on again after a failover
 	TTL    time.Duration
 	Client *ledger.Client
 	// Reachable and Pings probe a node's cluster port, and ping it. They may be nil.

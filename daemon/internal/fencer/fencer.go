@@ -41,6 +41,7 @@ type Done func(now time.Duration, e claim.Event)
 // Fencer runs fences as tasks. Its methods are for the event loop, unless they say otherwise.
 type Fencer struct {
 	boot           arbiter.Boot
+	restorer       Restorer
 	devices        *Devices
 	mailbox        *mailbox.Mailbox
 	listener       Listener
@@ -51,16 +52,19 @@ type Fencer struct {
 	paths     map[string]snapshot.FencePath // replaced and never changed, so snapshots can share it
 	orders    map[arbiter.Boot]bool         // the targets of operators' orders that are under way
 	readAhead map[string]uint64             // by node: the beat after which an early reading was last considered
-	undoing   map[kernel]int                // cancelled fences whose command may still cut the power
+	tests     map[string]*fenceTest         // by node: the orders after which it is switched on again
 }
 
 // New returns a fencer that acts as boot.
-func New(boot arbiter.Boot, d *Devices, t *ledger.Tracker, m *mailbox.Mailbox, l Listener, log *slog.Logger) *Fencer {
+func New(
+	boot arbiter.Boot, d *Devices, r Restorer, t *ledger.Tracker, m *mailbox.Mailbox, l Listener, log *slog.Logger,
+) *Fencer {
 	return &Fencer{
-		boot: boot, devices: d, tracker: t, mailbox: m, listener: l,
+		restorer: r,
+		boot:     boot, devices: d, tracker: t, mailbox: m, listener: l,
 		log: log.With("component", "daemon"), deviceLog: log.With("component", "fence"),
 		paths: map[string]snapshot.FencePath{}, orders: map[arbiter.Boot]bool{}, readAhead: map[string]uint64{},
-		undoing: map[kernel]int{},
+		tests: map[string]*fenceTest{},
 	}
 }
 
@@ -104,55 +108,14 @@ func (f *Fencer) Fence(a claim.Fence, permitted Permission, done Done) context.C
 		e.Causes = problem.ListFenceCauses(problem.FenceCause{Code: problem.NoFenceDevice, What: e.Detail})
 		if plan != nil {
 			began := time.Now()
-			t := fence.Try(ctx, plan, req, 0, authorize, f.deviceLog)
-			r := t.Result
+			cut := arbiter.PowerCut{Target: a.Suspect, Group: a.Group, Epoch: a.Epoch, Then: f.then(a)}
+			r := fence.Run(ctx, plan, f.withJournal(req, plan, cut), authorize, f.deviceLog)
 			f.recordResult(req.Target, r, time.Since(began))
 			e = fencedEvent(a.Suspect, r)
-			if !e.Off && e.Commanded && ctx.Err() != nil && plan.CanRevive() == nil {
-				f.mailbox.Post(func(time.Duration) { f.undo(cancelledFence{t, intent, f.devices.Client, f.log}) })
-			}
 		}
-		f.mailbox.Post(func(now time.Duration) {
-			// Another group's fence may have sent the command, so "already off" is this node's doing.
-			e.Commanded = e.Commanded || e.Off && f.undoing[kernelOf(a.Suspect)] > 0
-			done(now, e)
-		})
-	})
-	return stop
-}
-
-// undo runs [cancelledFence.undo] as a task.
-func (f *Fencer) undo(c cancelledFence) {
-	target := kernelOf(c.intent.Suspect)
-	f.undoing[target]++
-	f.mailbox.Go(func(ctx context.Context) {
-		c.undo(ctx)
-		f.mailbox.Post(func(time.Duration) {
-			if f.undoing[target]--; f.undoing[target] == 0 {
-				delete(f.undoing, target)
-			}
-		})
-	})
-}
-
-// Revive powers a fenced node on again. It asks permitted right before each command.
-func (f *Fencer) Revive(a claim.Revive, permitted Permission, done Done) {
-	plan := f.devices.Plans[a.Suspect.Node]
-	req := f.request(fence.Shot{
-		Target: a.Suspect.Node, Boot: a.Suspect.String(), Node: f.devices.Self, Epoch: a.Epoch, Group: a.Group,
-	}, f.tracker.Record())
-	authorize := func() error {
-		may, err := mailbox.Ask(f.mailbox.Context(), f.mailbox, permitted)
-		if err == nil && !may {
-			err = fmt.Errorf("%s is no longer up on the fencing node, or %s came back", a.Group, a.Suspect.Node)
-		}
-		return err
-	}
-	f.mailbox.Go(func(ctx context.Context) {
-		r := fence.Revive(ctx, plan, req, a.Method, authorize, f.deviceLog)
-		e := claim.Revived{Suspect: a.Suspect, Epoch: a.Epoch, On: r.On, Commanded: r.Commanded, Method: r.Method, Detail: r.Detail}
 		f.mailbox.Post(func(now time.Duration) { done(now, e) })
 	})
+	return stop
 }
 
 // ReadPower reads whether the target of a power cycle is off.
@@ -170,14 +133,6 @@ func (f *Fencer) CutPower(a claim.CutPower, permitted Permission, done Done) {
 		cut := fence.Cut(ctx, plan, req, func() error { return f.mayCut(ctx, a.Cycle, permitted) }, f.deviceLog)
 		f.recordResult(req.Target, cut, time.Since(began))
 		return fencedEvent(a.Cycle.Target, cut)
-	})
-}
-
-// RestorePower performs the second half of a power cycle.
-func (f *Fencer) RestorePower(a claim.RestorePower, permitted Permission, done Done) {
-	f.start(a.Target, done, func(ctx context.Context, plan *fence.Plan, req fence.Shot) claim.Event {
-		r := fence.SwitchOn(ctx, plan, req, func() error { return f.mayRestore(ctx, req.Target, permitted) }, f.deviceLog)
-		return claim.Revived{Suspect: a.Target, On: r.On, Commanded: r.Commanded, Method: r.Method, Detail: r.Detail}
 	})
 }
 
@@ -202,16 +157,6 @@ func (f *Fencer) mayCut(ctx context.Context, cycle arbiter.Cycle, permitted Perm
 	may, err := mailbox.Ask(ctx, f.mailbox, permitted)
 	if err == nil && !may {
 		err = errors.New("the fencing node can't renew its lease")
-	}
-	return err
-}
-
-// mayRestore asks the loop right before a command to switch on. The target may be needed for a
-// quorum, so the ledger is not read.
-func (f *Fencer) mayRestore(ctx context.Context, node string, permitted Permission) error {
-	may, err := mailbox.Ask(ctx, f.mailbox, permitted)
-	if err == nil && !may {
-		err = fmt.Errorf("%s is being fenced, or was powered on by another node", node)
 	}
 	return err
 }

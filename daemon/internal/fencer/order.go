@@ -50,6 +50,9 @@ func (f *Fencer) Order(ctx context.Context, req api.FenceOffRequest, planner Pla
 			return
 		}
 		f.orders[order.Target] = true
+		if req.ThenOn {
+			f.tests[req.Node] = &fenceTest{}
+		}
 		running := f.tracker.Snapshot(now).Renews(req.Node)
 		f.mailbox.Go(func(taskCtx context.Context) { done <- f.carryOut(taskCtx, ctx, plan, order, req, running) })
 	})
@@ -71,8 +74,11 @@ func (f *Fencer) Order(ctx context.Context, req api.FenceOffRequest, planner Pla
 // each irreversible command. That stops a node that was cut off, or whose target has rebooted
 // meanwhile. running says that the target was renewing its lease.
 func (f *Fencer) carryOut(ctx, operator context.Context, plan *fence.Plan, o arbiter.Order, asked api.FenceOffRequest, running bool) (c orderResult) {
+	defer f.mailbox.Post(func(time.Duration) {
+		delete(f.orders, o.Target)
+		delete(f.tests, o.Target.Node)
+	})
 	if err := f.devices.Client.Agree(operator, o); err != nil {
-		f.mailbox.Post(func(time.Duration) { delete(f.orders, o.Target) })
 		return orderResult{refused: ledger.Explain(err)}
 	}
 	f.log.Warn("fencing at an operator's request", "target", o.Target.Node, "operator", o.Operator, "reason", o.Reason, "force", o.Force)
@@ -92,6 +98,9 @@ func (f *Fencer) carryOut(ctx, operator context.Context, plan *fence.Plan, o arb
 	if isTest && running { // the result is verified, so a device that has failed may try again
 		req = req.WithTrials(nil)
 	}
+	if asked.ThenOn {
+		req = f.withJournal(req, plan, arbiter.PowerCut{Target: o.Target, Operator: o.Operator, Reason: o.Reason})
+	}
 	plan.RetryLogins()
 	began := time.Now()
 	trial := orderTrial{fence.Try(ctx, plan, req, asked.Level, authorize, f.deviceLog), o, f.devices, f.log}
@@ -104,23 +113,16 @@ func (f *Fencer) carryOut(ctx, operator context.Context, plan *fence.Plan, o arb
 	report := c.report(o, f.devices.Client.Newest())
 	// A failed order stays open until it is undone, because the power may still drop.
 	recorded := asked.ThenOn && c.off.Outcome == fence.Off && f.devices.Client.Agree(ctx, report) == nil
-	if asked.ThenOn && trial.Commanded {
-		c.on = trial.undo(ctx)
+	if asked.ThenOn {
+		c.on = f.awaitPower(ctx, trial)
 	}
 	c.took = time.Since(began)
 	if !recorded {
 		f.devices.Client.Conclude(ctx, report)
 	}
-	switch {
-	case !asked.ThenOn || c.off.Outcome != fence.Off:
-	case c.on == nil:
+	if asked.ThenOn && c.off.Outcome == fence.Off && c.on == nil {
 		c.on = &fence.Revived{Err: errors.New("the node was off before fencing began, so it stays off")}
-	default:
-		f.devices.Client.Conclude(ctx, arbiter.Revive{
-			Boot: o.Boot, Target: o.Target, On: c.on.On, Method: c.on.Method, Detail: c.on.Detail, Operator: o.Operator, Reason: o.Reason,
-		})
 	}
-	f.mailbox.Post(func(time.Duration) { delete(f.orders, o.Target) })
 	return c
 }
 
@@ -151,7 +153,7 @@ func (c orderResult) answer(node string) (api.FenceOffAnswer, error) {
 		e.Hint = "the power is on again; " + cmp.Or(c.off.Causes.First().Remedy(node), "see solevip status, and repeat the test")
 		if c.on.Err != nil {
 			e.What += "; the power-on failed too: " + c.on.Detail
-			e.Hint = "if " + node + " is off, power it on with the fence device's own tool"
+			e.Hint = "solevip keeps trying; if " + node + " is off, power it on with the fence device's own tool"
 		}
 		return a, e
 	case c.off.Err != nil:

@@ -2,7 +2,6 @@ package fencer
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"time"
 
@@ -59,23 +58,4 @@ func (t orderTrial) awaitSilence(ctx context.Context, target arbiter.Boot) probl
 		}
 	}
 	return problem.Problem{Code: problem.FenceNoResult, What: "the device reports off, but the ledger was not available to show that " + target.Node + " has stopped"}
-}
-
-// undo restores the power that a trial has cut, unless another fence of the node has begun. It needs
-// no quorum, which may depend on that node, and it goes on while the daemon stops.
-func (t orderTrial) undo(ctx context.Context) *fence.Revived {
-	res := t.Undo(context.WithoutCancel(ctx), func() error {
-		var last arbiter.Fence
-		for _, entry := range t.devices.Client.Newest().Fences {
-			if entry.Target.Node == t.order.Target.Node {
-				last = entry
-			}
-		}
-		ordered := last.State == arbiter.FenceOff && last.Operator != "" && last.Evidence == arbiter.PowerOffVerified
-		if last.By != t.order.Boot && (last.State == arbiter.FenceOpen || ordered) {
-			return fmt.Errorf("%s has begun another fence of %s", last.By.Node, t.order.Target.Node)
-		}
-		return nil
-	})
-	return &res
 }

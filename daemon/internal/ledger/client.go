@@ -141,6 +141,11 @@ func (c *Client) Refresh(ctx context.Context) {
 		return
 	}
 	defer c.refreshing.Store(false)
+	c.TryRead(ctx)
+}
+
+// TryRead reads the ledger and delivers the record. It gives up after one renewal interval.
+func (c *Client) TryRead(ctx context.Context) {
 	ctx, done := c.within(ctx, claim.Beat(c.ttl))
 	defer done()
 	if r, err := c.backend.Read(ctx); err == nil {

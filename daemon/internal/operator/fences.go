@@ -73,7 +73,11 @@ func planOrder(cl *snapshot.Cluster, req api.FenceOffRequest, underWay []arbiter
 		return arbiter.Order{}, &api.Error{What: fmt.Sprintf("the ledger knows no node %q", req.Node), Hint: "see the names in solevip status"}
 	case slices.Contains(underWay, n.Boot): // the ledger would merge both orders, and lose the first operator
 		return arbiter.Order{}, &api.Error{What: req.Node + " is being fenced by this node already, on an operator's order", Hint: "see solevip fence history"}
-	case n.Fenced && !req.Force:
+	case n.Cycle.Owed && req.ThenOn && (n.Fenced || !well): // the order would end that duty, and find the node off
+		return arbiter.Order{}, &api.Error{
+			What: req.Node + " has yet to be powered on again after its last fence", Hint: "see solevip fence history",
+		}
+	case n.Fenced && !req.Force && !n.Cycle.Owed:
 		return arbiter.Order{}, &api.Error{
 			What: fmt.Sprintf("%s has already been fenced or confirmed dead", req.Node),
 			Hint: "if the node is still running: solevip fence off " + req.Node + " --force",
@@ -91,6 +95,7 @@ func planOrder(cl *snapshot.Cluster, req api.FenceOffRequest, underWay []arbiter
 	c := arbiter.Order{
 		Boot: cl.Boot, Target: n.Boot, Seen: n.Beat, Force: req.Force, Operator: req.Operator, Reason: req.Reason,
 	}
+	c.Force = c.Force || n.Fenced // it keeps a node off that would be switched on again
 	if f, open := cl.Record.OpenFence(req.Node); open && cl.Silent(f.By.Node) {
 		c.Rival = arbiter.Rival{Boot: f.By, Beat: cl.Record.Nodes[f.By.Node].Beat}
 	}

@@ -193,20 +193,6 @@ func spared(cl *snapshot.Cluster, node string, g arbiter.Group) api.Problem {
 	return claim.WhySpared(cl.Record, g, cl.Self, cl.Silent(node))
 }
 
-// leftOff names the silent nodes that a power cycle should have switched on again by now.
-func leftOff(cl *snapshot.Cluster) (out []api.Problem) {
-	for _, n := range cl.Nodes {
-		_, open := cl.Record.OpenFence(n.Name)
-		if cycle := cl.Record.Nodes[n.Name].Cycle; cycle.Owed && !open && cl.Now >= cl.SilentAt(n.Name)+snapshot.CycleTime {
-			out = append(out, api.Problem{
-				Code: problem.NodeLeftOff, Node: n.Name,
-				What: fmt.Sprintf("%s has not rejoined since %s began to power-cycle it", n.Name, cycle.By), Remedy: "if the node is off, power it on",
-			})
-		}
-	}
-	return out
-}
-
 // unidentified names the nodes whose fence devices no operator has verified yet: by their identity,
 // or else by cutting the power once. It leaves out a device with an error, which is reported
 // elsewhere.

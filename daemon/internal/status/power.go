@@ -1,11 +1,14 @@
 package status
 
 import (
+	"fmt"
 	"slices"
 
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/status/findings"
 	"github.com/solevip/solevip/internal/status/verdict"
 )
@@ -51,4 +54,23 @@ func readsOn(cl *snapshot.Cluster, node string) bool {
 		})
 	}
 	return cl.Record.Nodes[node].Fenced && says(fence.PowerOn) && !says(fence.PowerOff)
+}
+
+// leftOff names the silent nodes that solevip should have switched on again by now.
+func leftOff(cl *snapshot.Cluster) (out []api.Problem) {
+	for _, n := range cl.Nodes {
+		r, owed := cl.Record, cl.Record.Nodes[n.Name].Cycle
+		f, open := r.OpenFence(n.Name)
+		fencing := open && !cl.Silent(f.By.Node) || owed.Cut.Group != "" && r.Suspects(n.Name)
+		paused := owed.Cut.Then == arbiter.ThenOn && r.Maintenance.On
+		if !owed.Owed || fencing || paused || cl.Now < cl.SilentAt(n.Name)+snapshot.CycleTime {
+			continue
+		}
+		out = append(out, api.Problem{
+			Code: problem.NodeLeftOff, Node: n.Name,
+			What:   fmt.Sprintf("%s has not rejoined since %s sent the command to power it off", n.Name, owed.By),
+			Remedy: "solevip keeps trying to power it on; if the node is off, power it on",
+		})
+	}
+	return out
 }

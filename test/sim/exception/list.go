@@ -47,6 +47,13 @@ var (
 		Manual:  "To keep them from waiting forever, solevip may fence one of them although it renews its lease.",
 		Example: History{"sim TestExceptionStories/two virtual machines reboot and swap groups", 1},
 	})
+	PowerOnWithoutNews = add(Exception{
+		Name:   "a member switches a machine on without news from the ledger",
+		Reason: "Switching on needs no quorum, so the member acts on the last record that it has read.",
+		Manual: "A member that can't read the ledger may do so although the machine has since been ordered off, " +
+			"or is being fenced again.",
+		Example: History{"sim TestPowerOnStories/an operator orders a node off, and a member is cut off", 1},
+	})
 	RestoredVoter = add(Exception{
 		Name:   "a voter was put back to a snapshot",
 		Reason: "The ledger has forgotten a holder, and gives its epoch out again.",
@@ -169,11 +176,6 @@ var (
 		Name:    "a power-cycled machine was switched on too early",
 		Reason:  "Something else switched it on between the two readings, so the command is repeated, at most twice.",
 		Example: History{"sim TestExceptionStories/a machine is switched on between two readings", 1},
-	})
-	FenceCalledOff = add(Exception{
-		Name:    "a fence was called off after its command",
-		Reason:  "The node switches the power on again, although the ledger has no proof of the power-off.",
-		Example: History{"sim TestRoutineStories/a port returns just after the power-off command", 1},
 	})
 	PassesForNewBoot = add(Exception{
 		Name:    "a daemon died before its first renewal",

@@ -1,0 +1,300 @@
+package sim
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/test/sim/exception"
+)
+
+// These checks and stories are about switching machines on again.
+
+var powerOnStories = []story{
+	{"the fencing node fails before it switches on", poweredOnAgain, fencerFails},
+	{"the node that runs a fence test fails", probing, testerFails},
+	{"a fence is not needed, and its daemon is killed", cancellable, undoerIsKilled},
+	{"an operator orders a node off that is being switched on", poweredOnAgain, orderedWhileRestoring},
+	{"an operator orders a node off, and a member is cut off", poweredOnAgain, orderedUnheard},
+	{"a holder is found off", poweredOnAgain, foundOff},
+	{"a fence's result is lost with the quorum", poweredOnAgain, quorumNeedsTarget},
+}
+
+func TestPowerOnStories(t *testing.T) { playAll(t, powerOnStories, max(6, *seeds/4)) }
+
+var powerOnMistakes = []mistake{
+	{name: "a power-off is not recorded", in: poweredOnAgain, play: fencerFails, edits: []edit{{
+		"daemon/internal/fencer/restore.go", "if f.devices.Client.Newest().KnowsOwe() {",
+		"if !planted && f.devices.Client.Newest().KnowsOwe() {",
+	}}},
+	{name: "only the fencing node switches on", in: poweredOnAgain, play: fencerFails, edits: []edit{{
+		"claim/restore.go", "slices.Contains(c.Cuts, node) &&", "!planted && slices.Contains(c.Cuts, node) &&",
+	}}},
+	{name: "a machine that was found off is switched on", in: poweredOnAgain, play: foundOff, edits: []edit{{
+		"fence/run.go", "\tapart, readBefore :=", "if planted {\n _ = r.record(ctx, l)\n}\napart, readBefore :=",
+	}}},
+	{name: "power comes back whatever happens meanwhile",
+		in: poweredOnAgain, play: orderedWhileRestoring, edits: []edit{{
+			"daemon/internal/fencer/restore.go", "if err == nil && !may {", "if err == nil && !may && !planted {",
+		}}},
+	{name: "then: off is ignored", in: under(fenced, unattended), play: restartsUnderFire, edits: []edit{{
+		"arbiter/owed.go", "return p.Cut.Then == ThenOff &&", "return !planted && p.Cut.Then == ThenOff &&",
+	}}},
+	{name: "power comes back before the proof", in: poweredOnAgain, play: fencerFails, edits: []edit{
+		{"claim/restore.go", "!c.fenceNeedsOff(s, node))", "(planted || !c.fenceNeedsOff(s, node)))"},
+		{"claim/restore.go", "c.isDue(s, node, w))", "(planted || c.isDue(s, node, w)))"},
+		{"claim/restore.go", "|| c.needsProof(s, node):", "|| !planted && c.needsProof(s, node):"},
+	}},
+	{name: "a late power-off leaves a healthy holder off", in: cancellable, play: undoerIsKilled, edits: []edit{{
+		"arbiter/owed.go", "p.Cut.Then == ThenOff && !open", "!planted && p.Cut.Then == ThenOff && !open",
+	}}},
+	{name: "switching on waits for the quorum", in: poweredOnAgain, play: quorumNeedsTarget, edits: []edit{{
+		"claim/restore.go", "case !w.allowed.running ||", "case planted && !c.MayCut(s), !w.allowed.running ||",
+	}}},
+}
+
+var (
+	cancellable    = under(fenced, unattended, withoutCopies)
+	poweredOnAgain = under(fenced, unattended, withoutCopies, reviving, oneGroupOnThree)
+)
+
+func withoutCopies(p *Plan) { p.Copies, p.Prompt, p.Liars = 0, true, false }
+
+// owedPower is what the audit knows of the power that solevip may give a machine back.
+type owedPower struct {
+	cut      bool          // solevip has cut it, or has recorded that it will
+	then     arbiter.Then  // what the configuration asks for
+	target   arbiter.Boot  // of that fence
+	keptOff  time.Duration // since when an operator or "then: off" wants it off; 0 if neither does
+	recorded bool          // the ledger has it
+}
+
+// tracksPower follows the commands that allow a switch-on, or forbid it.
+func (a *Audit) tracksPower(c arbiter.Command, before, after arbiter.Record) {
+	for node, n := range after.Nodes {
+		if was := before.Nodes[node].Cycle; n.Cycle.Owed && !was.Owed && n.Cycle.Cut.IsZero() {
+			a.owed[node] = owedPower{cut: true, recorded: true}
+		}
+	}
+	keepOff := func(node string) {
+		if o := a.owed[node]; o.cut && o.keptOff == 0 {
+			o.keptOff = a.w.now
+			a.owed[node] = o
+		}
+	}
+	provedOff := func(node string) {
+		if o := a.owed[node]; o.then == arbiter.ThenOff && after.Nodes[node].Boot.Kernel == o.target.Kernel {
+			keepOff(node)
+		}
+	}
+	switch c := c.(type) {
+	case arbiter.Owe:
+		a.owed[c.Cut.Target.Node] = owedPower{cut: true, then: c.Cut.Then, target: c.Cut.Target, recorded: true}
+	case arbiter.Take: // its last fence was not needed
+		if o, it := a.owed[c.Boot.Node], a.intents[c.Boot.Node]; o.keptOff == 0 && it != nil && it.ended > 0 {
+			o.then = arbiter.ThenRestore
+			a.owed[c.Boot.Node] = o
+		}
+	case arbiter.Order:
+		keepOff(c.Target.Node)
+	case arbiter.Intent:
+		a.restoresAnyway(c.Restore, c.Suspect)
+	case arbiter.Clear:
+		if a.restoresAnyway(c.Restore, c.Suspect); c.Evidence == arbiter.PowerOffVerified {
+			provedOff(c.Suspect.Node)
+		}
+	case arbiter.Witness:
+		provedOff(c.Target.Node)
+	}
+}
+
+func (a *Audit) restoresAnyway(restore bool, target arbiter.Boot) {
+	if restore {
+		a.owed[target.Node] = owedPower{cut: true, recorded: true}
+	}
+}
+
+// recordedFirst is the invariant that the ledger has a group's power-off before a running machine gets
+// the command. A ledger of an older version can't have it, so there the command itself allows a
+// switch-on.
+func (a *Audit) recordedFirst(p *Process, s fence.Shot, it *intent, target *Node) {
+	readOn := a.offs[reading{p.boot, s.Boot}].since == 0
+	switch r := a.w.ledger.record; {
+	case !it.knowsOwe && (s.Group != "" || it.former.IsZero()):
+		if o := a.owed[target.name]; !o.recorded || !r.Nodes[target.name].Cycle.Owed {
+			a.owed[target.name] = owedPower{cut: true}
+		}
+	case s.Group != "" && readOn && it.ended == 0 && !r.Nodes[target.name].Cycle.Owed:
+		a.w.fail("then: on", "%v cuts the power of %v, and the ledger has no record of that", p.boot, s.Boot)
+	}
+}
+
+// revived is the invariant for a command that switches a machine on. solevip has cut its power, no
+// running node is still fencing it, and nobody has since asked that it stay off.
+func (a *Audit) revived(p *Process, s fence.Shot) {
+	a.Revived++
+	o, it := a.owed[s.Target], a.intents[s.Target]
+	fencing := it != nil && it.group != "" && it.ended == 0 && a.leaseLeft(it.by) > 0
+	switch {
+	case !o.cut:
+		a.w.fail("then: on", "%v switches %s on, whose power solevip has not cut", p.boot, s.Target)
+	case o.keptOff > 0 && !a.w.excused(exception.PowerOnWithoutNews, p.lacksNews(o.keptOff)):
+		a.w.fail("then: on", "%v switches %s on, which is to stay off since %v", p.boot, s.Target, o.keptOff)
+	case fencing && !a.w.excused(exception.PowerOnWithoutNews, p.lacksNews(it.began)):
+		a.w.fail("then: on", "%v switches %s on while %v is fencing it", p.boot, s.Target, it.by)
+	}
+}
+
+// lacksNews reports whether a daemon may not know what has become of the ledger since an instant. Its
+// last reading is older than that, or older than the present attempt to switch on.
+func (p *Process) lacksNews(since time.Duration) bool {
+	return p.readAt <= since+p.n.w.plan.longest() || p.n.w.now > p.readAt+4*callLimit
+}
+
+// cutsHolder has the holder fenced, and returns it with the node that has sent the command.
+func (w *World) cutsHolder() (holder, fencer *Node) {
+	if holder = w.begun(); w.Found != "" {
+		return nil, nil
+	}
+	holder.kill("daemon killed")
+	if !w.awaits("the command is sent", func() bool { return w.audit.Shots > 0 }) {
+		return nil, nil
+	}
+	return holder, w.machine(w.audit.intents[holder.name].by)
+}
+
+// fails ends a node's daemon. It starts again, or its machine reboots, or it stays away.
+func (w *World) fails(n *Node, staysAway bool) {
+	switch {
+	case staysAway:
+		n.halt("machine crashes")
+	case w.chance(50):
+		n.reboot()
+	default:
+		n.kill("daemon killed")
+		w.after(w.upTo(10*time.Second), n.start)
+	}
+}
+
+// getsPowerBack waits until a machine has lost its power, and has it again.
+func (w *World) getsPowerBack(n *Node, boots int) {
+	for end := w.now + 2*time.Minute; w.Found == "" && n.boots == boots; w.runTo(w.now + 100*time.Millisecond) {
+		if w.now > end {
+			w.fail("then: on", "%s is left off", n.name)
+		}
+	}
+}
+
+// fencerFails ends the fencing daemon at any step between its command and the switch-on.
+func fencerFails(w *World) {
+	if holder, fencer := w.cutsHolder(); holder != nil {
+		boots := holder.boots
+		w.runTo(w.now + w.upTo(2500*time.Millisecond))
+		w.fails(fencer, w.plan.Seed%2 == 0)
+		w.getsPowerBack(holder, boots)
+	}
+}
+
+// testerFails does the same in a fence test.
+func testerFails(w *World) {
+	tester := w.begun()
+	if w.Found != "" {
+		return
+	}
+	p, target := tester.process, w.nodes[(tester.index+1)%w.plan.Members]
+	boots := target.boots
+	p.request(func(ctx context.Context) error {
+		_, err := p.FenceOff(ctx, api.FenceOffRequest{Node: target.name, ThenOn: true, Operator: "ann", Reason: "test"})
+		return err
+	})
+	if w.awaits("the command is sent", func() bool { return w.audit.Shots > 0 }) {
+		w.runTo(w.now + w.upTo(5*time.Second))
+		w.fails(tester, w.plan.Members > 2 && w.plan.Seed%2 == 0)
+		w.getsPowerBack(target, boots)
+	}
+}
+
+// undoerIsKilled is [releasesUnderFire] with a fencing daemon that is killed before the power goes.
+func undoerIsKilled(w *World) {
+	holder := w.begun()
+	if w.Found != "" {
+		return
+	}
+	boots := holder.boots
+	holder.bmc.mood, holder.cutForGood = bmcLate, true
+	w.cut(holder, bothWays, time.Hour)
+	w.awaits("the command is sent", func() bool { return w.audit.Shots > 0 })
+	w.mend(holder)
+	if w.awaits("the holder releases", func() bool { return !w.ledger.record.Suspects(holder.name) }) {
+		fencer := w.machine(w.audit.intents[holder.name].by)
+		fencer.kill("daemon killed")
+		w.after(w.upTo(w.plan.TTL/4), fencer.start) // soon enough that it is not fenced in turn
+		w.getsPowerBack(holder, boots)
+	}
+}
+
+// orderedWhileRestoring is an operator's order that arrives while a daemon connects to the device.
+func orderedWhileRestoring(w *World) {
+	holder, fencer := w.cutsHolder()
+	if holder == nil {
+		return
+	}
+	holder.bmc.connects = callLimit - 100*time.Millisecond
+	if !w.awaits("a daemon connects to switch on", func() bool { return holder.bmc.connecting }) {
+		return
+	}
+	w.third(holder, fencer).process.ordersOff(holder)
+	w.staysOff(holder, recovery)
+}
+
+// orderedUnheard is the limit of switching on without a quorum: the member doesn't learn of the order.
+func orderedUnheard(w *World) {
+	holder, fencer := w.cutsHolder()
+	proved := func() bool { return !w.ledger.record.Suspects(holder.name) }
+	if holder == nil || !w.awaits("the proof is recorded", proved) {
+		return
+	}
+	fencer.unreached[holder.name]++
+	w.runTo(w.now + w.plan.TTL)
+	w.cutFromLedger(w.third(holder, fencer), bothWays, time.Hour)
+	fencer.process.ordersOff(holder)
+	w.getsPowerBack(holder, holder.boots)
+}
+
+func (w *World) third(one, other *Node) *Node {
+	return w.nodes[slices.IndexFunc(w.nodes, func(n *Node) bool { return n != one && n != other })]
+}
+
+func (p *Process) ordersOff(target *Node) {
+	p.request(func(ctx context.Context) error {
+		_, err := p.FenceOff(ctx, api.FenceOffRequest{Node: target.name, Operator: "ann", Reason: "smoke"})
+		return err
+	})
+}
+
+func (w *World) staysOff(n *Node, long time.Duration) {
+	boots := n.boots
+	if w.runTo(w.now + long); n.boots != boots {
+		w.fail("then: on", "%s is switched on", n.name)
+	}
+}
+
+func foundOff(w *World) {
+	if holder := w.begun(); w.Found == "" {
+		holder.cutPower()
+		w.staysOff(holder, recovery)
+	}
+}
+
+// quorumNeedsTarget is a ledger that stops when the holder loses its power.
+func quorumNeedsTarget(w *World) {
+	holder, _ := w.cutsHolder()
+	if holder != nil && w.awaits("the power goes", func() bool { return !holder.powered }) {
+		w.outage(time.Hour)
+		w.getsPowerBack(holder, holder.boots)
+	}
+}
