@@ -1,8 +1,8 @@
-// Package hold decides when a writer's answers to its clients are held back. A client's time-out
-// can turn a commit that waits for the partner into a success. No such answer may leave the node
-// while the partner may take over without that commit.
+// Package hold decides when a primary's answers to its clients are held back. A client's time-out
+// can turn a commit that waits for the standby into a success. No such answer may leave the node
+// while the standby may take over without that commit.
 //
-// While the partner receives a backlog, only the waiting clients are held (narrow.go).
+// While the standby receives a backlog, only the waiting clients are held (narrow.go).
 //
 // The package is pure. It doesn't ask the server, and it doesn't touch the guard.
 package hold
@@ -17,10 +17,10 @@ import (
 const (
 	// Every is how often the server is asked.
 	Every = 125 * time.Millisecond
-	// silence is how long a commit waits for a partner that confirms nothing. It is a little less
+	// silence is how long a commit waits for a standby that confirms nothing. It is a little less
 	// than two polls, so that jitter doesn't make it three.
 	silence = 230 * time.Millisecond
-	// longest is how long a commit waits for a partner that is behind, but makes progress. With
+	// longest is how long a commit waits for a standby that is behind, but makes progress. With
 	// one poll before and one after, the hold still begins before a time-out of a second ends.
 	longest = 600 * time.Millisecond
 	// mostMarks bounds the memory of a wait that never ends.
@@ -37,7 +37,7 @@ type Sample struct {
 
 	Began   time.Duration    // of the poll
 	Backlog *dbstate.Backlog // read before the fields above; nil if it wasn't
-	Stream  dbstate.Stream   // the partner's among those of the backlog, or zero
+	Stream  dbstate.Stream   // the standby's among those of the backlog, or zero
 }
 
 // Ledger is what the ledger says of this node's server.
@@ -56,7 +56,7 @@ type Verdict int
 // The verdicts. Held holds all answers back, and Narrowed those of [Machine.Waiting].
 const (
 	Confirmed Verdict = iota
-	NoPartner
+	NoStandby
 	Held
 	Narrowed
 )
@@ -73,7 +73,7 @@ func (v Verdict) String() string {
 	}[v]
 }
 
-// mark is a commit that was seen waiting. It stays until the partner has confirmed it, also when
+// mark is a commit that was seen waiting. It stays until the standby has confirmed it, also when
 // its wait has ended: a cancelled wait leaves no other trace.
 type mark struct {
 	at     time.Duration
@@ -83,7 +83,7 @@ type mark struct {
 	clientAt time.Duration
 }
 
-// Machine remembers what the partner still owes. The zero value owes nothing.
+// Machine remembers what the standby still owes. The zero value owes nothing.
 type Machine struct {
 	marks     []mark // oldest first
 	confirmed uint64
@@ -99,7 +99,7 @@ type Machine struct {
 }
 
 // Inherited is a machine for answers that an earlier process held back. Nobody knows what they
-// wait for, so the partner must confirm everything that is written by the first sample.
+// wait for, so the standby must confirm everything that is written by the first sample.
 func Inherited() Machine { return Machine{held: true, overdue: true, unmarked: true, inherited: true} }
 
 // Step takes the server's newest answer, or nil while it gives none.
@@ -108,7 +108,7 @@ func (m *Machine) Step(now time.Duration, ledger Ledger, s *Sample) Verdict {
 	// not have heard yet that the ledger agreed.
 	if ledger == Detached || ledger == Alone && s != nil && !s.Waits {
 		*m = Machine{}
-		return NoPartner
+		return NoStandby
 	}
 	if s != nil {
 		m.note(now, *s)
@@ -171,7 +171,7 @@ func (m *Machine) watches() bool {
 	return m.held || slices.ContainsFunc(m.marks, func(k mark) bool { return k.client })
 }
 
-// Waited is how long the partner has owed its oldest answer, and its oldest for a client's commit.
+// Waited is how long the standby has owed its oldest answer, and its oldest for a client's commit.
 // A commit whose wait was cancelled still counts: its answer is held back.
 func (m *Machine) Waited(now time.Duration) (owed, client time.Duration) {
 	if len(m.marks) > 0 {
@@ -184,13 +184,13 @@ func (m *Machine) Waited(now time.Duration) (owed, client time.Duration) {
 }
 
 // isOverdue reports whether a client's commit has waited too long. A heartbeat that waits stops
-// no reads by itself, but it shows since when the partner is silent.
+// no reads by itself, but it shows since when the standby is silent.
 func (m *Machine) isOverdue(now time.Duration) bool {
 	i := slices.IndexFunc(m.marks, func(k mark) bool { return k.client })
 	return i >= 0 && (now-max(m.marks[0].at, m.progress) >= silence || now-m.marks[i].at >= longest)
 }
 
-// caughtUp reports whether the partner has everything written so far. Clients that bypass the
+// caughtUp reports whether the standby has everything written so far. Clients that bypass the
 // address may never pause: then it must have everything from well after it recovered.
 func (m *Machine) caughtUp() bool {
 	return len(m.marks) == 0 || m.marks[0].at >= m.recovered+silence

@@ -99,8 +99,10 @@ func (t *Tracker) noteCauses(now time.Duration, seen dbstate.Acks) {
 		t.raise(now, "transactions committed while synchronous replication was off", t.synchronous)
 	}
 	// A replica that has left since the last observation could acknowledge until it left.
-	if foreign := cmp.Or(seen.Foreign, t.last.Foreign); foreign != "" || seen.Evicted != 0 && seen.Evicted != t.last.Evicted {
-		t.raise(now, cmp.Or(foreign, "another replica")+" acknowledged commits", seen.Displaces && (t.synchronous || seen.Foreign != ""))
+	evicted := seen.Evicted != 0 && seen.Evicted != t.last.Evicted
+	if foreign := cmp.Or(seen.Foreign, t.last.Foreign); foreign != "" || evicted {
+		displaced := seen.Displaces && (t.synchronous || seen.Foreign != "")
+		t.raise(now, cmp.Or(foreign, "another replica")+" acknowledged commits", displaced)
 	}
 }
 
