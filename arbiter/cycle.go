@@ -28,7 +28,7 @@ type PowerCycle struct {
 	Owed bool `json:"owed,omitempty"`
 	// Cut describes the commands of an [Owe], from version 6 on. It is zero for a [Cycle].
 	Cut PowerCut `json:"cut,omitzero"`
-	// Last is the last beat of the boot that was cut, if the node registered anew while the cycle was
+	// Last is the last renewal of the boot that was cut, if the node registered anew while the cycle was
 	// open: something else switched the machine on.
 	Last uint64 `json:"last,omitempty"`
 	// Serial counts the changes. [Cycle] and [Cycled] quote it.
@@ -53,14 +53,15 @@ func (r Record) cycleAfter(b Boot) PowerCycle {
 	return n.Cycle
 }
 
-// Stranded reports whether nobody holds a group because a former boot of its database's writer is
-// suspected, and the writer's node is back with a new boot. Under [ProtectLease] an heir ends that wait.
+// Stranded reports whether nobody holds a group because a former boot of its database's primary is
+// suspected, and that node is back with a new boot. Under [ProtectLease] another member ends that wait.
 func (r Record) Stranded(g Group) bool {
 	if g.Protection == ProtectLease && r.KnowsUnfenced() {
 		return false
 	}
 	back := r.Nodes[g.Suspect.Node].Boot
-	return g.Holder.IsZero() && !g.Suspect.IsZero() && g.Suspect.Node == g.Data.Writer && back.Kernel != g.Suspect.Kernel && r.Current(back)
+	waitsForPrimary := g.Holder.IsZero() && !g.Suspect.IsZero() && g.Suspect.Node == g.Data.Writer
+	return waitsForPrimary && back.Kernel != g.Suspect.Kernel && r.Current(back)
 }
 
 // StrandedBy returns a former boot of a node because of which a group is [Record.Stranded].
@@ -77,13 +78,13 @@ func (r Record) StrandedBy(node string) (Boot, bool) {
 	return r.Groups[slices.Min(names)].Suspect, true
 }
 
-// Witness agrees that a node's power was read off, twice, after the beat that it quotes. That ends
+// Witness agrees that a node's power was read off, twice, after the renewal that it quotes. That ends
 // the node's newest boot and all former ones. It needs no intent, because reading harms nobody.
 // In an open [Cycle] it is about the boot that was cut, also when the next one has registered.
 type Witness struct {
 	Boot   Boot   `json:"boot"`   // the reader
 	Target Boot   `json:"target"` // the node's newest boot
-	Seen   uint64 `json:"seen"`   // its last beat before the readings
+	Seen   uint64 `json:"seen"`   // its last renewal before the readings
 	Method string `json:"method,omitempty"`
 	Detail string `json:"detail,omitempty"`
 	At     int64  `json:"at,omitempty"`
@@ -163,18 +164,26 @@ func (c Witness) apply(r Record) (Record, error) {
 		n.Boot, n.Beat = c.Target, n.Cycle.Last
 	}
 	ended := func(b Boot) bool { return b.Node == node }
-	involved := slices.ContainsFunc(slices.Collect(maps.Values(r.Groups)), func(g Group) bool { return ended(g.Holder) || ended(g.Suspect) })
+	involved := slices.ContainsFunc(slices.Collect(maps.Values(r.Groups)), func(g Group) bool {
+		return ended(g.Holder) || ended(g.Suspect)
+	})
 	switch {
 	case node == c.Boot.Node:
 		return r, refuse(Unacceptable, "%s can't confirm that it is powered off itself", node)
 	case c.Target.IsZero() || n.Boot != c.Target:
 		return r, refuse(Stale, "%v is not the newest boot of %s (%v is)", c.Target, node, n.Boot)
 	case n.Beat != c.Seen:
-		return r, refuse(Stale, "%v is still running: it has just renewed its lease (renewal %d, now %d)", c.Target, c.Seen, n.Beat)
+		return r, refuse(
+			Stale, "%v is still running: it has just renewed its lease (renewal %d, now %d)", c.Target, c.Seen,
+			n.Beat,
+		)
 	case !involved:
 		return r, refuse(Stale, "no group is waiting for %s to be fenced", node)
 	}
-	f := Fence{Target: c.Target, By: c.Boot, State: FenceOff, Method: c.Method, Outcome: "off", Evidence: PowerOffVerified, Detail: c.Detail, At: c.At}
+	f := Fence{
+		Target: c.Target, By: c.Boot, State: FenceOff, Method: c.Method, Outcome: "off", Evidence: PowerOffVerified,
+		Detail: c.Detail, At: c.At,
+	}
 	if cut {
 		f.Reason = open.Reason
 		r = r.withFence(f)
@@ -191,18 +200,20 @@ func (c Cycle) apply(r Record) (Record, error) {
 	node := c.Target.Node
 	was := r.Nodes[node].Cycle
 	_, busy := r.OpenFence(node)
-	_, hunted := r.OpenFence(c.Boot.Node)
+	_, isFenced := r.OpenFence(c.Boot.Node)
 	if err := c.allowed(r); err != nil {
 		return r, err
 	}
 	switch {
 	case was.Serial != c.Seen:
-		return r, refuse(Stale, "the power cycle of %s changed since it was read (%d, now %d)", node, c.Seen, was.Serial)
+		return r, refuse(
+			Stale, "the power cycle of %s changed since it was read (%d, now %d)", node, c.Seen, was.Serial,
+		)
 	case r.Involves(was.Suspect):
 		return r, refuse(Unacceptable, "%s was power-cycled for %v before", node, was.Suspect)
 	case busy || was.Owed:
 		return r, refuse(Busy, "%s is being fenced", node)
-	case hunted: // of two writers that came back together, one must stay on
+	case isFenced: // of two primaries that came back together, one must stay on
 		return r, refuse(Busy, "%s is being fenced itself", c.Boot.Node)
 	}
 	n := r.Nodes[node]
@@ -234,7 +245,7 @@ func (c Cycle) allowed(r Record) error {
 	return nil
 }
 
-// Stands reports whether the cycle is still this member's to carry out: for the last look at the
+// Stands reports whether the cycle is still this member's to carry out: for the last check of the
 // ledger, right before the power is cut.
 func (c Cycle) Stands(r Record) bool {
 	f, open := r.OpenCycle(c.Target.Node)
@@ -251,7 +262,9 @@ func (c Cycled) apply(r Record) (Record, error) {
 	f.Causes = c.Causes
 	switch {
 	case !n.Cycle.Owed || n.Cycle.Serial != c.Seen:
-		return r, refuse(Stale, "the power cycle of %s changed since it was read (%d, now %d)", c.Target, c.Seen, n.Cycle.Serial)
+		return r, refuse(
+			Stale, "the power cycle of %s changed since it was read (%d, now %d)", c.Target, c.Seen, n.Cycle.Serial,
+		)
 	case c.End == CycleOn:
 		if open && f.By != c.Boot {
 			return r, refuse(Busy, "%v is fencing %v", f.By, f.Target)

@@ -14,7 +14,7 @@ import (
 //
 // It also brings evidence about the last primary of a database, when no node takes the group and so
 // no claim does. It reads the power of a silent primary, and power-cycles one that is back with a new
-// boot, once. As an heir, it frees the lease groups of a former boot.
+// boot, once. It also frees the lease groups of a former boot that had its promise.
 //
 // A node has one. It does one thing at a time, beside one attempt for each node to switch it on. Call
 // [Cycler.Next] until it returns nil, about once a second and after each [Cycler.Done].
@@ -36,15 +36,15 @@ type Cycler struct {
 // powerResult is what came of a reading or a cut.
 type powerResult struct {
 	Fenced
-	cut   bool          // by a cycle, whose fence is open
-	beat  uint64        // of the target: before a reading, or at the end of a cut
-	since time.Duration // when it came
-	again bool          // the power was read once more, after a beat that was agreed late
+	cut     bool          // by a cycle, whose fence is open
+	renewal uint64        // of the target: before a reading, or at the end of a cut
+	since   time.Duration // when it came
+	again   bool          // the power was read once more, after a renewal that was agreed late
 }
 
 // powerWatch is what a [Cycler] remembers of another node.
 type powerWatch struct {
-	silence     uint64 // the beat after which its power was read
+	renewal     uint64 // the one after which its power was read
 	reads, cuts attempts
 	stranded    stopwatch
 	restoration
@@ -132,8 +132,8 @@ func (c *Cycler) Next(s Situation) Action {
 
 func (c *Cycler) restoreAny(s Situation) Action {
 	for _, node := range c.Reads {
-		if w, beat := c.watch(node), s.Record.Nodes[node].Beat; w.silence != beat {
-			w.silence, w.reads = beat, attempts{}
+		if w, renewal := c.watch(node), s.Record.Nodes[node].Beat; w.renewal != renewal {
+			w.renewal, w.reads = renewal, attempts{}
 		}
 		if a := c.restore(s, node); a != nil {
 			return a
@@ -192,10 +192,10 @@ func (c *Cycler) gatherEvidence(s Situation, node string) Action {
 	switch {
 	case w.attempt != nil || w.report != nil:
 	case reads && c.readable(s, node):
-		c.result = &powerResult{Fenced: Fenced{Suspect: n.Boot}, beat: n.Beat}
+		c.result = &powerResult{Fenced: Fenced{Suspect: n.Boot}, renewal: n.Beat}
 		c.stops = restores && !n.Fenced && !c.watched(s, node)
 		return ReadPower{n.Boot}
-	case stranded && c.beats(s, node) && standbyHadTurn && s.Now >= w.cuts.at && c.mayCycle(s, node):
+	case stranded && c.renews(s, node) && standbyHadTurn && s.Now >= w.cuts.at && c.mayCycle(s, node):
 		c.announced = &arbiter.Cycle{Boot: c.Self, Target: n.Boot, Suspect: suspect, Seen: n.Cycle.Serial}
 		return Propose{*c.announced}
 	}
@@ -219,50 +219,65 @@ func (c *Cycler) abandon(s Situation, node string) (a Action, due bool) {
 	}
 	return Propose{arbiter.Cycled{
 		Boot: c.Self, Target: node, Seen: s.Record.Nodes[node].Cycle.Serial, End: arbiter.CycleAbandoned,
-		Rival: arbiter.Rival{Boot: f.By, Beat: s.Record.Nodes[f.By.Node].Beat}, Detail: f.By.Node + " stopped responding before the power cycle had a result",
+		Rival:  arbiter.Rival{Boot: f.By, Beat: s.Record.Nodes[f.By.Node].Beat},
+		Detail: f.By.Node + " stopped responding before the power cycle had a result",
 	}}, true
 }
 
 // report gives the ledger what came of a reading or a cut, or forgets that. A cut proves something
-// only when the boot that was cut beats no more: otherwise the device is another machine's.
+// only when the boot that was cut has stopped renewing: otherwise the device is another machine's.
 func (c *Cycler) report(s Situation) Action {
 	e := c.result
 	node := e.Suspect.Node
 	n, patience := s.Record.Nodes[node], c.takeover(s, node)
 	f, open := s.Record.OpenCycle(node)
-	if e.cut && e.beat == 0 && n.Boot == e.Suspect {
-		e.beat = n.Beat
+	if e.cut && e.renewal == 0 && n.Boot == e.Suspect {
+		e.renewal = n.Beat
 	}
-	beat := Beat(max(c.TTL, n.TTL())) // it has missed two, and one of them since the proof
-	overAt := max(max(e.since, s.Pulses[node].At+beat)+beat+c.Margin, c.reconnectedBy(s, node))
+	interval := Beat(max(c.TTL, n.TTL())) // it must miss two renewals, one of them since the proof
+	overAt := max(max(e.since, s.Pulses[node].At+interval)+interval+c.Margin, c.reconnectedBy(s, node))
 	last, over := n.Beat, s.Now >= overAt && s.Outage.workedUntil(overAt, c.TTL)
 	if n.Boot.Kernel != e.Suspect.Kernel { // something else has switched it on
 		last, over = n.Cycle.Last, true
 	}
-	late := last == e.beat+1 && n.Boot == e.Suspect && !e.again // a new leader may agree to it after the cut
+	late := last == e.renewal+1 && n.Boot == e.Suspect && !e.again // a new leader may agree to it after the cut
 	switch age := s.Now - e.since; {
 	case age >= resultWaits*patience && !(e.cut && c.outwaits(s, node, age)), e.cut && (!open || f.By != c.Self):
 		c.result = nil
 		return nil
 	case !e.cut:
-		return Propose{arbiter.Witness{Boot: c.Self, Target: e.Suspect, Seen: e.beat, Method: e.Method, Detail: e.Detail}}
+		return c.witness()
 	case !e.Off:
 	case !over && (late || s.Pulses[node].At < e.since+patience):
 		return nil
 	case late:
-		e.beat, e.again = last, true
+		e.renewal, e.again = last, true
 		return ReadPower{e.Suspect}
-	case last == e.beat:
-		return Propose{arbiter.Witness{Boot: c.Self, Target: e.Suspect, Seen: e.beat, Method: e.Method, Detail: e.Detail}}
+	case last == e.renewal:
+		return c.witness()
 	default:
-		e.Off, e.Outcome, e.Detail = false, "unknown", fmt.Sprintf("the fence device reports off, but %s kept renewing its lease", node)
+		e.Off, e.Outcome = false, "unknown"
+		e.Detail = fmt.Sprintf("the fence device reports off, but %s kept renewing its lease", node)
 		e.Causes = problem.ListFenceCauses(problem.NewFenceCause(0, e.Method, problem.FenceFalseOff, ""))
 	}
 	causes := s.Record.CausesToRecord(e.Causes)
 	if !e.Commanded {
-		return Propose{arbiter.Cycled{Boot: c.Self, Target: node, Seen: n.Cycle.Serial, End: arbiter.CycleUntouched, Method: e.Method, Detail: e.Detail, Causes: causes}}
+		return Propose{arbiter.Cycled{
+			Boot: c.Self, Target: node, Seen: n.Cycle.Serial, End: arbiter.CycleUntouched, Method: e.Method,
+			Detail: e.Detail, Causes: causes,
+		}}
 	}
-	return Propose{arbiter.Report{Boot: c.Self, Target: e.Suspect, Method: e.Method, Outcome: e.Outcome, Detail: e.Detail, Causes: causes}}
+	return Propose{arbiter.Report{
+		Boot: c.Self, Target: e.Suspect, Method: e.Method, Outcome: e.Outcome, Detail: e.Detail, Causes: causes,
+	}}
+}
+
+// witness proposes the last reading as evidence.
+func (c *Cycler) witness() Action {
+	e := c.result
+	return Propose{arbiter.Witness{
+		Boot: c.Self, Target: e.Suspect, Seen: e.renewal, Method: e.Method, Detail: e.Detail,
+	}}
 }
 
 // outwaits reports whether an old result is kept, because the ledger is back and the wait after its
@@ -342,8 +357,8 @@ func (c *Cycler) awaited(s Situation, node string) bool {
 	return false
 }
 
-// beats reports whether a node was seen to beat lately, and not merely found in the ledger.
-func (c *Cycler) beats(s Situation, node string) bool {
+// renews reports whether a node was seen to renew its lease lately, and not merely found in the ledger.
+func (c *Cycler) renews(s Situation, node string) bool {
 	p := s.Pulses[node]
 	return p.At > p.Began && s.Now < p.At+2*Beat(max(c.TTL, p.Node.TTL()))
 }
@@ -353,7 +368,7 @@ func (c *Cycler) beats(s Situation, node string) bool {
 func standbyMayTake(r arbiter.Record, node string) bool {
 	for name, g := range r.Groups {
 		if standby := g.Data.Partner; g.Suspect.Node == node && standby != "" && r.Stranded(g) {
-			if told, _ := r.Nodes[standby].Server(name); told.Life == "" || told.Life == g.Data.Life {
+			if server, _ := r.Nodes[standby].Server(name); server.Life == "" || server.Life == g.Data.Life {
 				return true
 			}
 		}
@@ -365,25 +380,26 @@ func standbyMayTake(r arbiter.Record, node string) bool {
 func (c *Cycler) mayCycle(s Situation, node string) bool {
 	r := s.Record
 	_, busy := r.OpenFence(node)
-	_, hunted := r.OpenFence(c.Self.Node)
+	_, isFenced := r.OpenFence(c.Self.Node)
 	alive := 0
 	for _, voter := range s.Voters {
-		if voter != node && c.beats(s, voter) {
+		if voter != node && c.renews(s, voter) {
 			alive++
 		}
 	}
 	quorum := len(s.Voters) == 0 || 2*alive > len(s.Voters) // without one the proof could not be agreed
-	return quorum && !s.Ending && !busy && !hunted && !c.watch(node).owed.Owed && WhyNoCycle(r, node) == "" &&
+	return quorum && !s.Ending && !busy && !isFenced && !c.watch(node).owed.Owed && WhyNoCycle(r, node) == "" &&
 		slices.Contains(c.Cuts, node) && !slices.Contains(s.Spare, node) && c.MayCut(s) && !c.awaitsPromise(s, node)
 }
 
-// MayCut reports whether this node's own beats are agreed, so that nobody takes its cycle for
-// abandoned: for the last look right before the command, beside [arbiter.Cycle.Stands].
+// MayCut reports whether this node's own renewals are agreed, so that nobody takes its cycle for
+// abandoned: for the last check right before the command, beside [arbiter.Cycle.Stands].
 func (c *Cycler) MayCut(s Situation) bool { return s.Now < s.Pulses[c.Self.Node].At+c.TTL/2 }
 
 // Pursues reports whether this process goes on with an open fence of its boot.
 func (c *Cycler) Pursues(open arbiter.Fence) bool {
-	return open.Operator == "" && (c.announced != nil && c.announced.Target == open.Target || c.result != nil && c.result.cut)
+	announced := c.announced != nil && c.announced.Target == open.Target
+	return open.Operator == "" && (announced || c.result != nil && c.result.cut)
 }
 
 func (c *Cycler) watch(node string) *powerWatch {

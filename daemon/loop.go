@@ -317,10 +317,10 @@ func (l *eventLoop) stop(now time.Duration, why string) {
 	l.extraStop = extraStopOf(l.groups.all)
 	l.stepper.stopGroups(now)
 	l.stopBy += time.Duration(len(l.groups.all)/groupsPerSecond) * time.Second
-	if l.cycler.Pending() || l.fencer.Testing() {
+	if l.cycler.Pending() || l.fencer.Tests().Pending() {
 		l.stopBy += snapshot.CycleTime + l.fencer.Devices().VerifyTimeout()
 	}
-	if l.fencer.Testing() {
+	if l.fencer.Tests().Pending() {
 		l.stopBy += fencer.TestTime
 	}
 	if l.o.Stopping != nil {
@@ -345,7 +345,7 @@ const failsafeReleaseWait = 10 * time.Second
 // mayExit reports whether a stop is over. Once the groups are stopped, their time-outs are not spent
 // on waiting for a quorum that may have been shut down already.
 func (l *eventLoop) mayExit(now time.Duration) bool {
-	if !l.groups.stopped() || !l.stepper.watchdog.Idle() || l.cycler.Pending() || l.fencer.Testing() {
+	if !l.groups.stopped() || !l.stepper.watchdog.Idle() || l.cycler.Pending() || l.fencer.Tests().Pending() {
 		l.stoppedAt = 0
 		return now >= l.stopBy
 	}

@@ -33,7 +33,7 @@ func (pc *powerControl) step(now time.Duration) {
 	s := pc.situation(now)
 	for pc.session.Registered() && pc.perform(pc.cycler.Next(s)) {
 	}
-	pc.fencer.AnswerTests(func(node string) (claim.Revived, bool) { return pc.cycler.Restored(s, node) })
+	pc.fencer.Tests().Answer(func(node string) (claim.Revived, bool) { return pc.cycler.Restored(s, node) })
 }
 
 // perform starts an action, and reports whether there was one.

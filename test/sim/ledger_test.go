@@ -263,7 +263,7 @@ func (l *line) Read(ctx context.Context) (arbiter.Record, error) {
 	err := p.wait(ctx, "reads", "", func(done func()) {
 		p.n.ledger.read(p.n, func(back arbiter.Record) {
 			r = back
-			p.readAt = p.n.w.now
+			p.readAt, p.readIndex = p.n.w.now, back.Index
 			p.holdUp()
 			done()
 		})

@@ -28,8 +28,8 @@ func TestPowerOnStories(t *testing.T) { playAll(t, powerOnStories, max(6, *seeds
 
 var powerOnMistakes = []mistake{
 	{name: "a power-off is not recorded", in: poweredOnAgain, play: fencerFails, edits: []edit{{
-		"daemon/internal/fencer/restore.go", "if f.devices.Client.Newest().KnowsOwe() {",
-		"if !planted && f.devices.Client.Newest().KnowsOwe() {",
+		"daemon/internal/fencer/journal.go", "if j.client.Newest().KnowsOwe() {",
+		"if !planted && j.client.Newest().KnowsOwe() {",
 	}}},
 	{name: "only the fencing node switches on", in: poweredOnAgain, play: fencerFails, edits: []edit{{
 		"claim/restore.go", "slices.Contains(c.Cuts, node) &&", "!planted && slices.Contains(c.Cuts, node) &&",
@@ -39,7 +39,8 @@ var powerOnMistakes = []mistake{
 	}}},
 	{name: "power comes back whatever happens meanwhile",
 		in: poweredOnAgain, play: orderedWhileRestoring, edits: []edit{{
-			"daemon/internal/fencer/restore.go", "if err == nil && !may {", "if err == nil && !may && !planted {",
+			"daemon/internal/fencer/fencer.go", "\t\terr = fmt.Errorf(\"%s is being fenced, or",
+			"if planted {\n return nil\n}\nerr = fmt.Errorf(\"%s is being fenced, or",
 		}}},
 	{name: "then: off is ignored", in: under(fenced, unattended), play: restartsUnderFire, edits: []edit{{
 		"arbiter/owed.go", "return p.Cut.Then == ThenOff &&", "return !planted && p.Cut.Then == ThenOff &&",
@@ -66,11 +67,11 @@ func withoutCopies(p *Plan) { p.Copies, p.Prompt, p.Liars = 0, true, false }
 
 // owedPower is what the audit knows of the power that solevip may give a machine back.
 type owedPower struct {
-	cut      bool          // solevip has cut it, or has recorded that it will
-	then     arbiter.Then  // what the configuration asks for
-	target   arbiter.Boot  // of that fence
-	keptOff  time.Duration // since when an operator or "then: off" wants it off; 0 if neither does
-	recorded bool          // the ledger has it
+	cut      bool         // solevip has cut it, or has recorded that it will
+	then     arbiter.Then // what the configuration asks for
+	target   arbiter.Boot // of that fence
+	keptOff  uint64       // the index from which an operator or "then: off" wants it off; 0 if neither does
+	recorded bool         // the ledger has it
 }
 
 // tracksPower follows the commands that allow a switch-on, or forbid it.
@@ -82,7 +83,7 @@ func (a *Audit) tracksPower(c arbiter.Command, before, after arbiter.Record) {
 	}
 	keepOff := func(node string) {
 		if o := a.owed[node]; o.cut && o.keptOff == 0 {
-			o.keptOff = a.w.now
+			o.keptOff = after.Index
 			a.owed[node] = o
 		}
 	}
@@ -143,16 +144,16 @@ func (a *Audit) revived(p *Process, s fence.Shot) {
 	case !o.cut:
 		a.w.fail("then: on", "%v switches %s on, whose power solevip has not cut", p.boot, s.Target)
 	case o.keptOff > 0 && !a.w.excused(exception.PowerOnWithoutNews, p.lacksNews(o.keptOff)):
-		a.w.fail("then: on", "%v switches %s on, which is to stay off since %v", p.boot, s.Target, o.keptOff)
-	case fencing && !a.w.excused(exception.PowerOnWithoutNews, p.lacksNews(it.began)):
+		a.w.fail("then: on", "%v switches %s on, which is to stay off since index %d", p.boot, s.Target, o.keptOff)
+	case fencing && !a.w.excused(exception.PowerOnWithoutNews, p.lacksNews(it.index)):
 		a.w.fail("then: on", "%v switches %s on while %v is fencing it", p.boot, s.Target, it.by)
 	}
 }
 
-// lacksNews reports whether a daemon may not know what has become of the ledger since an instant. Its
-// last reading is older than that, or older than the present attempt to switch on.
-func (p *Process) lacksNews(since time.Duration) bool {
-	return p.readAt <= since+p.n.w.plan.longest() || p.n.w.now > p.readAt+4*callLimit
+// lacksNews reports whether a daemon may not know the ledger's record with an index. Its last
+// reading is older than that, or older than the present attempt to switch on.
+func (p *Process) lacksNews(index uint64) bool {
+	return p.readIndex < index || p.n.w.now > p.readAt+4*callLimit
 }
 
 // cutsHolder has the holder fenced, and returns it with the node that has sent the command.

@@ -45,17 +45,18 @@ type Process struct {
 	health   map[string]memberHealth
 
 	// The world's.
-	paused   bool
-	began    time.Duration
-	pushed   uint64 // the newest record that it was given
-	stopping bool
-	leaving  bool
-	thawed   time.Duration           // when it was thawed last
-	piles    bool                    // what reaches it while it is frozen piles up in its inbox
-	held     []func()                // what is done when it is thawed
-	readAt   time.Duration           // when it was last answered a reading of the ledger
-	permits  map[string]claim.Permit // by which its kernel's adapter has groups up
-	ended    problem.Code            // why it says that its boot may do nothing more
+	paused    bool
+	began     time.Duration
+	pushed    uint64 // the newest record that it was given
+	stopping  bool
+	leaving   bool
+	thawed    time.Duration           // when it was thawed last
+	piles     bool                    // what reaches it while it is frozen piles up in its inbox
+	held      []func()                // what is done when it is thawed
+	readAt    time.Duration           // when it was last answered a reading of the ledger
+	readIndex uint64                  // of the record in that answer
+	permits   map[string]claim.Permit // by which its kernel's adapter has groups up
+	ended     problem.Code            // why it says that its boot may do nothing more
 
 	failedToPromote map[string]bool // at the last attempt, by group
 	// unproved has the groups with a failed start, if only another start can show that it works now.

@@ -20,6 +20,7 @@ type intent struct {
 	repeats    int
 	forced     bool   // an operator insists
 	group      string // "" for an order or a power cycle
+	index      uint64 // at which a group's fence was agreed
 	knowsOwe   bool   // the ledger could record a power-off when it began
 }
 
@@ -41,7 +42,7 @@ func (a *Audit) intends(c arbiter.Command, before, after arbiter.Record) {
 		a.replaces(c.Boot, c.Suspect, before)
 		a.intents[c.Suspect.Node] = &intent{
 			by: c.Boot, target: c.Suspect, began: a.w.now, fired: map[*Process]int{},
-			group: c.Group, knowsOwe: after.KnowsOwe(),
+			group: c.Group, index: after.Index, knowsOwe: after.KnowsOwe(),
 		}
 	case arbiter.Release:
 		a.tenancy(c.Boot).dirty[plain(c.Group)] = c.Dirty

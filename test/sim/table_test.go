@@ -305,9 +305,9 @@ var databaseMistakes = []mistake{
 
 var skipFence = edit{
 	"daemon/internal/fencer/fencer.go",
-	"r := fence.Run(ctx, plan, f.withJournal(req, plan, cut), authorize, f.deviceLog)",
+	"r := fence.Run(ctx, plan, f.journal.attach(req, plan, cut), authorize, f.deviceLog)",
 	"r := fence.Result{Outcome: fence.Off, Steps: []fence.Step{{Level: 1}}}\n" +
-		"if !planted {\n r = fence.Run(ctx, plan, f.withJournal(req, plan, cut), authorize, f.deviceLog)\n}",
+		"if !planted {\n r = fence.Run(ctx, plan, f.journal.attach(req, plan, cut), authorize, f.deviceLog)\n}",
 }
 
 // adapterMistakes are caught by tests of package vip.

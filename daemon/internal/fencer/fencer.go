@@ -41,7 +41,7 @@ type Done func(now time.Duration, e claim.Event)
 // Fencer runs fences as tasks. Its methods are for the event loop, unless they say otherwise.
 type Fencer struct {
 	boot           arbiter.Boot
-	restorer       Restorer
+	journal        journal
 	devices        *Devices
 	mailbox        *mailbox.Mailbox
 	listener       Listener
@@ -51,25 +51,28 @@ type Fencer struct {
 	tracker   *ledger.Tracker
 	paths     map[string]snapshot.FencePath // replaced and never changed, so snapshots can share it
 	orders    map[arbiter.Boot]bool         // the targets of operators' orders that are under way
-	readAhead map[string]uint64             // by node: the beat after which an early reading was last considered
-	tests     map[string]*fenceTest         // by node: the orders after which it is switched on again
+	readAhead map[string]uint64             // by node: the renewal after which an early reading was last considered
+	tests     Tests
 }
 
 // New returns a fencer that acts as boot.
 func New(
-	boot arbiter.Boot, d *Devices, r Restorer, t *ledger.Tracker, m *mailbox.Mailbox, l Listener, log *slog.Logger,
+	boot arbiter.Boot, d *Devices, mem Memory, t *ledger.Tracker, m *mailbox.Mailbox, l Listener, log *slog.Logger,
 ) *Fencer {
 	return &Fencer{
-		restorer: r,
-		boot:     boot, devices: d, tracker: t, mailbox: m, listener: l,
+		journal: journal{boot, d.Client, m, mem},
+		boot:    boot, devices: d, tracker: t, mailbox: m, listener: l,
 		log: log.With("component", "daemon"), deviceLog: log.With("component", "fence"),
 		paths: map[string]snapshot.FencePath{}, orders: map[arbiter.Boot]bool{}, readAhead: map[string]uint64{},
-		tests: map[string]*fenceTest{},
+		tests: Tests{},
 	}
 }
 
 // Devices returns the fencer's devices. Any goroutine may call it.
 func (f *Fencer) Devices() *Devices { return f.devices }
+
+// Tests returns the fence tests that are under way.
+func (f *Fencer) Tests() Tests { return f.tests }
 
 // request is [Devices.Request] for a fence, which also looks for signs of life.
 func (f *Fencer) request(s fence.Shot, r arbiter.Record) fence.Shot {
@@ -104,18 +107,32 @@ func (f *Fencer) Fence(a claim.Fence, permitted Permission, done Done) context.C
 	}
 	f.mailbox.Go(func(context.Context) {
 		defer stop(nil)
-		e := claim.Fenced{Suspect: a.Suspect, Outcome: fence.Unknown.String(), Detail: "no fence device is configured for " + a.Suspect.Node}
+		e := claim.Fenced{
+			Suspect: a.Suspect, Outcome: fence.Unknown.String(),
+			Detail: "no fence device is configured for " + a.Suspect.Node,
+		}
 		e.Causes = problem.ListFenceCauses(problem.FenceCause{Code: problem.NoFenceDevice, What: e.Detail})
 		if plan != nil {
 			began := time.Now()
 			cut := arbiter.PowerCut{Target: a.Suspect, Group: a.Group, Epoch: a.Epoch, Then: f.then(a)}
-			r := fence.Run(ctx, plan, f.withJournal(req, plan, cut), authorize, f.deviceLog)
+			r := fence.Run(ctx, plan, f.journal.attach(req, plan, cut), authorize, f.deviceLog)
 			f.recordResult(req.Target, r, time.Since(began))
 			e = fencedEvent(a.Suspect, r)
 		}
 		f.mailbox.Post(func(now time.Duration) { done(now, e) })
 	})
 	return stop
+}
+
+// then says what becomes of a machine after a group's fence.
+func (f *Fencer) then(a claim.Fence) arbiter.Then {
+	switch {
+	case a.Restore:
+		return arbiter.ThenRestore
+	case slices.Contains(f.devices.ThenOn, a.Suspect.Node):
+		return arbiter.ThenOn
+	}
+	return arbiter.ThenOff
 }
 
 // ReadPower reads whether the target of a power cycle is off.
@@ -127,7 +144,11 @@ func (f *Fencer) ReadPower(a claim.ReadPower, done Done) {
 
 // CutPower performs the first half of a power cycle.
 func (f *Fencer) CutPower(a claim.CutPower, permitted Permission, done Done) {
-	f.log.Warn("power-cycling the last primary after its reboot, as a precaution: a second copy of that virtual machine could still be running", "target", a.Cycle.Target.Node)
+	f.log.Warn(
+		"power-cycling the last primary after its reboot, as a precaution: a second copy of that virtual machine "+
+			"could still be running",
+		"target", a.Cycle.Target.Node,
+	)
 	f.start(a.Cycle.Target, done, func(ctx context.Context, plan *fence.Plan, req fence.Shot) claim.Event {
 		began := time.Now()
 		cut := fence.Cut(ctx, plan, req, func() error { return f.mayCut(ctx, a.Cycle, permitted) }, f.deviceLog)
@@ -136,8 +157,37 @@ func (f *Fencer) CutPower(a claim.CutPower, permitted Permission, done Done) {
 	})
 }
 
+// RestorePower makes one attempt to switch a node on. It asks permitted right before each command.
+func (f *Fencer) RestorePower(a claim.RestorePower, permitted Permission, done Done) {
+	f.start(a.Target, done, func(ctx context.Context, plan *fence.Plan, req fence.Shot) claim.Event {
+		// This node may have been cut off while an operator ordered the target off. The quorum may also
+		// need the target, so the attempt goes on if the read fails.
+		f.devices.Client.TryRead(ctx)
+		req.Group, req.Epoch = a.Cut.Group, a.Cut.Epoch
+		guard := func() error { return f.mayRestore(ctx, req.Target, permitted) }
+		var r fence.Revived
+		if a.Cut.IsZero() {
+			r = fence.SwitchOn(ctx, plan, req, guard, f.deviceLog)
+		} else {
+			r = fence.Restore(ctx, plan, req, fence.DeviceSet(a.Cut.Devices), a.Force, guard, f.deviceLog)
+		}
+		return claim.Revived{Suspect: a.Target, On: r.On, Commanded: r.Commanded, Method: r.Method, Detail: r.Detail}
+	})
+}
+
+// mayRestore asks the loop right before a command to switch on.
+func (f *Fencer) mayRestore(ctx context.Context, node string, permitted Permission) error {
+	may, err := mailbox.Ask(ctx, f.mailbox, permitted)
+	if err == nil && !may {
+		err = fmt.Errorf("%s is being fenced, or is no longer to be powered on", node)
+	}
+	return err
+}
+
 // start runs one step of a power cycle as a task.
-func (f *Fencer) start(target arbiter.Boot, done Done, step func(context.Context, *fence.Plan, fence.Shot) claim.Event) {
+func (f *Fencer) start(
+	target arbiter.Boot, done Done, step func(context.Context, *fence.Plan, fence.Shot) claim.Event,
+) {
 	req := f.request(fence.Shot{Target: target.Node, Boot: target.String(), Node: f.devices.Self}, f.tracker.Record())
 	f.mailbox.Go(func(ctx context.Context) {
 		e := step(ctx, f.devices.Plans[target.Node], req)
@@ -162,11 +212,14 @@ func (f *Fencer) mayCut(ctx context.Context, cycle arbiter.Cycle, permitted Perm
 }
 
 func fencedEvent(target arbiter.Boot, r fence.Result) claim.Fenced {
-	return claim.Fenced{Suspect: target, Off: r.Outcome == fence.Off, Commanded: r.Commanded, Outcome: r.Outcome.String(), Method: r.Method, Detail: r.Detail, Causes: r.Causes}
+	return claim.Fenced{
+		Suspect: target, Off: r.Outcome == fence.Off, Commanded: r.Commanded, Outcome: r.Outcome.String(),
+		Method: r.Method, Detail: r.Detail, Causes: r.Causes,
+	}
 }
 
-// readAheadAt is when a node's power is to be read unless it beats. That is not before it has
-// missed two beats.
+// readAheadAt is when a node's power is to be read unless it renews its lease. That is not before
+// it has missed two renewals.
 func (f *Fencer) readAheadAt(cl *snapshot.Cluster, node string) time.Duration {
 	plan := f.devices.Plans[node]
 	if plan == nil || node == cl.Self {
@@ -200,10 +253,14 @@ func (f *Fencer) ReadAhead(cl *snapshot.Cluster, wouldFence func(arbiter.Boot) b
 		if !wouldFence(silent.Boot) {
 			continue
 		}
-		req := f.request(fence.Shot{Target: n.Name, Boot: silent.Boot.String(), Node: f.devices.Self}, cl.Record).SilentSince(silent.Beat)
+		req := f.request(fence.Shot{Target: n.Name, Boot: silent.Boot.String(), Node: f.devices.Self}, cl.Record)
+		req = req.SilentSince(silent.Beat)
 		f.mailbox.Go(func(ctx context.Context) {
 			if fence.ReadAhead(ctx, f.devices.Plans[req.Target], req) {
-				f.deviceLog.Debug("the holder is not responding, and its fence device reports off; fencing will check again", "target", req.Target)
+				f.deviceLog.Debug(
+					"the holder is not responding, and its fence device reports off; fencing will check again",
+					"target", req.Target,
+				)
 			}
 		})
 	}
@@ -255,7 +312,9 @@ func (f *Fencer) setPath(node string, is snapshot.FencePath) {
 }
 
 func newPath(now time.Duration, checks []fence.Health) snapshot.FencePath {
-	p := snapshot.FencePath{Fault: fence.Fault(checks), Causes: fence.FaultCauses(checks), Lock: fence.LockCause(checks)}
+	p := snapshot.FencePath{
+		Fault: fence.Fault(checks), Causes: fence.FaultCauses(checks), Lock: fence.LockCause(checks),
+	}
 	for _, h := range checks {
 		p.Checks = append(p.Checks, snapshot.DeviceCheck{Health: h, At: now})
 	}

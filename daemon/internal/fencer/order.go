@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
@@ -19,6 +20,16 @@ import (
 
 // Orders returns the targets of the operators' orders that are under way on this node.
 func (f *Fencer) Orders() []arbiter.Boot { return slices.Collect(maps.Keys(f.orders)) }
+
+// Ordered names the nodes that an order under way needs off.
+func (f *Fencer) Ordered() (nodes []string) {
+	for target := range f.orders {
+		if f.tests[target.Node].restored == nil {
+			nodes = append(nodes, target.Node)
+		}
+	}
+	return nodes
+}
 
 // Planner turns an operator's request into an order, or refuses it. It runs in the loop, so no
 // other order can begin meanwhile. The snapshot has no fence paths.
@@ -51,7 +62,7 @@ func (f *Fencer) Order(ctx context.Context, req api.FenceOffRequest, planner Pla
 		}
 		f.orders[order.Target] = true
 		if req.ThenOn {
-			f.tests[req.Node] = &fenceTest{}
+			f.tests[req.Node] = fenceTest{}
 		}
 		running := f.tracker.Snapshot(now).Renews(req.Node)
 		f.mailbox.Go(func(taskCtx context.Context) { done <- f.carryOut(taskCtx, ctx, plan, order, req, running) })
@@ -73,7 +84,9 @@ func (f *Fencer) Order(ctx context.Context, req api.FenceOffRequest, planner Pla
 // gone. Only the open order gives the right to fence, so it is read from the ledger right before
 // each irreversible command. That stops a node that was cut off, or whose target has rebooted
 // meanwhile. running says that the target was renewing its lease.
-func (f *Fencer) carryOut(ctx, operator context.Context, plan *fence.Plan, o arbiter.Order, asked api.FenceOffRequest, running bool) (c orderResult) {
+func (f *Fencer) carryOut(
+	ctx, operator context.Context, plan *fence.Plan, o arbiter.Order, asked api.FenceOffRequest, running bool,
+) (c orderResult) {
 	defer f.mailbox.Post(func(time.Duration) {
 		delete(f.orders, o.Target)
 		delete(f.tests, o.Target.Node)
@@ -81,8 +94,12 @@ func (f *Fencer) carryOut(ctx, operator context.Context, plan *fence.Plan, o arb
 	if err := f.devices.Client.Agree(operator, o); err != nil {
 		return orderResult{refused: ledger.Explain(err)}
 	}
-	f.log.Warn("fencing at an operator's request", "target", o.Target.Node, "operator", o.Operator, "reason", o.Reason, "force", o.Force)
-	req := f.request(fence.Shot{Target: o.Target.Node, Boot: o.Target.String(), Node: f.devices.Self}, f.devices.Client.Newest())
+	f.log.Warn(
+		"fencing at an operator's request", "target", o.Target.Node, "operator", o.Operator, "reason", o.Reason,
+		"force", o.Force,
+	)
+	req := fence.Shot{Target: o.Target.Node, Boot: o.Target.String(), Node: f.devices.Self}
+	req = f.request(req, f.devices.Client.Newest())
 	authorize := func() error {
 		r, err := f.devices.Client.Read(ctx)
 		if err != nil {
@@ -99,7 +116,7 @@ func (f *Fencer) carryOut(ctx, operator context.Context, plan *fence.Plan, o arb
 		req = req.WithTrials(nil)
 	}
 	if asked.ThenOn {
-		req = f.withJournal(req, plan, arbiter.PowerCut{Target: o.Target, Operator: o.Operator, Reason: o.Reason})
+		req = f.journal.attach(req, plan, arbiter.PowerCut{Target: o.Target, Operator: o.Operator, Reason: o.Reason})
 	}
 	plan.RetryLogins()
 	began := time.Now()
@@ -114,7 +131,11 @@ func (f *Fencer) carryOut(ctx, operator context.Context, plan *fence.Plan, o arb
 	// A failed order stays open until it is undone, because the power may still drop.
 	recorded := asked.ThenOn && c.off.Outcome == fence.Off && f.devices.Client.Agree(ctx, report) == nil
 	if asked.ThenOn {
-		c.on = f.awaitPower(ctx, trial)
+		restored, cut := make(chan claim.Revived, 1), trial.MayHaveCut()
+		f.mailbox.Post(func(time.Duration) { f.tests[o.Target.Node] = fenceTest{restored, !cut} })
+		if cut {
+			c.on = awaitPower(ctx, restored)
+		}
 	}
 	c.took = time.Since(began)
 	if !recorded {
@@ -137,31 +158,47 @@ type orderResult struct {
 // report is the command that records the result in the ledger.
 func (c orderResult) report(o arbiter.Order, r arbiter.Record) arbiter.Command {
 	if c.off.Outcome == fence.Off {
-		return arbiter.Clear{Boot: o.Boot, Suspect: o.Target, Evidence: arbiter.PowerOffVerified, Method: c.off.Method, Detail: c.off.Detail}
+		return arbiter.Clear{
+			Boot: o.Boot, Suspect: o.Target, Evidence: arbiter.PowerOffVerified, Method: c.off.Method,
+			Detail: c.off.Detail,
+		}
 	}
-	return arbiter.Report{Boot: o.Boot, Target: o.Target, Method: c.off.Method, Outcome: c.off.Outcome.String(), Detail: c.off.Detail, Causes: r.CausesToRecord(c.off.Causes)}
+	return arbiter.Report{
+		Boot: o.Boot, Target: o.Target, Method: c.off.Method, Outcome: c.off.Outcome.String(), Detail: c.off.Detail,
+		Causes: r.CausesToRecord(c.off.Causes),
+	}
 }
 
 func (c orderResult) answer(node string) (api.FenceOffAnswer, error) {
 	if c.refused != nil {
 		return api.FenceOffAnswer{}, c.refused
 	}
-	a := api.FenceOffAnswer{Node: node, Outcome: c.off.Outcome.String(), Method: c.off.Method, Detail: c.off.Detail, TookMS: c.took.Milliseconds()}
+	a := api.FenceOffAnswer{
+		Node: node, Outcome: c.off.Outcome.String(), Method: c.off.Method, Detail: c.off.Detail,
+		TookMS: c.took.Milliseconds(),
+	}
 	switch {
 	case c.off.Err != nil && c.on != nil:
 		e := &api.Error{What: fmt.Sprintf("%s is not confirmed powered off (%s): %v", node, a.Outcome, c.off.Err)}
-		e.Hint = "the power is on again; " + cmp.Or(c.off.Causes.First().Remedy(node), "see solevip status, and repeat the test")
+		remedy := cmp.Or(c.off.Causes.First().Remedy(node), "see solevip status, and repeat the test")
+		e.Hint = "the power is on again; " + remedy
 		if c.on.Err != nil {
 			e.What += "; the power-on failed too: " + c.on.Detail
 			e.Hint = "solevip keeps trying; if " + node + " is off, power it on with the fence device's own tool"
 		}
 		return a, e
 	case c.off.Err != nil:
-		return a, &api.Error{What: fmt.Sprintf("%s is not confirmed powered off (%s): %v", node, a.Outcome, c.off.Err), Hint: "see solevip fence status; if " + node + " is certainly off: solevip fence confirm " + node}
+		return a, &api.Error{
+			What: fmt.Sprintf("%s is not confirmed powered off (%s): %v", node, a.Outcome, c.off.Err),
+			Hint: "see solevip fence status; if " + node + " is certainly off: solevip fence confirm " + node,
+		}
 	case c.on == nil:
 		return a, nil
 	case c.on.Err != nil:
-		return a, &api.Error{What: fmt.Sprintf("%s was powered off, but not powered on again: %v", node, c.on.Err), Hint: "power on " + node + " with the fence device's own tool"}
+		return a, &api.Error{
+			What: fmt.Sprintf("%s was powered off, but not powered on again: %v", node, c.on.Err),
+			Hint: "solevip keeps trying; you can power on " + node + " with the fence device's own tool",
+		}
 	}
 	a.Then, a.ThenDetail = "on", c.on.Detail
 	return a, nil

@@ -34,7 +34,10 @@ func (t orderTrial) verify(ctx context.Context) fence.Result {
 	}
 	for _, key := range t.Keys() {
 		was := t.devices.Client.Newest().Devices[node][key].Identity
-		err := t.devices.Client.Agree(ctx, arbiter.Identify{Node: t.devices.Self, Target: node, Device: key, Identity: verdict, Was: was, Operator: t.order.Operator})
+		err := t.devices.Client.Agree(ctx, arbiter.Identify{
+			Node: t.devices.Self, Target: node, Device: key, Identity: verdict,
+			Was: was, Operator: t.order.Operator,
+		})
 		if err != nil {
 			t.log.Warn("could not record the result of the fence test; repeat the test", "target", node, "error", err)
 		}
@@ -43,19 +46,27 @@ func (t orderTrial) verify(ctx context.Context) fence.Result {
 }
 
 // awaitSilence returns why a boot can't be said to have stopped, or zero. It counts this node's own
-// beats instead of time, because silence means nothing while the ledger stands still.
+// renewals instead of time, because silence means nothing while the ledger stands still.
 func (t orderTrial) awaitSilence(ctx context.Context, target arbiter.Boot) problem.Problem {
 	self, was := t.devices.Self, t.devices.Client.Newest().Nodes
-	ttl, beat := max(t.devices.TTL, was[target.Node].TTL()), claim.Beat(t.devices.TTL)
-	for end := time.Now().Add(4 * ttl); ctx.Err() == nil && time.Now().Before(end); sleep.For(ctx, beat/8) {
+	ttl, interval := max(t.devices.TTL, was[target.Node].TTL()), claim.Beat(t.devices.TTL)
+	for end := time.Now().Add(4 * ttl); ctx.Err() == nil && time.Now().Before(end); sleep.For(ctx, interval/8) {
 		switch is := t.devices.Client.Newest().Nodes; {
 		case is[target.Node].Boot.Kernel != target.Kernel:
 			return problem.Problem{}
-		case is[target.Node].Boot != target || is[target.Node].Beat > was[target.Node].Beat+1: // one beat may be agreed late
-			return problem.Problem{Code: problem.FenceFalseOff, What: "the device reports off, but " + target.Node + " keeps renewing its lease: the device may control another machine"}
-		case is[self].Beat >= was[self].Beat+uint64(ttl/beat):
+		case is[target.Node].Boot != target,
+			is[target.Node].Beat > was[target.Node].Beat+1: // one renewal may be agreed late
+			return problem.Problem{
+				Code: problem.FenceFalseOff,
+				What: "the device reports off, but " + target.Node + " keeps renewing its lease: the device may " +
+					"control another machine",
+			}
+		case is[self].Beat >= was[self].Beat+uint64(ttl/interval):
 			return problem.Problem{}
 		}
 	}
-	return problem.Problem{Code: problem.FenceNoResult, What: "the device reports off, but the ledger was not available to show that " + target.Node + " has stopped"}
+	return problem.Problem{
+		Code: problem.FenceNoResult,
+		What: "the device reports off, but the ledger was not available to show that " + target.Node + " has stopped",
+	}
 }

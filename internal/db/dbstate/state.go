@@ -130,7 +130,8 @@ type Tables struct {
 }
 
 // SaveOnlyCopy is the remedy for [problem.OnlyCopy].
-const SaveOnlyCopy = `this server may have the only complete copy, so keep its data; see "Data that only a replica has" in docs/loading.md`
+const SaveOnlyCopy = `this server may have the only complete copy, so keep its data; ` +
+	`see "Data that only a replica has" in docs/backups.md`
 
 // Bypassed is the problem of a replica that lacks data which are not in the primary's log.
 func Bypassed(text string) Problem {
