@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/service"
 )
 
 // exceptionStories bring about the exceptions that few storms need.
@@ -23,6 +24,9 @@ var exceptionStories = []story{
 	{"a machine is switched on between two readings", under(fenced, virtual), switchedOnBetweenReadings},
 	{"the ledger learns late of a rebuild", threeMembers(), ofTrio(trio.rebuildIsRecordedLate)},
 	{"acknowledgements are slow during a failover", leasedTrio, ofPair(pairing.acknowledgesSlowly)},
+	{"a new daemon registers as the command is sent", under(fenced, unattended), registersUnderFire},
+	{"the run directory is put back by one move", under(leased, two, quickAndPrompt), runDirectoryIsPutBack},
+	{"a start that has timed out ends after a check", listedAs("@ server"), served(startEndsAfterCheck)},
 }
 
 func TestExceptionStories(t *testing.T) { playAll(t, exceptionStories, storySeeds(1)) }
@@ -191,4 +195,57 @@ func (p pairing) acknowledgesSlowly() {
 	p.awaits("the primary is replaced", func() bool { return p.primary.deposed })
 	p.d.slow = 0
 	p.takesOver(p.standby)
+}
+
+// registersUnderFire makes a new daemon the suspect while the command for its predecessor is under way.
+func registersUnderFire(w *World) {
+	n := w.begun()
+	if w.Found != "" {
+		return
+	}
+	n.kill("daemon killed")
+	n.loseState()
+	sent := func() bool { return w.audit.intents[n.name] != nil && len(w.audit.intents[n.name].fired) > 0 }
+	w.after(tolerance, func() {}) // the world acts only while something is due
+	if (trio{World: w}).reach("the command is sent", sent) {
+		n.start()
+		w.failsOver(n)
+	}
+}
+
+func quickAndPrompt(p *Plan) { p.HookTime, p.Prompt = 0, true }
+
+// runDirectoryIsPutBack gives the holder files from its previous epoch, whose lease has not ended.
+func runDirectoryIsPutBack(w *World) {
+	holder := w.begun()
+	if w.Found != "" {
+		return
+	}
+	w.calm = false // files are put back only while faults go on
+	holder.putFilesBack(time.Second)
+	for _, to := range []*Node{w.others(holder)[0], holder} {
+		w.switchover(to, to, "g1")
+		w.runTo(w.now + 400*time.Millisecond)
+	}
+	w.runTo(w.now + 2*w.plan.TTL)
+	w.repaired()
+}
+
+// startEndsAfterCheck ends a start that hangs right after one of the checks that find it unfinished.
+func startEndsAfterCheck(s scene) {
+	for _, n := range s.others(s.holder) {
+		s.check(n, "g1", false)
+	}
+	s.pass(2 * time.Second)
+	s.item.ail(startHangs, time.Hour)
+	s.item.die()
+	for end, seen := s.now+time.Minute, s.item.startingAt; s.Found == "" && s.now < end && s.act(); {
+		if s.item.startingAt != seen && s.item.state == service.Changing && s.chance(10) {
+			s.item.become(service.Running, "its start ends")
+			break
+		}
+		seen = s.item.startingAt
+	}
+	clear(s.holder.moods)
+	s.runsAfter(longestPause, 0)
 }

@@ -25,8 +25,7 @@ type Exception struct {
 	first History
 }
 
-// History is a seed of a test. The test's name begins with its package: "sim TestStories/name". The
-// seed is 0 for a test that has its own.
+// History is a seed of a test. The test's name begins with its package: "sim TestStories/name".
 type History struct {
 	Test string
 	Seed uint64

@@ -26,7 +26,7 @@ var (
 		Name:    "a power-off command is under way",
 		Reason:  "It was sent in time, and arrives within the margin after the right to fence has ended.",
 		Manual:  "No command arrives more than one margin after its sender has lost the right to fence.",
-		Example: History{"sim TestRareHistories", 0},
+		Example: History{"sim TestExceptionStories/a new daemon registers as the command is sent", 2},
 	})
 	VirtualReboot = add(Exception{
 		Name:    "a virtual machine has rebooted",
@@ -139,7 +139,7 @@ var (
 		Name: "the run directory was put back",
 		Reason: "It names an earlier epoch, for which the permit extends nothing, or hides that a service has " +
 			"stopped since.",
-		Example: History{"sim TestRareHistories", 0},
+		Example: History{"sim TestExceptionStories/the run directory is put back by one move", 2},
 	})
 	LeaseFromBeforeImport = add(Exception{
 		Name:    "a lease is from before an import",
@@ -199,7 +199,7 @@ var (
 	StartJustEnded = add(Exception{
 		Name:    "a slow start ended just before the restart",
 		Reason:  "It ended between the check that decided the restart and the stop.",
-		Example: History{"sim TestAStartEndsJustAfterItsRestartWasDecided", 0},
+		Example: History{"sim TestExceptionStories/a start that has timed out ends after a check", 2},
 	})
 	RestingMember = add(Exception{
 		Name:    "a member rests after a service's failure",

@@ -27,11 +27,7 @@ func AllNeeded(t *testing.T, pkg string) {
 
 func (e *Exception) mustBeNeeded(t *testing.T, test string) {
 	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(strings.ReplaceAll(test, " ", "_")), "/", "$/^") + "$"
-	last := e.Example.Seed + patience - 1
-	if e.Example.Seed == 0 {
-		last = 0
-	}
-	for seed := e.Example.Seed; seed <= last; seed++ {
+	for seed := e.Example.Seed; seed < e.Example.Seed+patience; seed++ {
 		// The program's file is gone, see [replay.Main].
 		play := exec.CommandContext(t.Context(), "/proc/self/exe",
 			"-test.v", "-test.run", pattern, "-sim.seeds=1", fmt.Sprint("-sim.from=", seed))
