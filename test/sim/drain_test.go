@@ -65,7 +65,7 @@ var drainMistakes = []mistake{
 	{name: "the drain lock ends although a check with a weight fails", in: failbackPair, play: updateFailsWeightedCheck, edits: []edit{
 		{"daemon/internal/operator/drain.go", "len(failing) > own.Failing {", "len(failing) > own.Failing && !planted {"},
 	}},
-	{name: "a drain's command interrupts the former primary's rejoin", in: drainedPair, play: primaryRejoinsSlowly, edits: []edit{
+	{name: "a drain's command interrupts a rejoin", in: drainedPair, play: primaryRejoinsSlowly, edits: []edit{
 		{"daemon/internal/operator/drain_handover.go", "for _, m := range moves {", "for _, m := range map[bool][]api.SwitchoverAnswer{false: moves}[planted] {"},
 	}},
 	{name: "a drained node remains the synchronous standby", in: drainedThree, play: allDrain, edits: []edit{
