@@ -45,6 +45,19 @@ func TestFencedMachineComesBackByItself(t *testing.T) {
 	}
 }
 
+// The daemon that has cut the power is killed before it can switch the machine on.
+func TestOwedPowerOutlivesItsDaemon(t *testing.T) {
+	tier.Lab(t)
+	onAllLedgers(t, func(p *couple) {
+		p.must(p.Kill(p.first))
+		p.until("the holder is off", func() bool { return !p.Powered(p.first) })
+		p.must(p.Kill(p.heir))
+		p.must(p.Start(p.heir))
+		p.until("the holder is on again", func() bool { return p.Powered(p.first) })
+		p.whole()
+	}, func(o *lab.Options) { o.ThenOn = true })
+}
+
 func (c *cluster) shoot(on, node string) (string, error) {
 	ctx, cancel := c.within()
 	defer cancel()
