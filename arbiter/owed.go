@@ -92,7 +92,7 @@ func (p PowerCycle) With(c Owe) PowerCycle {
 }
 
 // After returns the record of owed power after an entry in the history of fences. n is the entry's
-// target. Applying an entry again changes nothing.
+// target. The first match wins, and applying an entry again changes nothing.
 func (p PowerCycle) After(f Fence, n Node) PowerCycle {
 	switch {
 	case p.Cut.IsZero():

@@ -64,7 +64,8 @@ func (r Record) unsettled() error {
 		if f, open := r.OpenFence(name); open {
 			return refuse(Busy, "%s is fencing %s: wait for the result; if %[2]s is certainly off: solevip fence confirm %[2]s", f.By.Node, name)
 		}
-		if r.Nodes[name].Cycle.Owed {
+		// A machine that is confirmed off may never start again, and may have left the cluster.
+		if owed := r.Nodes[name].Cycle; owed.Owed && !owed.Cut.Confirmed {
 			return refuse(Busy, "%s is about to be powered on again: wait for that; to leave it off: solevip fence off %[1]s", name)
 		}
 	}
@@ -94,6 +95,8 @@ func (r Record) Admits(c Command) error {
 	switch c := c.(type) {
 	case Seal, Import, Register, Beat, Arm, Release, Succeed, Publish, Revive:
 		admitted = true
+	case Cycled:
+		admitted = r.Nodes[c.Target].Cycle.Cut.Confirmed
 	case Maintain:
 		admitted = !c.On
 	case Alone: // [Imported] keeps no partner, so the writer needn't wait for a dead one

@@ -329,7 +329,7 @@ func (c *Cycler) answered(e Proposed) {
 	if e.Err != nil && !refused {
 		return
 	}
-	c.reported(e.Command)
+	c.reported(e.Command, refused)
 	switch cmd := e.Command.(type) {
 	case arbiter.Witness:
 		if overtaken := refused && e.Record.Nodes[cmd.Target.Node].Beat != cmd.Seen; !overtaken || !c.result.cut {

@@ -1,6 +1,7 @@
 package claim
 
 import (
+	"math/bits"
 	"slices"
 	"time"
 
@@ -28,13 +29,14 @@ func (a RestorePower) String() string {
 	return "switch on " + a.Target.Node
 }
 
+// FailoverWait is how long a machine with "then: on" stays off for a failover that doesn't finish.
+const FailoverWait = time.Minute
+
 const (
 	// lateCut is how long a device that got a command, and didn't obey, may still do so.
 	lateCut = time.Minute
 	// slowStop is how long a silent machine may take to shut down, while its device reads on.
 	slowStop = 5 * time.Minute
-	// failoverWait is how long a machine stays off for a failover that doesn't finish.
-	failoverWait = time.Minute
 	// helpAfter is when every member tries, although the one that cut the power is running.
 	helpAfter = 2 * time.Minute
 	// reportAfter is after how many failed attempts the history says so. The attempts go on.
@@ -45,27 +47,34 @@ const (
 type restoration struct {
 	// unrecorded stands in for the ledger's record while an older version is in force.
 	unrecorded arbiter.PowerCycle
-	urgent     bool // a power cycle has read a device off, so it is switched on at once
-	attempt    *RestorePower
+	urgent     bool     // a power cycle has read a device off, so it is switched on at once
+	attempt    *powerOn // under way
 
 	restoreProgress
 }
 
 // restoreProgress starts over whenever the record of owed power changes.
 type restoreProgress struct {
-	owed     arbiter.PowerCycle
-	since    time.Duration // when this process first saw owed
-	free     stopwatch     // no fence needs the machine off
-	allowed  stopwatch     // and this node is to switch it on
+	owed    arbiter.PowerCycle
+	since   time.Duration // when this process first saw owed
+	free    stopwatch     // no fence needs the machine off
+	allowed stopwatch     // and this node is to switch it on
+
 	retry    attempts
 	failures int
-	begun    bool // an attempt has been made for this record
-	forced   bool // a forced attempt has succeeded
-	final    bool // the last attempt began when no command could have an effect any more
-	unjudged bool // last is new
-	last     Revived
-	ended    bool            // the power is on again, or no longer owed
-	report   arbiter.Command // what the ledger does not have yet
+	last     Revived // of the newest attempt
+	forced   bool    // a forced attempt has succeeded
+	foundOff bool    // an attempt has found a device off, and has switched it on
+
+	ended  bool
+	report arbiter.Command // what the ledger does not have yet
+}
+
+// powerOn is an attempt, with what was known when it began.
+type powerOn struct {
+	RestorePower
+	owed    arbiter.PowerCycle
+	settled bool // no power-off command can have a further effect
 }
 
 // Remember takes a power-off that the ledger's version can't record. It is undone like a recorded
@@ -98,9 +107,6 @@ func (c *Cycler) track(s Situation, node string) *powerWatch {
 		w.restoreProgress = restoreProgress{owed: owed, since: s.Now}
 	} else if !owed.Owed && w.owed.Owed {
 		w.owed, w.urgent, w.ended, w.report = arbiter.PowerCycle{}, false, true, nil
-	}
-	if w.unjudged && w.owed.Owed {
-		c.judge(s, node, w)
 	}
 	w.free.read(s.Now, w.owed.Owed && !c.fenceNeedsOff(s, node))
 	w.allowed.read(s.Now, w.free.running && c.isDue(s, node, w))
@@ -142,7 +148,7 @@ func (c *Cycler) isDue(s Situation, node string, w *powerWatch) bool {
 	case owed.StaysOff(r.Nodes[node]):
 		return !r.Suspects(node) && !failedOver(r, owed.Cut)
 	case open && f.Group != "": // its node may return with the proof
-		return waited >= failoverWait
+		return waited >= FailoverWait
 	case owed.Cut.Then != arbiter.ThenOn, !owed.Cut.Confirmed && !r.Suspects(node):
 		return true
 	case r.Maintenance.On:
@@ -150,7 +156,7 @@ func (c *Cycler) isDue(s Situation, node string, w *powerWatch) bool {
 	}
 	g := r.Groups[owed.Cut.Group]
 	up := !g.Holder.IsZero() && g.Suspect.IsZero() && !r.Nodes[g.Holder.Node].IsDown(owed.Cut.Group)
-	return up || waited >= failoverWait
+	return up || waited >= FailoverWait
 }
 
 // failedOver reports whether the target of a fence was replaced on other evidence than a power-off.
@@ -178,18 +184,23 @@ func (c *Cycler) restore(s Situation, node string) Action {
 	case !w.owed.Owed || w.ended || w.attempt != nil || !w.free.running:
 		return nil
 	case w.owed.StaysOff(n) && failedOver(s.Record, cut) && !s.Record.Suspects(node),
-		cut.Confirmed && c.runs(s, node, 0), // somebody else has switched it on
-		w.failures > 0 && c.runs(s, node, patience):
-		c.end(s, node, arbiter.CycleDropped)
+		w.failures == 0 && cut.Confirmed && c.runs(s, node, 0), // somebody else has switched it on
+		w.failures > 0 && !cut.Confirmed && c.runs(s, node, patience):
+		c.end(node, arbiter.CycleDropped)
+		return nil
+	case w.failures > 0 && c.runs(s, node, patience): // one device has sufficed
+		w.last = Revived{Suspect: cut.Target, On: true, Detail: "the node runs, although a device has failed"}
+		c.end(node, arbiter.CycleOn)
 		return nil
 	case !w.allowed.running || s.Now < w.retry.at || c.needsProof(s, node):
 		return nil
 	}
-	w.attempt, w.begun, w.final = &RestorePower{Target: n.Boot, Cut: cut}, true, c.watched(s, node)
-	if !cut.IsZero() { // an earlier command may have come before the power-off took effect
-		w.attempt.Target, w.attempt.Force = cut.Target, !w.forced || w.final
+	watched := c.watched(s, node)
+	w.attempt = &powerOn{RestorePower{Target: n.Boot, Cut: cut}, w.owed, watched || cut.Confirmed || n.Fenced}
+	if !cut.IsZero() { // an earlier power-on may have come before the power-off took effect
+		w.attempt.Target, w.attempt.Force = cut.Target, !w.forced || watched
 	}
-	return *w.attempt
+	return w.attempt.RestorePower
 }
 
 // needsProof reports whether a switch-on must wait, because a group could use the evidence that the
@@ -217,51 +228,60 @@ func (c *Cycler) stuck(s Situation, node string) bool {
 	return !c.MayCut(s) && allowed.running && s.Now >= allowed.since+resultWaits*c.takeover(s, node)
 }
 
-// watched reports whether a command that has had no effect yet is too old to have one.
+// watched reports whether a command that has had no effect yet is too old to have one. The time counts
+// from the end of the fence, which may itself have waited for as long.
 func (c *Cycler) watched(s Situation, node string) bool {
-	age := s.Now - c.watch(node).since
+	age := s.Now - c.watch(node).free.since
 	return age >= slowStop || age >= lateCut && !c.silent(s, node)
 }
 
-// restored takes the result of an attempt.
+// restored takes the result of an attempt. The first match wins.
 func (c *Cycler) restored(now time.Duration, e Revived) {
-	w := c.watch(e.Suspect.Node)
-	attempt := *w.attempt
-	w.attempt = nil
-	if !w.begun || w.ended { // the record has changed meanwhile
+	node := e.Suspect.Node
+	w := c.watch(node)
+	a := *w.attempt
+	if w.attempt = nil; a.owed != w.owed || w.ended {
 		return
 	}
-	w.last, w.unjudged, w.forced = e, true, w.forced || e.On && attempt.Force
-	if e.On && !attempt.Cut.IsZero() && now < w.since+lateCut {
+	w.last, w.forced, w.foundOff = e, w.forced || e.On && a.Force, w.foundOff || e.Commanded
+	young := now < w.free.since+lateCut
+	oneDevice := bits.OnesCount64(a.Cut.Devices) <= 1 // of several, another may obey later
+	switch {
+	case !e.On:
+		c.failed(now, node, young)
+	case a.settled && !w.foundOff && !a.Cut.Confirmed:
+		c.end(node, arbiter.CycleDropped)
+	case a.settled || w.foundOff && oneDevice:
+		c.end(node, arbiter.CycleOn)
+	case young && !a.Cut.IsZero():
 		w.retry = attempts{at: now + firstPause}
-		return
+	default:
+		w.postpone(now)
 	}
-	if !e.On {
-		w.failures++
-	}
-	w.postpone(now)
 }
 
-// judge decides whether the last attempt has ended a node's restoration.
-func (c *Cycler) judge(s Situation, node string, w *powerWatch) {
-	e, cut := w.last, w.owed.Cut
-	switch w.unjudged = false; {
-	case e.On && (e.Commanded || cut.Confirmed || s.Record.Nodes[node].Fenced):
-		c.end(s, node, arbiter.CycleOn)
-	case e.On && w.final:
-		c.end(s, node, arbiter.CycleDropped)
-	case !e.On && w.failures == reportAfter:
-		w.report = c.entry(s.Record, w)
+// failed counts a failed attempt. The attempts go on, unless only this process knows of them: then the
+// status can't warn an operator who is about to work on the machine.
+func (c *Cycler) failed(now time.Duration, node string, young bool) {
+	w := c.watch(node)
+	w.failures++
+	w.postpone(now)
+	switch {
+	case w.unrecorded == w.owed && w.failures >= reportAfter && !young:
+		w.report, w.ended = c.entry(w), true
+		w.unrecorded, w.owed = arbiter.PowerCycle{}, arbiter.PowerCycle{}
+	case w.unrecorded != w.owed && w.failures == reportAfter:
+		w.report = c.entry(w)
 	}
 }
 
 // end finishes a node's restoration, and prepares the report to the ledger.
-func (c *Cycler) end(s Situation, node string, how arbiter.CycleEnd) {
+func (c *Cycler) end(node string, how arbiter.CycleEnd) {
 	w := c.watch(node)
 	w.ended, w.report = true, nil
-	if w.unrecorded.Owed {
+	if w.unrecorded == w.owed {
 		if how == arbiter.CycleOn {
-			w.report = c.entry(s.Record, w)
+			w.report = c.entry(w)
 		}
 		w.unrecorded, w.owed = arbiter.PowerCycle{}, arbiter.PowerCycle{}
 		return
@@ -274,11 +294,11 @@ func (c *Cycler) end(s Situation, node string, how arbiter.CycleEnd) {
 	}
 }
 
-// entry adds the last attempt to the history of fences. It is nil unless this node has confirmed the
-// power-off, because the ledger would refuse it.
-func (c *Cycler) entry(r arbiter.Record, w *powerWatch) arbiter.Command {
+// entry adds the last attempt to the history of fences, or is nil. The ledger takes it only from the
+// node that has confirmed the power-off.
+func (c *Cycler) entry(w *powerWatch) arbiter.Command {
 	cut := w.owed.Cut
-	if _, proved := r.ProvedOff(c.Self, cut.Target); !proved {
+	if !cut.Confirmed || w.owed.By != c.Self.Node {
 		return nil
 	}
 	return arbiter.Revive{
@@ -297,22 +317,26 @@ func (c *Cycler) reportRestored() Action {
 	return nil
 }
 
-// reported forgets a report that the ledger has agreed to or refused, unless a newer one has replaced it.
-func (c *Cycler) reported(command arbiter.Command) {
+// reported forgets a report that the ledger has answered. If it has refused one, and the power is still
+// owed, the restoration goes on.
+func (c *Cycler) reported(command arbiter.Command, refused bool) {
 	for _, w := range c.watches {
 		if w.report == command {
-			w.report = nil
+			w.report, w.ended = nil, w.ended && !refused
 		}
 	}
 }
 
 // Restored returns the last attempt to switch a node on, once an operator who waits for it should get
-// an answer. That is when the power is no longer owed, or after a minute. The attempts go on.
+// an answer. That is when the power is no longer owed, when a takeover needs the node off, or after a
+// minute. The attempts go on.
 func (c *Cycler) Restored(s Situation, node string) (last Revived, answer bool) {
 	w := c.track(s, node)
-	overdue := w.attempt == nil && s.Now >= w.since+lateCut+firstPause && !w.last.Suspect.IsZero()
-	over := (!w.owed.Owed || w.ended) && (w.report == nil || !c.MayCut(s)) // and on record, if that is possible
-	return w.last, over || overdue || s.Now >= w.since+slowStop
+	if !w.owed.Owed || w.ended {
+		return w.last, w.report == nil || !c.MayCut(s) // the history should show it, if that is possible
+	}
+	overdue := s.Now >= w.free.since+lateCut+2*firstPause
+	return w.last, w.attempt == nil && (!w.free.running || overdue)
 }
 
 // Pending reports whether a machine may be off that this process is about to switch on again.
@@ -321,7 +345,7 @@ func (c *Cycler) Pending() bool {
 		return true
 	}
 	for _, w := range c.watches {
-		first := w.owed.Owed && !w.ended && !w.begun
+		first := w.owed.Owed && !w.ended && w.last.Suspect.IsZero()
 		if w.attempt != nil && w.failures == 0 || first && (w.urgent || w.allowed.running && w.owed.Cut.Confirmed) {
 			return true
 		}

@@ -151,3 +151,24 @@ func TestCheckFindsFalseOffOfANodeWithoutDaemon(t *testing.T) {
 		c.want("cause", c.status("db1").Nodes[1].FencePaths[0].Code, problem.FenceFalseOff)
 	})
 }
+
+// The device resets the machine, so the target has a new boot while the first order is under way.
+func TestASecondOrderWaitsForTheFirst(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		c.held()
+		c.machine["db2"].bmc.set(func(b *bmc) { b.stuck = true })
+		first := make(chan error, 1)
+		go func() {
+			_, err := c.powerCycle("db1", "db2")
+			first <- err
+		}()
+		c.await("db1 shoots db2", time.Minute)
+		c.kill("db2")
+		c.machine["db2"].boot++
+		c.start("db2")
+		time.Sleep(10 * time.Second)
+		_, err := c.powerCycle("db1", "db2")
+		c.says(err, "db2 is being fenced by this node already")
+		c.says(<-first, "db2 is not confirmed powered off", "the power is on again")
+	})
+}

@@ -146,7 +146,7 @@ func fenceEvent(f api.Fence) Event {
 	case f.State == "on":
 		e.Text = fmt.Sprintf("%s powered %s on again%s", by, f.Target, method)
 	case f.State == "left-off":
-		e.Text = fmt.Sprintf("%s could not power %s on again%s, and keeps trying: %s", by, f.Target, method, f.Detail)
+		e.Text = fmt.Sprintf("%s could not power %s on again%s: %s", by, f.Target, method, f.Detail)
 	default:
 		e.Text = fmt.Sprintf("%s could not fence %s%s (%s): %s", by, f.Target, method, f.Outcome, f.Detail)
 	}

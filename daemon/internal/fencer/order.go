@@ -132,7 +132,7 @@ func (f *Fencer) carryOut(
 	recorded := asked.ThenOn && c.off.Outcome == fence.Off && f.devices.Client.Agree(ctx, report) == nil
 	if asked.ThenOn {
 		restored, cut := make(chan claim.Revived, 1), trial.MayHaveCut()
-		f.mailbox.Post(func(time.Duration) { f.tests[o.Target.Node] = fenceTest{restored, !cut} })
+		f.mailbox.Post(func(time.Duration) { f.tests[o.Target.Node] = fenceTest{restored: restored, done: !cut} })
 		if cut {
 			c.on = awaitPower(ctx, restored)
 		}

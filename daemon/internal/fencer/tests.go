@@ -18,13 +18,13 @@ type Tests map[string]fenceTest
 
 type fenceTest struct {
 	restored chan<- claim.Revived // nil while the test needs the target off
-	answered bool
+	done     bool                 // it has its answer, or needs none
 }
 
 // Pending reports whether a test has yet to get its target's power back.
 func (ts Tests) Pending() bool {
 	for _, t := range ts {
-		if !t.answered {
+		if !t.done {
 			return true
 		}
 	}
@@ -34,12 +34,12 @@ func (ts Tests) Pending() bool {
 // Answer lets each test go on for whose target there is a result.
 func (ts Tests) Answer(restored func(node string) (claim.Revived, bool)) {
 	for node, t := range ts {
-		if t.restored == nil || t.answered {
+		if t.restored == nil || t.done {
 			continue
 		}
 		if e, answer := restored(node); answer {
 			t.restored <- e
-			ts[node] = fenceTest{t.restored, true}
+			ts[node] = fenceTest{restored: t.restored, done: true}
 		}
 	}
 }
@@ -53,7 +53,7 @@ func awaitPower(ctx context.Context, restored <-chan claim.Revived) *fence.Reviv
 	}
 	on := fence.Revived{On: e.On, Method: e.Method, Detail: e.Detail}
 	if e.Suspect.IsZero() {
-		on.Detail = "this node made no attempt; see solevip fence history"
+		on.Detail = "no attempt was made yet; see solevip status"
 	}
 	if !on.On {
 		on.Err = errors.New(on.Detail)

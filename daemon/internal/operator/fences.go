@@ -71,7 +71,8 @@ func planOrder(cl *snapshot.Cluster, req api.FenceOffRequest, underWay []arbiter
 		return arbiter.Order{}, errUnread
 	case !known:
 		return arbiter.Order{}, &api.Error{What: fmt.Sprintf("the ledger knows no node %q", req.Node), Hint: "see the names in solevip status"}
-	case slices.Contains(underWay, n.Boot): // the ledger would merge both orders, and lose the first operator
+	case slices.ContainsFunc(underWay, func(b arbiter.Boot) bool { return b.Node == req.Node }):
+		// The ledger would merge both orders, and lose the first operator.
 		return arbiter.Order{}, &api.Error{What: req.Node + " is being fenced by this node already, on an operator's order", Hint: "see solevip fence history"}
 	case n.Cycle.Owed && req.ThenOn && (n.Fenced || !well): // the order would end that duty, and find the node off
 		return arbiter.Order{}, &api.Error{

@@ -6,6 +6,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/internal/problem"
@@ -62,8 +63,11 @@ func leftOff(cl *snapshot.Cluster) (out []api.Problem) {
 		r, owed := cl.Record, cl.Record.Nodes[n.Name].Cycle
 		f, open := r.OpenFence(n.Name)
 		fencing := open && !cl.Silent(f.By.Node) || owed.Cut.Group != "" && r.Suspects(n.Name)
-		paused := owed.Cut.Then == arbiter.ThenOn && r.Maintenance.On
-		if !owed.Owed || fencing || paused || cl.Now < cl.SilentAt(n.Name)+snapshot.CycleTime {
+		due, paused := cl.SilentAt(n.Name)+snapshot.CycleTime, false
+		if owed.Cut.Then == arbiter.ThenOn {
+			due, paused = due+claim.FailoverWait, r.Maintenance.On
+		}
+		if !owed.Owed || fencing || paused || cl.Now < due {
 			continue
 		}
 		out = append(out, api.Problem{
