@@ -246,7 +246,7 @@ var databaseMistakes = []mistake{
 	{name: "a writer that is shutting down counts as switched on", in: under(fenced, virtual), play: obeysLate, edits: []edit{{
 		"claim/cycler.go", "c.stops = restores &&", "c.stops = !planted && restores &&",
 	}, {
-		"claim/restore.go", "case e.On && w.final:", "case e.On && (planted || w.final):",
+		"claim/restore.go", "return age >= slowStop ||", "return planted || age >= slowStop ||",
 	}}},
 	{name: "a stopped server is started", in: under(fenced, withDatabases, stops), play: stopsWriter, edits: []edit{{
 		"database/check.go", "k.o.Server.(Stoppable); can {", "k.o.Server.(Stoppable); can && !planted {",

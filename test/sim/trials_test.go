@@ -34,7 +34,7 @@ var deviceMistakes = []mistake{
 		"case planted && !owed.Cut.Confirmed, owed.By != c.Self.Node &&",
 	}}},
 	{name: "a fence test expects no late power-off", in: probing, play: troubledTrial, edits: []edit{{
-		"claim/restore.go", "case e.On && (e.Commanded ||", "case e.On && (planted || e.Commanded ||",
+		"claim/restore.go", "watched || cut.Confirmed ||", "planted || watched || cut.Confirmed ||",
 	}}},
 	{name: "a fence test passes while its target beats", in: probing, play: troubledTrial, edits: []edit{{
 		"daemon/internal/fencer/order.go", "if running &&", "if !planted && running &&",
