@@ -92,6 +92,8 @@ type Machine struct {
 	Fenced    bool  `json:"fenced"`           // this boot was proved or attested dead
 	// PoweredOn says that it is Fenced, and that its machine has power again. It has not rejoined yet.
 	PoweredOn bool `json:"powered_on,omitempty"`
+	// PowerOwed says that solevip has cut its power, and is going to switch it on again.
+	PowerOwed bool `json:"power_owed,omitempty"`
 	Barred    bool `json:"barred,omitempty"` // it came back after a fence and waits to be unfenced
 	// Failsafe says that its beats don't reach the ledger, and that it keeps groups up by the other
 	// members' promises. It is not Silent then.

@@ -54,6 +54,7 @@ func TestMachineThatDoesNotComeBackIsTriedUntilAnOperatorObjects(t *testing.T) {
 		c.machine["db1"].bmc.set(func(b *bmc) { b.dead = true })
 		c.kill("db1")
 		c.await("db2 switches db1 on", time.Minute)
+		c.says(c.status("db2").Groups[0].Verdict.Cause, "solevip will power db1 on again")
 		time.Sleep(5 * time.Minute)
 		c.want("history", c.lastFence("db2"), "left-off not-on db1 db2 db ")
 		c.says(c.problemOf("db2", problem.NodeLeftOff), "db1 has not rejoined", "keeps trying")

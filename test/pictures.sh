@@ -59,6 +59,7 @@ for node in db1 db2; do
 	pair exec $node -- solevip db init orders --yes >/dev/null
 done
 await "db2 can take over" pair exec db2 -- solevip db status
+sleep 11 # until the rebuilt server's settings have been read again
 { prompt "db status" && pair exec db2 -- env TERM=xterm script -qec "solevip db status" /dev/null; } | svg >"$out/db-status.svg"
 pair down
 

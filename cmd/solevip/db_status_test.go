@@ -29,7 +29,7 @@ func dbStatusOn(node string, g api.Group, problems ...api.Problem) string {
 }
 
 func TestDBStatusOfThreeHealthyMembers(t *testing.T) {
-	const want = `✓ orders is up on db1; db2 can take over (db1 writes; db2 has every acknowledged write, and may take over)
+	const want = `✓ orders is up on db1; db2 can take over (db1 writes; db2 has every acknowledged write)
   NODE  ADDRESS   ROLE          STATE      LAG        TL  LSN        CAN TAKE OVER
   db1   10.0.0.1  primary       running    -          2   0/5000060  -
   db2   10.0.0.2  sync standby  streaming  0 s, 0 kB  2   0/5000060  yes

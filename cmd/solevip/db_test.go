@@ -49,7 +49,8 @@ func TestDBStatusBeginsWithTheVerdict(t *testing.T) {
 		first, has string
 	}{
 		"well": {func(*api.Group) {},
-			"✓ orders is up on db1; db2 can take over (db1 writes; db2 has every acknowledged write, and may take over)", "db2 unknown sync standby running unknown unknown yes"},
+			"✓ orders is up on db1; db2 can take over (db1 writes; db2 has every acknowledged write)",
+			"db2 unknown sync standby running unknown unknown yes"},
 		"the partner is off": {func(g *api.Group) {
 			g.Verdict.State, g.Verdict.Cause = api.StateNoFailover, off
 			g.Database.Partner, g.Database.Nodes[1] = "", api.DatabaseNode{Node: "db2", Off: true}

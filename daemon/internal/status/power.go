@@ -37,6 +37,12 @@ func poweredOn(cl *snapshot.Cluster, node string) bool {
 	})
 }
 
+// powerOwed reports whether solevip is going to switch a node on, whatever becomes of its fence.
+func powerOwed(cl *snapshot.Cluster, node string) bool {
+	n := cl.Record.Nodes[node]
+	return n.Cycle.Owed && !n.Cycle.StaysOff(n)
+}
+
 // readOn names the nodes for which [readsOn] is true.
 func readOn(cl *snapshot.Cluster) (nodes []string) {
 	for _, n := range cl.Nodes {

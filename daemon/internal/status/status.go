@@ -80,7 +80,7 @@ func nodeStatus(snap *snapshot.Snapshot, n snapshot.Node, own *claim.WatchdogVie
 	}
 	if p, ok := cl.Pulses[n.Name]; ok {
 		m.BeatAgeMS, m.Fenced = (cl.Now - p.At).Milliseconds(), p.Node.Fenced
-		m.PoweredOn = poweredOn(cl, n.Name)
+		m.PoweredOn, m.PowerOwed = poweredOn(cl, n.Name), powerOwed(cl, n.Name)
 		m.Barred, m.Standby = p.Node.Barred, cl.Record.Nodes[n.Name].Standby
 		m.Drain = api.DrainState(cl.Record.Nodes[n.Name].Drain.State)
 		_, m.Returned = cl.FormerBoot(n.Name)

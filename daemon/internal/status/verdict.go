@@ -60,6 +60,7 @@ func (j *judge) addNode(n snapshot.Node) {
 	switch f := findingsOf(j.snap, n.Name); {
 	case out.Presence == verdict.IsFenced:
 		out.FencedFor, out.PoweredOn = fencedFor(j.cl, in.Boot), poweredOn(j.cl, n.Name)
+		out.PowerOwed = powerOwed(j.cl, n.Name)
 	case n.Name == j.cl.Self:
 		out.CanFence, out.NoQuorumWithout, out.Unfit = canFence(j.cl), noQuorumWithout(j.cl), map[string]string{}
 		out.Locks = locks(lockedNodes(j.snap))

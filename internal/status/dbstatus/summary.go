@@ -17,6 +17,9 @@ func Headline(g api.Group) string {
 		return g.Name + ": " + summary
 	case summary == "":
 		return verdict
+	case g.Verdict.State == api.StateReady && g.Paired() && g.Database.DetachedBy == "":
+		d := g.Database
+		return fmt.Sprintf("%s (%s writes; %s has every acknowledged write)", verdict, d.Writer, d.Partner)
 	case g.Verdict.State == api.StateNoFailover && g.Database.Partner == "" && g.Database.DetachedBy == "":
 		return verdict + " (" + summary + "); no standby confirms its commits" // explains "alone"
 	}

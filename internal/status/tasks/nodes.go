@@ -99,6 +99,8 @@ func absent(s api.Status) []api.Problem {
 		case n.Name == s.Node || Running(n):
 		case n.PoweredOn:
 			out = append(out, verdict.PoweredOn(n.Name, fencedFor(s, n.Name)))
+		case n.Fenced && n.PowerOwed:
+			out = append(out, verdict.AwaitsPower(n.Name, fencedFor(s, n.Name)))
 		case n.Fenced:
 			out = append(out, verdict.Fenced(n.Name, fencedFor(s, n.Name)))
 		case !s.Quorum: // no beat is agreed, so every node seems silent

@@ -26,6 +26,13 @@ func Fenced(node, why string) problem.Problem {
 	return p
 }
 
+// AwaitsPower is [Fenced] for a node that solevip is going to switch on again.
+func AwaitsPower(node, why string) problem.Problem {
+	p := Fenced(node, why)
+	p.Remedy = "solevip will power " + node + " on again; find out why it failed"
+	return p
+}
+
 // PoweredOn is the problem of a fenced node whose machine has power again. The reason may be "".
 func PoweredOn(node, why string) problem.Problem {
 	p := problem.Problem{
@@ -41,6 +48,9 @@ func PoweredOn(node, why string) problem.Problem {
 func (n Node) fenced(name string) problem.Problem {
 	if n.PoweredOn {
 		return PoweredOn(name, n.FencedFor)
+	}
+	if n.PowerOwed {
+		return AwaitsPower(name, n.FencedFor)
 	}
 	return Fenced(name, n.FencedFor)
 }

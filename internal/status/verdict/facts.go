@@ -38,6 +38,7 @@ type Node struct {
 	Failsafe  bool   // it does not beat, but renews by promises
 	FencedFor string // the reason of its last fence, if one is known
 	PoweredOn bool   // since that fence
+	PowerOwed bool   // solevip is going to switch it on
 	Barred    bool
 	Standby   string            // who took it out of service, and why
 	Unfit     map[string]string // why it can't hold a group, by group
