@@ -30,6 +30,7 @@ const (
 	outage     = 2
 	restart    = 5
 	crash      = 7
+	checkFails = 10
 	hungDarkly = 13
 	powerCut   = 14
 )
@@ -79,7 +80,7 @@ func (w *World) fault(n *Node, group string) func() {
 			n.hooks = mood
 			w.after(w.between(2*time.Second, 20*time.Second), func() { n.hooks = hooksWork })
 		}
-	case 10, 11:
+	case checkFails, 11:
 		return func() {
 			w.check(n, group, false)
 			w.after(w.between(time.Millisecond, 2*time.Second), func() { w.check(n, group, true) })

@@ -34,6 +34,9 @@ func noDeadMan(p *Plan)  { p.DeadMan = false }
 func deadKeeps(p *Plan)  { p.DeadKeeps = true }
 func reviving(p *Plan)   { p.Revive = true }
 
+// lateMoves is a world in which groups move often, and most commands arrive a second time.
+func lateMoves(p *Plan) { p.Mostly, p.Copies = checkFails, 70 }
+
 // unnamed is a world whose nodes can't tell their machines apart, but somebody looked.
 func unnamed(p *Plan) { p.Unnamed, p.Unseen = true, false }
 
@@ -225,7 +228,7 @@ var mistakes = []mistake{
 	{name: "a watchdog is stopped before that is told", in: under(fenced, withWatchdogs), edits: []edit{{
 		"daemon/internal/feeder/feeder.go", "session.Untold()", "planted || session.Untold()",
 	}}},
-	{name: "what is told of a watchdog late counts", in: under(fenced, withWatchdogs, copies), apply: armAnyBeat},
+	{name: "what is told of a watchdog late counts", in: under(fenced, withWatchdogs, lateMoves), apply: armAnyBeat},
 }
 
 // databaseMistakes are about who has the data behind a group.
