@@ -40,7 +40,9 @@ var lab = suite{
 	name: "lab", about: "planted mistakes, real packets, etcd, database servers and systemd", level: tier.LevelLab,
 	setup: []string{"setup.sh", "setup-model.sh", "setup-mysql.sh", "setup-systemd.sh mariadb postgresql"},
 	steps: []step{
-		{packages: sim}, // compiles and computes, which would starve the servers of the next step
+		// This compiles and computes, which would starve the servers of the next step. The ledgers
+		// come last, so that they find the seeded runtime compiled.
+		{packages: slices.Concat([]string{"test/sim", "test/model"}, sim), flags: "-p=2"},
 		{packages: slices.Concat(drivers, everyPackage), except: slices.Concat(sim, clusters), flags: "-p=4 -parallel=8"},
 		{packages: []string{"test/netns"}, flags: "-parallel=6"},
 		{packages: []string{"test/db"}, flags: "-parallel=3"},
