@@ -9,9 +9,10 @@ VERSION ?= $(shell packaging/version.sh 2>/dev/null || echo devel)
 # grpcnotrace leaves out a tracing page of gRPC that would make the binary a quarter bigger.
 BUILD   := $(GO) build -tags grpcnotrace -ldflags "-s -w -X main.release=$(VERSION)"
 
-# Tests and linters compile as the release does, so that each package is compiled only once.
+# Tests and linters compile as the release does, so that each package is compiled only once. The
+# release has no debug information, and leaving it out saves an eighth of the compiler's time.
 export CGO_ENABLED := 0
-export GOFLAGS := $(if $(HAS_GO),$(shell $(GO) env GOFLAGS)) -trimpath
+export GOFLAGS := $(if $(HAS_GO),$(shell $(GO) env GOFLAGS)) -trimpath -tags=grpcnotrace -gcflags=all=-dwarf=false -ldflags=-w
 
 # A user without a writable home, as in many containers, gets Go's caches below bin.
 unwritable = $(if $(HAS_GO),$(shell dir=$$($(GO) env $(1)); case $$dir in (/*) mkdir -p "$$dir" 2>/dev/null && exit;; esac; echo yes))
@@ -151,6 +152,8 @@ SOURCES = $(filter-out bin/,$(wildcard */))
 width: ## check that new and changed Go lines fit 120 columns
 	$(GO) run ./test/rules/width
 
+lint: export GOGC := 400
+lint: export GOMEMLIMIT := 2GiB
 lint: width ## line width, gofmt, vet, staticcheck, and the Go API against the released one
 	@test -z "$$(gofmt -l $(SOURCES))" || { gofmt -l $(SOURCES); exit 1; }
 	$(GO) vet ./...

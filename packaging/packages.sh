@@ -44,7 +44,8 @@ settle_environment() {
 	done
 	unset GOOS GOARCH GOAMD64 GOARM64 GOEXPERIMENT GOFIPS140 GOCOMPILEDEBUG GO_EXTLINK_ENABLED GO_LDSO GO111MODULE \
 		GZIP TAR_OPTIONS POSIXLY_CORRECT
-	export GOENV=off GOWORK=off CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false -mod=readonly' LC_ALL=C TZ=UTC0
+	export GOENV=off GOWORK=off CGO_ENABLED=0 LC_ALL=C TZ=UTC0
+	export GOFLAGS='-trimpath -gcflags=all=-dwarf=false -buildvcs=false -mod=readonly'
 }
 
 # stage_common FOLDER puts there what is the same for every architecture.
