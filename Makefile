@@ -71,15 +71,12 @@ demo-build:
 	[ ! -t 2 ] || printf '\r\033[K' >&2; \
 	[ $$code = 0 ] || { echo "$$output" >&2; exit $$code; }
 
+# HALF=virtual runs only the tests that compute, and HALF=real only those that wait. .ci/run runs both side by side.
 test: ## run the quick tests; needs only Go
-	$(RUN) quick
+	$(RUN) quick$(HALF:%=-%)
 
 test-lab: ## run the tests with real packets, etcd, databases and systemd (root)
-	$(RUN) lab
-
-# The halves of test and test-lab that .ci/run runs side by side.
-suite-%:
-	$(RUN) $*
+	$(RUN) lab$(HALF:%=-%)
 
 test-all: ## run every test, which takes hours, or those of one PART (root)
 	$(RUN) $(or $(PART),all)

@@ -58,7 +58,7 @@ func TestCIRunsEachTestOfTheTiersOnce(t *testing.T) {
 	}
 	runs := map[test]int{}
 	for _, s := range halves() {
-		if !strings.Contains(string(script), "make suite-"+s.name) {
+		if !strings.Contains(string(script), halfCommand.Replace(s.name)) {
 			t.Errorf(".ci/run doesn't run %s", s.name)
 		}
 		for each := range selectedBy(tests, s) {
@@ -96,3 +96,5 @@ func TestScanRefusesATestThatNoTierRuns(t *testing.T) {
 		}
 	}
 }
+
+var halfCommand = strings.NewReplacer("quick-", "make test HALF=", "lab-", "make test-lab HALF=")
