@@ -343,7 +343,9 @@ func (a *Audit) evidence(why string, over func(group string, b arbiter.Boot) boo
 				continue
 			}
 			n := a.w.machine(b)
-			if n.runs(b) && !a.w.excused(exception.LyingDevice, a.lied[lifeOf(b)]) {
+			expired := a.w.plan.Protection == arbiter.ProtectLease && !n.answers(name)
+			if n.runs(b) && !a.w.excused(exception.LyingDevice, a.lied[lifeOf(b)]) &&
+				!a.w.excused(exception.ExpirySuffices, expired) {
 				a.w.fail("G2", "%v counts as %s and runs", b, why)
 			}
 			delete(boots, b)

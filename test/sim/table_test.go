@@ -245,6 +245,8 @@ var databaseMistakes = []mistake{
 	}}},
 	{name: "the partner leaves a writer off that had booted", in: under(fenced, virtual), play: fencedAfterBoot, edits: []edit{{
 		"claim/returned.go", "(back || f.rebooted", "!planted && (back || f.rebooted",
+	}, {
+		"arbiter/owed.go", "n.Boot.Kernel == p.Cut.Target.Kernel", "(planted || n.Boot.Kernel == p.Cut.Target.Kernel)",
 	}}},
 	{name: "a writer that is shutting down counts as switched on", in: under(fenced, virtual), play: obeysLate, edits: []edit{{
 		"claim/cycler.go", "c.stops = restores &&", "c.stops = !planted && restores &&",

@@ -123,6 +123,11 @@ var (
 			"that clock says otherwise.",
 		Example: History{"sim TestExceptionStories/a short pause stops the primary's clock", 1},
 	})
+	ExpirySuffices = add(Exception{
+		Name:    "a lease group counts a running boot as ended",
+		Reason:  "A clone has replaced it. Under protection lease it is enough that the boot has the VIP down.",
+		Example: History{"sim TestStories/a copy of a holder is switched on, under lease", 1},
+	})
 	JustThawed = add(Exception{
 		Name: "a frozen daemon has just resumed",
 		Reason: "It carries out what it decided before it was frozen, and only then reads what has happened " +
