@@ -60,10 +60,15 @@ func Available() error {
 	return nil
 }
 
-// source returns the path of a file of the repository, for a test in a package just below test.
+// source returns the path of a file of the repository, for a test in any of its packages.
 func source(name string) string {
-	path, _ := filepath.Abs("../../" + name) // a wrong path fails where it is used
-	return path
+	dir, _ := os.Getwd() // a wrong path fails where it is used
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+			break
+		}
+	}
+	return filepath.Join(dir, name)
 }
 
 func python() ([]string, error) {
