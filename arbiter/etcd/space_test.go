@@ -39,7 +39,9 @@ func TestSpaceWarning(t *testing.T) {
 func TestAnEtcdThatFillsUp(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
-	e := startEtcdAt(t, "http", nil, debianEtcd(t), "--quota-backend-bytes", "8388608")
+	// Large entries pass through this process. On a busy machine, they outlast a short election timeout.
+	e := startEtcdAt(t, "http", nil, debianEtcd(t), "--quota-backend-bytes", "8388608",
+		"--heartbeat-interval", "500", "--election-timeout", "5000")
 	c := e.client()
 	open := func(node string, dedicated bool) *Ledger {
 		o := testOptions(t, e, longTTL, "filling", node)
