@@ -51,7 +51,6 @@ func TestThePrimaryKnowsOfARewind(t *testing.T) {
 // transactions were never acknowledged, and are saved.
 func TestErrantTransactionsAreJudgedWithoutThePrimarysWAL(t *testing.T) {
 	tier.Lab(t)
-	t.Parallel()
 	for name, acknowledged := range map[string]bool{"they waited in vain": false, "they were acknowledged": true} {
 		t.Run(name, func(t *testing.T) {
 			a, b, _, waiting := lonely(t)

@@ -34,7 +34,6 @@ func lonely(t *testing.T, settings ...string) (a, b *node, there int, waiting *c
 // TestOldWriterReturns without what nobody was told of, and with its own settings.
 func TestOldWriterReturns(t *testing.T) {
 	tier.Lab(t)
-	t.Parallel()
 	for _, crash := range []bool{true, false} {
 		t.Run(map[bool]string{true: "after a crash", false: "after it was closed"}[crash], func(t *testing.T) {
 			a, b, there, waiting := lonely(t)
@@ -86,7 +85,6 @@ func TestOldWriterReturns(t *testing.T) {
 // there is a copy.
 func TestExtra(t *testing.T) {
 	tier.Lab(t)
-	t.Parallel()
 	for _, row := range []struct {
 		name string
 		do   func(a *node) // before the server dies

@@ -61,7 +61,6 @@ func TestThePrimaryRemovesWALAfterTheComparison(t *testing.T) {
 // pg_rewind doesn't copy the segments that the primary begins while it runs.
 func TestThePrimaryRemovesWALBeforeTheRewoundServerStreams(t *testing.T) {
 	tier.Lab(t)
-	t.Parallel()
 	for name, archived := range map[string]bool{"with an archive": true, "without an archive": false} {
 		t.Run(name, func(t *testing.T) {
 			var settings []string
