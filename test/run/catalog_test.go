@@ -74,7 +74,7 @@ func TestCIRunsEachTestOfTheTiersOnce(t *testing.T) {
 
 func TestEveryStepSelectsTests(t *testing.T) {
 	tests := sourceTests(t)
-	for _, s := range append(parts(), quick, lab, race) {
+	for _, s := range append(parts(), quick, lab) {
 		for _, st := range s.steps {
 			if len(st.selects(s.level, tests)) == 0 {
 				t.Errorf("suite %s selects nothing in %v", s.name, st.packages)

@@ -17,7 +17,7 @@ import (
 
 const usage = `usage: go run ./test/run [flags] SUITE...
 
-SUITE is quick, lab, race, all, or one of these parts of all:
+SUITE is quick, lab, all, or one of these parts of all:
 %s
 .ci/run divides quick and lab into quick-virtual, quick-real, lab-virtual and lab-real.
 

@@ -94,9 +94,9 @@ func indexOf(patterns []string, dir string) int {
 
 func suitesNamed(names []string) ([]suite, error) {
 	if len(names) == 0 {
-		return nil, errors.New("name a suite: quick, lab, race, all, or a part of all")
+		return nil, errors.New("name a suite: quick, lab, all, or a part of all")
 	}
-	known := slices.Concat([]suite{quick, lab, race}, halves(), parts())
+	known := slices.Concat([]suite{quick, lab}, halves(), parts())
 	var out []suite
 	for _, name := range names {
 		switch i := slices.Index(namesOf(known), name); {

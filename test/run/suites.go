@@ -32,12 +32,12 @@ var race = suite{
 	name: "race", about: "quick tests under the race detector, which needs a C compiler", level: tier.LevelQuick,
 	steps: []step{{
 		packages: []string{"raftnode", "daemon", "database"},
-		flags:    "-race -cpu=1 -p=3 -parallel=8 " + outlastLab, env: []string{"CGO_ENABLED=1"},
+		flags:    "-race -cpu=1 -p=3 -parallel=8 -timeout=70m", env: []string{"CGO_ENABLED=1"},
 	}},
 }
 
 var lab = suite{
-	name: "lab", about: "planted mistakes, real packets, etcd, database servers and systemd", level: tier.LevelLab,
+	name: "lab", about: "the Spin models, real packets, etcd, database servers and systemd", level: tier.LevelLab,
 	setup: []string{"setup.sh", "setup-model.sh", "setup-mysql.sh", "setup-systemd.sh mariadb postgresql"},
 	steps: []step{
 		// This compiles and computes, which would starve the servers of the next step. The ledgers
@@ -126,7 +126,7 @@ func parts() []suite {
 		all = append(all, part("production-"+kind, "db-"+kind+" beside backups, an archive, a full pool and a replica", mysql,
 			step{packages: db, flags: "-parallel=2 -db.all -db.production -db.kind=" + kind}))
 	}
-	return append(all,
+	return append(all, race,
 		part("soak", "half an hour of faults and routine work on each database, from a new seed", mysql,
 			step{packages: db, only: "^TestSoak$", flags: "-parallel=3 -db.soak=30m"}),
 		part("db-large", "a switchover, a crash and a rebuild with 5 GB", mysql,

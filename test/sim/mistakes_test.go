@@ -55,7 +55,7 @@ func TestPlacesOfMistakes(t *testing.T) {
 // TestMistakes builds this package anew with every mistake in the source, and has that program look
 // for them one by one.
 func TestMistakes(t *testing.T) {
-	tier.Lab(t)
+	tier.Long(t)
 	all := simulatedMistakes()
 	if planted.Plant("") {
 		for i, m := range all {

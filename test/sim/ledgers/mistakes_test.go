@@ -98,7 +98,7 @@ func TestPlacesOfMistakes(t *testing.T) { sources(t) }
 // TestMistakes builds this package anew with every mistake in the source, and has that program look
 // for them one by one.
 func TestMistakes(t *testing.T) {
-	tier.Lab(t)
+	tier.Long(t)
 	if planted.Plant("") {
 		for _, m := range mistakes {
 			t.Run(m.name, m.mustBeCaught)
