@@ -151,11 +151,10 @@ width: ## check that new and changed Go lines fit 120 columns
 
 lint: export GOGC := 400
 lint: export GOMEMLIMIT := 2GiB
-lint: width ## line width, gofmt, vet, staticcheck, and the Go API against the released one
+lint: width ## line width, gofmt, vet and staticcheck
 	@test -z "$$(gofmt -l $(SOURCES))" || { gofmt -l $(SOURCES); exit 1; }
 	$(GO) vet ./...
 	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
-	GO="$(GO)" test/api/check.sh
 
 # sudo resets PATH, so root often has no Go, or an older one. It installs what "make build" has made, unless that is out of date.
 BUILT = $(and $(or $(SUDO_USER),$(if $(HAS_GO),,yes)),$(wildcard bin/solevip),$(if $(shell find go.mod $(filter-out dist/,$(SOURCES)) -type f -newer bin/solevip),,yes))

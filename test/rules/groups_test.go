@@ -9,7 +9,7 @@ import (
 // narrows that.
 var groups = map[string]row{
 	"problem": {why: "every package may import it"},
-	"private": {why: "its type is in the released API, so its path stays"},
+	"private": {why: "it only wraps text that may quote rows"},
 	"text":    {why: "it only transforms strings"},
 	"host":    {may: []string{"proc"}, why: "it talks to the operating system, and knows no feature"},
 	"network": {may: []string{"internal/text/..."}, why: "it serves listeners and HTTP clients, and knows no feature"},
