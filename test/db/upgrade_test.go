@@ -134,25 +134,33 @@ func TestUpgrade(t *testing.T) {
 	}})
 }
 
-// release040 is the last release whose ledger forgets a failover when the previous primary is back.
-const release040 = "00541132"
+// recentRelease is a release whose pairs are upgraded without any disturbance.
+type recentRelease struct {
+	fromRelease
+	version, commit string
+	program         func() (string, error)
+}
 
-var programOf040 = programOf(release040)
+func newRecentRelease(version, commit string) recentRelease {
+	return recentRelease{version: version, commit: commit, program: programOf(commit)}
+}
 
-type from040 struct{ fromRelease }
+var (
+	release040 = newRecentRelease("0.4.0", "00541132")
+	release050 = newRecentRelease("0.5.0", "fcca8e2f")
+)
 
-func (from040) prepare(b *bed) error {
-	program, err := programOf040()
+func (r recentRelease) prepare(b *bed) error {
+	program, err := r.program()
 	if err != nil {
 		return err
 	}
 	return os.Symlink(program, b.Binary)
 }
 
-// TestUpgradeFrom040 begins with a pair that release 0.4.0 set up, and never runs db init again.
-func TestUpgradeFrom040(t *testing.T) {
-	tier.Long(t)
-	needCommit(t, release040)
+// playUpgrades begins with a pair that the release set up, and never runs db init again.
+func (r recentRelease) playUpgrades(t *testing.T) {
+	needCommit(t, r.commit)
 	t.Parallel()
 	fenced := options{protection: underFence}
 	whole := func(b *bed, primary, standby string) {
@@ -167,6 +175,16 @@ func TestUpgradeFrom040(t *testing.T) {
 		b.reloadUpgraded(primary, standby, "arb", standby)
 		b.failsOver(primary, standby)
 	}
-	playOn(t, onAll, 0, from040{}, scenario{name: "upgrade from 0.4.0, then a failover", o: fenced, befall: whole})
-	playOn(t, onAll, 0, from040{}, scenario{name: "failover halfway from 0.4.0", o: fenced, befall: halfway})
+	playOn(t, onAll, 0, r, scenario{name: "upgrade from " + r.version + ", then a failover", o: fenced, befall: whole})
+	playOn(t, onAll, 0, r, scenario{name: "failover halfway from " + r.version, o: fenced, befall: halfway})
+}
+
+func TestUpgradeFrom040(t *testing.T) {
+	tier.Long(t)
+	release040.playUpgrades(t)
+}
+
+func TestUpgradeFrom050(t *testing.T) {
+	tier.Long(t)
+	release050.playUpgrades(t)
 }

@@ -36,6 +36,7 @@ var (
 	release020 = newRelease("f0a0e30")
 	release030 = newRelease("c69005cf")
 	release040 = newRelease("00541132")
+	release050 = newRelease("fcca8e2f")
 )
 
 func newRelease(commit string) release {
@@ -69,13 +70,9 @@ func TestAnsibleUpgradesAPair(t *testing.T) {
 				}
 				s.switchOver()
 			},
-			"from 0.3.0": func(s *site) {
-				s.pairOfRelease(release030)
-				s.awaitLedgerVersion(4)
-				s.upgradeWithoutNewProblems()
-				s.cutWriter()
-			},
-			"from 0.4.0": (*site).upgradeAndOperate,
+			"from 0.3.0": func(s *site) { s.upgradeAndFailOver(release030, 4) },
+			"from 0.4.0": func(s *site) { s.upgradeAndFailOver(release040, 5) },
+			"from 0.5.0": (*site).upgradeAndOperate,
 			"with faults": func(s *site) {
 				s.pairOfRelease(release020)
 				s.upgradeWithBrokenStandby()
@@ -100,12 +97,19 @@ func TestAnsibleUpgradesAPair(t *testing.T) {
 	}
 }
 
-// upgradeAndOperate upgrades a pair of 0.4.0 under sysbench or pgbench, and then works with it.
+func (s *site) upgradeAndFailOver(from release, ledgerVersion int) {
+	s.pairOfRelease(from)
+	s.awaitLedgerVersion(ledgerVersion)
+	s.upgradeWithoutNewProblems()
+	s.cutWriter()
+}
+
+// upgradeAndOperate upgrades a pair of 0.5.0 under sysbench or pgbench, and then works with it.
 func (s *site) upgradeAndOperate() {
 	t, w := s.t, &week{site: s}
 	defer func() { s.t = t }()
-	s.pairOfRelease(release040)
-	s.awaitLedgerVersion(5)
+	s.pairOfRelease(release050)
+	s.awaitLedgerVersion(6)
 	w.startWorkload()
 	defer w.load.reader.stop()
 	w.checkWorkload()
