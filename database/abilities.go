@@ -53,6 +53,8 @@ type Progress struct {
 	// The standby has all commits up to this call once Confirmed has reached this Written. The unit
 	// is the server's own.
 	Written, Confirmed uint64
+	// NeedsCheck says that something has changed which must not wait for the next regular check.
+	NeedsCheck bool
 	// Interrupted says that a wait may have ended without the standby's answer since the last call.
 	// Only a [BacklogMeter] whose waiters have no position must report it.
 	Interrupted bool

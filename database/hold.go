@@ -54,7 +54,7 @@ type replyHold struct {
 	view   func() *control.Machine
 	clock  func() time.Duration
 	log    *slog.Logger
-	slow   func() // is called when the server begins to leave polls unanswered
+	slow   func() // asks for a check, as when the server begins to leave polls unanswered
 	wake   signal
 	record func(control.Event)
 	behind atomic.Bool // the next poll reads the backlog
@@ -227,6 +227,9 @@ func (h *replyHold) poll(ctx context.Context, pause bool) *hold.Sample {
 	p, err := h.meter.Progress(ctx)
 	if err != nil {
 		return nil // the keeper's check reports a server that doesn't answer
+	}
+	if p.NeedsCheck {
+		h.slow()
 	}
 	s.Waits, s.Waiting, s.Client, s.Written, s.Confirmed, s.Interrupted = p.Waits, p.Waiting, p.Client, p.Written, p.Confirmed, p.Interrupted
 	return &s

@@ -42,9 +42,6 @@ func (r *role) commitHeartbeat(ctx context.Context, h database.Heartbeat) (strin
 		return "", errors.New("the server is in recovery")
 	}
 	synchronous := slices.Contains(replstate.SyncLevels, before["level"])
-	if !synchronous {
-		defer c.Drop() // it would keep a role's setting after that is gone
-	}
 	var statements []string
 	if before["data"] != h.Data || h.Data == "" {
 		statements = append(append(statements, createHeartbeat...), "COMMENT ON SEQUENCE "+heartbeatRow+" IS "+pgsql.Quote(h.Data))

@@ -264,6 +264,7 @@ func (p *probe) examine(ctx context.Context) (database.State, error) {
 		if r, _ := c.Row(ctx, p.commits.Question(p.conns.heartbeatPID.Load())); r != nil {
 			state.Commits, state.Stall = p.commits.Read(r)
 		}
+		checkSubscriptions(ctx, c, &state)
 	}
 	c.Close() // the queries of other nodes need it
 	if f.Standby() {
@@ -324,12 +325,14 @@ type meter struct {
 	mu                 sync.Mutex
 	written, confirmed wal.LSN
 	committers         committers
-	listed             bool // the backlog was asked for since the last progress
+	listed             bool   // the backlog was asked for since the last progress
+	subscriptions      string // changes when a subscription starts or stops
 }
 
 // The views over these functions would copy the state of every session for each poll.
 const (
 	progressQuery = `SELECT current_setting('synchronous_standby_names') <> '' AS waits,
+	(SELECT sum(DISTINCT subid::bigint) FROM pg_stat_get_subscription(NULL)) AS subscriptions,
 	CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END AS written,
 	COALESCE((SELECT max(flush_lsn) FROM pg_stat_get_wal_senders() WHERE sync_state IN ('sync', 'quorum')), '0/0') AS confirmed`
 	clientsQuery = `SELECT 1 FROM pg_stat_get_activity(NULL)
@@ -363,6 +366,7 @@ func (p *probe) progress(ctx context.Context) (database.Progress, error) {
 		return database.Progress{}, err
 	}
 	out := database.Progress{Waits: r["waits"] == "t", Written: uint64(written), Confirmed: uint64(confirmed)}
+	out.NeedsCheck, m.subscriptions = r["subscriptions"] != m.subscriptions, r["subscriptions"]
 	out.Waiting = out.Waits && confirmed < written
 	behind := confirmed < m.written || confirmed == m.confirmed
 	m.written, m.confirmed = written, confirmed

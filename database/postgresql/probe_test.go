@@ -50,17 +50,17 @@ func TestTheNextLookShowsIt(t *testing.T) {
 	}
 
 	t.Log("a session keeps its role's setting")
-	if s := a.change("ALTER ROLE app SET synchronous_commit = off"); !named(s, "role app").Breaks {
+	if s := a.change("ALTER ROLE app SET synchronous_commit = off"); !named(s, "role app").Warns {
 		t.Errorf("%+v", s)
 	}
 	client, err := a.client(a.ctx())
 	must(t, err)
 	defer client.Close(a.ctx())
 	p := named(a.change("ALTER ROLE app RESET synchronous_commit"), "1 sessions of role app")
-	if !p.Breaks {
-		t.Fatalf("the session isn't named: %+v", p)
+	if !p.Warns || p.Breaks {
+		t.Fatalf("the session isn't named, or costs the standby: %+v", p)
 	}
-	a.do(p.Remedy)
+	a.do(strings.TrimPrefix(p.Remedy, "unless that is intended: "))
 	a.sees("it has ended", func(s database.State) bool { return named(s, "role app").Text == "" })
 
 	t.Log("a mistake in a file stops every reload")

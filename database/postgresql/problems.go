@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/solevip/solevip/database"
@@ -16,6 +17,8 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
+	"github.com/solevip/solevip/database/postgresql/internal/subscriptions"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -36,6 +39,18 @@ func (p *probe) problems(ctx context.Context, c *session, f replstate.Facts) ([]
 	exempt, err1 := p.exemptions.Problems(ctx, c, f)
 	mistakes, err2 := settings.FileProblems(ctx, c, f)
 	return slices.Concat(out, exempt, mistakes, p.pg.programs.Missing(), p.checkRare(ctx, c, f), p.logical.problems(ctx, c, f)), cmp.Or(err1, err2)
+}
+
+// checkSubscriptions asks for the fix of a primary's asynchronous subscriptions. That costs the
+// standby nothing, and a locked catalog only leaves it to a later check.
+func checkSubscriptions(ctx context.Context, c *session, state *database.State) {
+	if names, _ := subscriptions.ListAsynchronous(ctx, c); len(names) > 0 {
+		state.Due = append(state.Due, dbstate.SyncSubscriptions)
+		state.Problems = append(state.Problems, database.Problem{
+			Code: problem.BeingMended,
+			Text: "solevip sets synchronous_commit = on for these subscriptions: " + strings.Join(names, ", "),
+		})
+	}
 }
 
 const rareEvery = 5 * time.Second

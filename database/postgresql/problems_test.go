@@ -58,6 +58,7 @@ func TestProblems(t *testing.T) {
 			return false
 		}
 		a.await(row.want, look)
+		remedy = strings.TrimPrefix(remedy, "unless that is intended: ")
 		a.do(append(strings.Split(remedy, "; "), "SELECT pg_reload_conf()")...)
 		a.await("it is gone: "+row.want, func() bool { return !look() })
 	}

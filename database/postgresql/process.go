@@ -203,6 +203,13 @@ const orphanTime = 200 * time.Millisecond
 // killListed ends the postmaster, and then signals the listed processes until none is left.
 func (p *process) killListed(ctx context.Context, list func() []local.Process) error {
 	if one := p.pg.postmaster(); one.Runs() {
+		// The postmaster's death ends a subscription worker's wait for the standby. It would then
+		// confirm those rows to the publisher.
+		for _, child := range list() {
+			if postmaster.AppliesSubscription(child) {
+				_ = child.Signal(syscall.SIGKILL) // the loop below reports one that stays
+			}
+		}
 		if err := one.Kill(ctx); err != nil {
 			return err
 		}

@@ -9,7 +9,9 @@ import (
 	accounts "github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
+	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
+	"github.com/solevip/solevip/database/postgresql/internal/subscriptions"
 	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
@@ -37,11 +39,25 @@ func (r *replication) upkeep(ctx context.Context, task dbstate.Task) error {
 		return r.confirm(ctx)
 	case dbstate.CancelWaits:
 		return r.sync.cancelWaits(ctx)
+	case dbstate.SyncSubscriptions:
+		return r.syncSubscriptions(ctx)
 	case dbstate.EndOwnSessions:
 		r.conns.endOwnSessions(ctx)
 		return nil
 	}
 	return errors.ErrUnsupported
+}
+
+// syncSubscriptions uses the connection for checks, because a step may be waiting for the standby.
+func (r *replication) syncSubscriptions(ctx context.Context) error {
+	return r.conns.using(ctx, r.conns.checks, func(c *session) error {
+		names, err := subscriptions.MakeSynchronous(ctx, c)
+		for _, name := range names {
+			r.pg.o.Log.Info("set synchronous_commit = on, so that a failover loses no subscribed rows",
+				"subscription", name)
+		}
+		return err
+	})
 }
 
 func (r *replication) admit(ctx context.Context, node string, seen netip.Addr, m accounts.Message) (accounts.Message, error) {
@@ -61,6 +77,7 @@ func (r *replication) fix(ctx context.Context) error {
 		if !f.Standby() {
 			a := r.replicas.identify(ctx, f)
 			err = errors.Join(err, r.rename(ctx, c, a), slots.Drop(ctx, c, slots.Abandoned(f, a, len(r.replicas.expected().Members))), c.grantConnect(ctx))
+			err = errors.Join(err, c.resetAllRoles(ctx))
 		}
 		if r.archive.paused(f) != nil {
 			err = errors.Join(err, c.resumeArchive(ctx))
@@ -70,6 +87,14 @@ func (r *replication) fix(ctx context.Context) error {
 		}
 		return errors.Join(err, c.requireSyncCommit(ctx), r.logical.fix(ctx, c, f), r.archive.retry(ctx, c), r.fixAccount(ctx, c, f))
 	})
+}
+
+// resetAllRoles removes a setting with which nobody's commits wait for the standby.
+func (c *session) resetAllRoles(ctx context.Context) error {
+	if exempt, err := settings.ExemptsAllRoles(ctx, c); err != nil || !exempt {
+		return err
+	}
+	return c.Do(ctx, "SET LOCAL synchronous_commit = local; ALTER ROLE ALL RESET synchronous_commit")
 }
 
 // dropIdleSlots drops solevip's slots that no standby uses. A returning standby creates its own

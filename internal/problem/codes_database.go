@@ -72,6 +72,7 @@ const (
 	LoginsDiffer           Code = "database-logins-differ"
 	VersionUntested        Code = "database-version-untested"
 	SlowSetting            Code = "database-slow-setting"
+	DurabilityWaived       Code = "database-durability-waived"
 	RestartPending         Code = "database-restart-pending"
 	WritesKept             Code = "database-writes-kept"
 	ArchiverFails          Code = "database-archiver-fails"

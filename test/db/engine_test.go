@@ -92,7 +92,7 @@ const (
 	syncOff                         // commits aren't synced to the disk
 	syncOn                          // they are again
 	synced                          // 1 when they are
-	clientsDontWait                 // the clients' account is set not to wait for the partner
+	clientsDontWait                 // all accounts are set not to wait for the partner
 	tolerateLogErrors               // the server goes on when it can't write its log
 	rotateLog                       // the log goes on in a new file
 	lockHeartbeat                   // a lock that the heartbeat waits for, for long

@@ -270,7 +270,7 @@ func (p postgreSQL) say(what phrase) []string {
 		syncOff:         {"ALTER SYSTEM SET fsync = off", "SELECT pg_reload_conf()"},
 		syncOn:          {"ALTER SYSTEM SET fsync = on", "SELECT pg_reload_conf()"},
 		synced:          {"SELECT current_setting('fsync')::bool::int"},
-		clientsDontWait: {"ALTER ROLE app SET synchronous_commit = local"},
+		clientsDontWait: {"ALTER ROLE ALL SET synchronous_commit = local"},
 		rotateLog:       {"SELECT pg_walfile_name(pg_switch_wal())"},
 		heartbeatNumber: {"SELECT last_value FROM solevip.heartbeat"},
 	}[what]

@@ -249,6 +249,10 @@ var databaseArea = area{
 			},
 			why: "it identifies connections, and changes nothing",
 		},
+		"database/postgresql/internal/subscriptions": {
+			may: []string{"database/postgresql/internal/pgsql", "database/postgresql/internal/replstate"},
+			why: "it sets one option of subscriptions, and decides no step",
+		},
 		"database/postgresql/internal/tablespace": {
 			may: []string{"database", "database/local"},
 			why: "it reads what a log needs, and asks no server",

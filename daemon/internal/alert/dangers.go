@@ -134,6 +134,9 @@ func databaseDangers(cl *snapshot.Cluster, g *snapshot.Group, r database.Report,
 	kind := databaseKind
 	var warnings []string
 	for _, p := range status.DatabaseWarnings(cl, g, r) {
+		if p.Code.Row().Severity == problem.Advice { // the status shows it, and nobody must be called
+			continue
+		}
 		if p.Code == problem.LoginsRefused {
 			out[danger{g.Name, lockedOutKind, p.String()}] = p.String()
 		} else if p.Code.Row().Severity == problem.Degraded {

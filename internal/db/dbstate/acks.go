@@ -63,6 +63,8 @@ const (
 	RecordEvents Task = "record-events"
 	// AcceptOffers takes over the harmless errant transactions that a replica has offered.
 	AcceptOffers Task = "accept-offers"
+	// SyncSubscriptions makes the logical replication into a primary wait for the standby.
+	SyncSubscriptions Task = "sync-subscriptions"
 	// EndOwnSessions disconnects solevip from a server whose shutdown waits for nobody else.
 	EndOwnSessions Task = "end-own-sessions"
 )

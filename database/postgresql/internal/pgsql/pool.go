@@ -48,6 +48,11 @@ func (p *Pool) Drain() { p.conns.Drain() }
 // Close ends the logins and closes the connections. Those in use are closed when they come back.
 func (p *Pool) Close() { p.conns.Close() }
 
+// ignoreRoleCommitLevel keeps solevip's commits synchronous if its role or its database has another
+// synchronous_commit. A parameter of the login would also hide the server's value from every check.
+const ignoreRoleCommitLevel = `SELECT set_config(name, 'on', false) FROM pg_settings
+	WHERE name = 'synchronous_commit' AND source IN ('global', 'database', 'user', 'database user');`
+
 // login makes a connection for the pool. If that takes the server's last ordinary connection, it
 // changes to a replication connection, so that an administrator can still log in.
 func (p *Pool) login(ctx context.Context) (*kept.Conn, error) {
@@ -63,7 +68,7 @@ func (p *Pool) login(ctx context.Context) (*kept.Conn, error) {
 			c = spare
 		}
 	}
-	if err := c.Do(ctx, p.first+";"); err != nil {
+	if err := c.Do(ctx, ignoreRoleCommitLevel+p.first); err != nil {
 		c.Drop()
 		return nil, err
 	}

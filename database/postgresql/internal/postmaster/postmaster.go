@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -200,3 +201,9 @@ func Command(parent int) local.Process {
 	}
 	return local.Process{}
 }
+
+// subscriptionWorker matches the titles of apply workers and of those that copy a table.
+var subscriptionWorker = regexp.MustCompile(` logical replication [a-z ]*worker `)
+
+// AppliesSubscription reports whether a process of the server is a subscription's worker.
+func AppliesSubscription(p local.Process) bool { return subscriptionWorker.MatchString(Title(p)) }

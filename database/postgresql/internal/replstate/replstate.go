@@ -44,7 +44,8 @@ const query = `SELECT pg_is_in_recovery() AS standby, pg_last_wal_receive_lsn() 
 	CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END AS paused,
 	CASE WHEN NOT pg_is_in_recovery() THEN left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) END AS timeline,
 	EXTRACT(EPOCH FROM clock_timestamp() - pg_last_xact_replay_timestamp()) AS behind;
-SELECT name, CASE WHEN name = 'synchronous_commit' AND source IN ('global', 'database', 'user', 'database user')
+SELECT name, CASE WHEN name = 'synchronous_commit'
+	AND source IN ('global', 'database', 'user', 'database user', 'session')
 	THEN coalesce((SELECT lower(f.setting) FROM pg_file_settings AS f WHERE lower(f.name) = 'synchronous_commit' ORDER BY seqno DESC LIMIT 1), 'on')
 	ELSE setting END AS setting
 	FROM pg_settings WHERE name LIKE 'recovery_target%' OR name IN ('server_version', 'synchronous_standby_names', 'primary_conninfo', 'synchronous_commit', 'fsync',

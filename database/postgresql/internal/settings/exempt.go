@@ -29,6 +29,26 @@ type exemption struct {
 	who            string
 }
 
+// problem describes the exemption. A role or a database has waived only its own durability, so the
+// standby stays. ALTER ROLE ALL waives everybody's, and counts like the server's setting.
+func (e exemption) problem(f replstate.Facts, text, remedy string) database.Problem {
+	p := database.Problem{Code: problem.DurabilityWaived, Text: text, Remedy: remedy, Warns: !f.Standby()}
+	if e.role == "0" && e.database == "0" {
+		p.Code, p.Breaks, p.Warns = problem.CommitsDontWait, !f.Standby(), true
+	} else {
+		p.Remedy = "unless that is intended: " + remedy
+	}
+	return p
+}
+
+// ExemptsAllRoles reports whether ALTER ROLE ALL has made commits asynchronous.
+func ExemptsAllRoles(ctx context.Context, c pgsql.Querier) (bool, error) {
+	all, err := c.All(ctx, exemptQuery)
+	return err == nil && slices.ContainsFunc(all[1], func(r pgsql.Row) bool {
+		return r["setrole"] == "0" && r["setdatabase"] == "0" && !slices.Contains(replstate.SyncLevels, r["value"])
+	}), err
+}
+
 // period bounds the time in which an exemption was in force, by the server's clock. The field to is
 // "" while it still is.
 type period struct{ from, to string }
@@ -74,9 +94,11 @@ func (e *Exemptions) Problems(ctx context.Context, c pgsql.Querier, f replstate.
 	var set []exemption
 	for _, r := range all[1] {
 		if !slices.Contains(replstate.SyncLevels, r["value"]) {
-			who := cmp.Or(r["who"], "all roles")
-			set = append(set, exemption{r["setrole"], r["setdatabase"], who})
-			out = append(out, database.Problem{Code: problem.CommitsDontWait, Text: "commits of " + who + " don't wait for the synchronous standby: synchronous_commit is overridden", Remedy: r["remedy"], Breaks: !f.Standby(), Warns: true})
+			one := exemption{r["setrole"], r["setdatabase"], cmp.Or(r["who"], "all roles")}
+			p := one.problem(f, "commits of "+one.who+" don't wait for the synchronous standby, so a failover "+
+				"can lose the last of them: synchronous_commit is "+r["value"], r["remedy"])
+			p.Mendable = p.Breaks
+			set, out = append(set, one), append(out, p)
 		}
 	}
 	for one, p := range e.update(all[0][0]["now"], set) {
@@ -89,11 +111,9 @@ func (e *Exemptions) Problems(ctx context.Context, c pgsql.Querier, f replstate.
 		case r["n"] == "0":
 			e.forget(one)
 		default:
-			out = append(out, database.Problem{
-				Code:   problem.CommitsDontWait,
-				Text:   fmt.Sprintf("%s sessions of %s still have the previous synchronous_commit, and don't wait for the synchronous standby", r["n"], one.who),
-				Remedy: "SELECT pg_terminate_backend(unnest('{" + r["pids"] + "}'::int[]))", Breaks: !f.Standby(), Warns: true,
-			})
+			text := fmt.Sprintf("%s sessions of %s still have the previous synchronous_commit, "+
+				"and don't wait for the synchronous standby", r["n"], one.who)
+			out = append(out, one.problem(f, text, "SELECT pg_terminate_backend(unnest('{"+r["pids"]+"}'::int[]))"))
 		}
 	}
 	return out, nil
