@@ -5,7 +5,6 @@ package postgresql
 import (
 	"context"
 	"fmt"
-	"slices"
 	"testing"
 
 	"github.com/solevip/solevip/database"
@@ -64,7 +63,8 @@ func TestEverySubscriptionIsMadeSynchronous(t *testing.T) {
 	publisher := newPublisher(t)
 	const db, idle = `it's "odd"`, "WITH (connect = false, slot_name = NONE"
 	a.do("CREATE DATABASE " + pgsql.Ident(db))
-	a.do(publisher.subscribeTo("busy", idle+")"), publisher.subscribeTo("strict", idle+", synchronous_commit = remote_apply)"))
+	a.do(publisher.subscribeTo("busy", idle+")"),
+		publisher.subscribeTo("strict", idle+", synchronous_commit = remote_apply)"))
 	open := a.sessionIn("postgres", "BEGIN", "ALTER SUBSCRIPTION busy SET (binary = true)")
 	a.sessionIn(db, publisher.subscribeTo(`a'b"; ü`, idle+")"),
 		publisher.subscribeTo("busy", idle+", synchronous_commit = 'LOCAL')"))
@@ -128,7 +128,9 @@ func TestARoleWaivesOnlyItsOwnDurability(t *testing.T) {
 			t.Errorf("%s: %+v", who, p)
 		}
 	}
-	b.await("the standby has the settings", func() bool { return b.get("SELECT count(*) FROM pg_db_role_setting") >= "3" })
+	b.await("the standby has the settings", func() bool {
+		return b.get("SELECT count(*) FROM pg_db_role_setting") >= "3"
+	})
 	if p := named(b.look(), "role app"); p.Warns || p.Breaks {
 		t.Errorf("the standby repeats the warning: %+v", p)
 	}
@@ -139,7 +141,7 @@ func TestARoleWaivesOnlyItsOwnDurability(t *testing.T) {
 	}
 	must(t, a.Mend(a.ctx()))
 	a.keepsStandby()
-	if !slices.ContainsFunc(a.look().Problems, func(p database.Problem) bool { return p.Code == problem.DurabilityWaived }) {
+	if named(a.look(), "role app").Code != problem.DurabilityWaived {
 		t.Error("solevip has undone a role's own setting")
 	}
 

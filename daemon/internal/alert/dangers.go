@@ -134,7 +134,7 @@ func databaseDangers(cl *snapshot.Cluster, g *snapshot.Group, r database.Report,
 	kind := databaseKind
 	var warnings []string
 	for _, p := range status.DatabaseWarnings(cl, g, r) {
-		if p.Code.Row().Severity == problem.Advice { // the status shows it, and nobody must be called
+		if p.Code == problem.DurabilityWaived { // somebody has chosen that, so the status is enough
 			continue
 		}
 		if p.Code == problem.LoginsRefused {
