@@ -2,7 +2,7 @@ package mysql
 
 import (
 	"bufio"
-	"bytes"
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"io"
@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
@@ -164,12 +165,35 @@ func (d dataDir) prepareFirstStart(fresh *os.Root) error {
 
 var uuidLine = regexp.MustCompile(`(?m)^server-uuid=([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})`)
 
-// uuid is the server's, as text and in binary. The text is empty where it isn't known.
+const (
+	// uuidFile has the server's UUID. A server that starts without it makes a new one.
+	uuidFile = "auto.cnf"
+	// retiredNote is a file of the same form, with the UUID that the server had before its log was
+	// last truncated.
+	retiredNote = "solevip-retired-uuid"
+)
+
+// uuid is the one with which the server ran last, as text and in binary. The text is empty where it
+// isn't known.
 func (d dataDir) uuid() (text string, raw [16]byte) {
-	file, _ := local.OwnerOf(d.o.Data).ReadFile(filepath.Join(d.o.Data, "auto.cnf"))
-	if m := uuidLine.FindSubmatch(file); m != nil {
-		text = string(m[1])
-		hex.Decode(raw[:], bytes.ReplaceAll(m[1], []byte("-"), nil))
-	}
+	text = cmp.Or(d.uuidIn(uuidFile), d.uuidIn(retiredNote))
+	hex.Decode(raw[:], []byte(strings.ReplaceAll(text, "-", "")))
 	return text, raw
+}
+
+func (d dataDir) uuidIn(name string) string {
+	file, _ := local.OwnerOf(d.o.Data).ReadFile(filepath.Join(d.o.Data, name))
+	if m := uuidLine.FindSubmatch(file); m != nil {
+		return string(m[1])
+	}
+	return ""
+}
+
+// retireUUID makes the server's next start choose a new UUID. The note comes first, so that a trim
+// that was interrupted still finds its transactions.
+func (d dataDir) retireUUID(uuid string) error {
+	if err := confine.WriteNote(filepath.Join(d.o.Data, retiredNote), []byte("server-uuid="+uuid+"\n")); err != nil {
+		return err
+	}
+	return confine.RemoveNote(filepath.Join(d.o.Data, uuidFile))
 }

@@ -9,7 +9,8 @@
 //   - A CREATE USER or GRANT that waits blocks all logins. So one connection is kept for
 //     statements without tables.
 //   - Crash recovery commits all that is in the binary log, acknowledged or not. So [Server.Trim]
-//     cuts the log before a former primary starts.
+//     cuts the log before a former primary starts. The server would use the cut GTIDs again, so it
+//     also gets a new UUID.
 //   - A replica follows a source without complaint when it has transactions that the source lacks.
 //     So it never starts to replicate by itself, and [Server.Follow] compares GTIDs first.
 //   - relay_log_recovery discards the relay log at a start, with commits that were acknowledged.

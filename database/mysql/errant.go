@@ -275,6 +275,14 @@ func (d dataDir) saveErrant(ctx context.Context, c session, set, path string) er
 
 // logsWith lists the newest binary logs, back to the one in which a set begins.
 func (c session) logsWith(ctx context.Context, set string) (paths []string, err error) {
+	return c.logsBackTo(ctx, func(earlier string) (bool, error) {
+		later, err := c.lacking(ctx, set, earlier)
+		return later == set, err
+	})
+}
+
+// logsBackTo lists the newest binary logs, until a function accepts the transactions before one.
+func (c session) logsBackTo(ctx context.Context, far func(earlier string) (bool, error)) (paths []string, err error) {
 	base, err1 := c.value(ctx, "@@log_bin_basename")
 	logs, err2 := c.Rows(ctx, "SHOW BINARY LOGS")
 	if err := cmp.Or(err1, err2); err != nil {
@@ -284,8 +292,8 @@ func (c session) logsWith(ctx context.Context, set string) (paths []string, err 
 		paths = slices.Insert(paths, 0, filepath.Join(filepath.Dir(base), log["log_name"]))
 		// The second event of a log lists the transactions of all earlier logs.
 		earlier, err1 := c.Row(ctx, "SHOW BINLOG EVENTS IN ? LIMIT 1, 1", log["log_name"])
-		later, err2 := c.lacking(ctx, set, earlier["info"])
-		if err := cmp.Or(err1, err2); err != nil || later == set {
+		done, err2 := far(earlier["info"])
+		if err := cmp.Or(err1, err2); err != nil || done {
 			return paths, err
 		}
 	}

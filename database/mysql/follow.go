@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/solevip/solevip/database"
@@ -40,8 +38,17 @@ func (r *replication) follow(ctx context.Context, primary database.Peer, standby
 			return err
 		}
 		defer there.Close()
-		if err := r.checkCanFollow(ctx, c, there, f); err != nil {
+		theirs, err1 := there.logged(ctx)
+		promotions, err2 := r.files.uncheckedPromotions(ctx, c, r.host.Expected().Promotions, theirs)
+		if err := cmp.Or(err1, err2); err != nil {
 			return err
+		}
+		var unapplied error
+		if f.follows(primary) { // so the relay log stays
+			unapplied = c.applyDoubtful(ctx, f, theirs, promotions)
+		}
+		if err := cmp.Or(r.checkCanFollow(ctx, c, there, f, promotions), unapplied); err != nil {
+			return c.stopIfErrant(ctx, f, primary, err)
 		}
 		if err := c.Exec(ctx, "SET GLOBAL super_read_only = ON"); err != nil {
 			return err
@@ -52,12 +59,28 @@ func (r *replication) follow(ctx context.Context, primary database.Peer, standby
 		failpoint.Reach("mysql.follow.compared")
 		r.files.noteIndex(f)
 		if !f.follows(primary) || r.host.MustLogInAnew(ctx, c.Session, f.replica["last_io_errno"]) {
-			if err := r.changeSource(ctx, c, there, f, primary); err != nil {
+			if err := r.changeSource(ctx, c, there, f, primary, promotions); err != nil {
 				return err
 			}
 		}
-		return r.startReplica(ctx, c, f, standby)
+		if err := r.startReplica(ctx, c, f, standby); err != nil {
+			return err
+		}
+		r.files.noteOrdered(promotions)
+		return nil
 	})
+}
+
+// stopIfErrant stops the receiver of a replica with errant transactions, which would otherwise
+// connect by itself. One that acknowledges to the primary stays, because commits may be waiting for
+// it.
+func (c session) stopIfErrant(ctx context.Context, f facts, primary database.Peer, refusal error) error {
+	_, errant := errors.AsType[*database.Extra](refusal)
+	connected := f.source() == primary.Address && f.replica["replica_io_running"] == "Yes"
+	if !errant || f.replica == nil || connected && f.on("rpl_semi_sync_replica_enabled") {
+		return refusal
+	}
+	return errors.Join(refusal, c.Exec(ctx, "STOP REPLICA IO_THREAD FOR CHANNEL ''"))
 }
 
 // follows reports whether replication from the primary is set up, and one of its threads runs.
@@ -69,7 +92,7 @@ func (f facts) follows(primary database.Peer) bool {
 
 // checkCanFollow fails unless this server's data are an earlier state of the primary's, and the
 // primary still has the logs since then. Harmless errant transactions are ignored.
-func (r *replication) checkCanFollow(ctx context.Context, c, there session, f facts) error {
+func (r *replication) checkCanFollow(ctx context.Context, c, there session, f facts, promotions []string) error {
 	source, err1 := there.Row(ctx, selectVariables("server_id server_uuid gtid_purged"))
 	is, err2 := r.errant.compare(ctx, c, there, f)
 	own, err3 := c.executed(ctx)
@@ -78,73 +101,68 @@ func (r *replication) checkCanFollow(ctx context.Context, c, there session, f fa
 		received = f.replica["retrieved_gtid_set"]
 	}
 	purged, err4 := c.lacking(ctx, source["gtid_purged"], own, received)
-	reused, err5 := r.reusedGTIDs(ctx, c, there, f, is.errant)
-	switch err := cmp.Or(err1, err2, err3, err4, err5); {
+	switch err := cmp.Or(err1, err2, err3, err4); {
 	case err != nil:
 		return err
 	case source["server_id"] == f.set["server_id"]:
 		return fmt.Errorf("the primary and this server have the same server_id, %s: give each its own with SET PERSIST", source["server_id"])
 	case source["server_uuid"] == f.set["server_uuid"]:
 		return errors.New("the primary and this server have the same server_uuid; rebuild this server: solevip db rebuild")
-	case reused != "" && is.errant != "" && !is.harmless: // a write of its own must not be overlooked
-		all, err := c.lacking(ctx, reused+","+is.errant)
-		if err != nil {
-			return err
-		}
-		return r.files.describeErrant(ctx, c, all)
-	case reused != "":
-		return r.files.describeErrant(ctx, c, reused)
 	case is.errant != "" && !is.harmless:
 		return r.files.describeErrant(ctx, c, is.errant)
+	}
+	switch reused, err := r.findReused(ctx, c, f, promotions); {
+	case err != nil:
+		return err
+	case reused != "":
+		return r.files.describeErrant(ctx, c, reused)
 	case purged != "":
 		return dbstate.LogMissing(needsRebuild)
 	}
 	return nil
 }
 
-// reusedGTIDs returns the executed transactions whose GTIDs the primary may have given to others. A
-// former primary uses the numbers of its truncated transactions again when it is promoted once more,
-// so a replica that got those seems to have the new ones. But a true copy can't have a transaction
-// from after a promotion while it lacks one from before it.
-func (r *replication) reusedGTIDs(ctx context.Context, c, there session, f facts, errant string) (string, error) {
-	promotions := r.host.Expected().Promotions
-	if len(promotions) == 0 || f.replica["replica_io_running"] == "Yes" { // then it was checked before it connected
-		return "", nil
+// applyDoubtful waits until the relay log is applied, if it may have errant transactions. The
+// comparison only sees what is applied.
+func (c session) applyDoubtful(ctx context.Context, f facts, theirs string, promotions []string) error {
+	left, err1 := c.unapplied(ctx, f.replica)
+	doubtful, err2 := c.lacking(ctx, left, theirs)
+	if err := cmp.Or(err1, err2); err != nil || left == "" {
+		return err
 	}
-	executed, err1 := c.executed(ctx)
-	theirs, err2 := there.logged(ctx)
-	if err := cmp.Or(err1, err2); err != nil {
-		return "", err
-	}
-	var early string
 	for _, promoted := range promotions {
-		lacks, err1 := c.lacking(ctx, promoted, executed)
-		reset, err2 := c.lacking(ctx, promoted, theirs)
-		later, err3 := c.lacking(ctx, executed, promoted)
-		if err := cmp.Or(err1, err2, err3); err != nil {
-			return "", err
+		lacks, err1 := c.lacking(ctx, promoted, f.replica["executed_gtid_set"])
+		later, err2 := c.reusable(ctx, f, left, promoted)
+		if err := cmp.Or(err1, err2); err != nil {
+			return err
 		}
-		if lacks == "" || reset != "" { // a primary whose GTIDs were reset has another history
-			break
+		if lacks != "" {
+			doubtful += later
 		}
-		// Only a server that had written before the promotion can have used a number twice.
-		parts := slices.DeleteFunc(strings.Split(later, ","), func(part string) bool {
-			uuid, _, _ := strings.Cut(part, ":")
-			return uuid == f.set["server_uuid"] || partOf(promoted, uuid) == ""
-		})
-		early = cmp.Or(strings.Join(parts, ","), early)
 	}
-	if early == "" {
-		return "", nil
+	if doubtful == "" {
+		return nil
 	}
-	if hidden, err := c.lacking(ctx, early, errant); err != nil || hidden == "" {
-		return "", err
+	if err := c.Exec(ctx, "START REPLICA SQL_THREAD FOR CHANNEL ''"); err != nil {
+		return err
 	}
-	return early, nil
+	return mysqlbase.Until(ctx, func() (bool, error) {
+		status, _, err1 := c.replica(ctx)
+		missing, err2 := c.lacking(ctx, left, status["executed_gtid_set"])
+		switch err := cmp.Or(err1, err2); {
+		case err != nil || missing == "":
+			return true, err
+		case status["replica_sql_running"] != "Yes":
+			return true, fmt.Errorf("the replica can't apply its relay log: %w", c.applierError(ctx, status))
+		}
+		return false, fmt.Errorf("the replica hasn't applied %s yet", missing)
+	})
 }
 
 // changeSource replaces the replica's settings and its relay log. It leaves replication stopped.
-func (r *replication) changeSource(ctx context.Context, c, there session, f facts, primary database.Peer) error {
+func (r *replication) changeSource(
+	ctx context.Context, c, there session, f facts, primary database.Peer, promotions []string,
+) error {
 	cipher, err1 := there.Row(ctx, "SHOW SESSION STATUS LIKE 'Ssl_cipher'")
 	filters, err2 := c.filters(ctx)
 	f.filters = filters
@@ -158,7 +176,7 @@ func (r *replication) changeSource(ctx context.Context, c, there session, f fact
 		if err := c.stopReplica(ctx); err != nil {
 			return err
 		}
-		if err := r.checkCanFollow(ctx, c, there, f); err != nil { // it may have applied more meanwhile
+		if err := r.checkCanFollow(ctx, c, there, f, promotions); err != nil { // it may have applied more meanwhile
 			return err
 		}
 	}

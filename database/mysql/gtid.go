@@ -119,6 +119,14 @@ func parseSet(text string) (set gtidSet, ok bool) {
 	return set, true
 }
 
+func (s gtidSet) String() string {
+	parts := make([]string, len(s))
+	for n, i := range s {
+		parts[n] = fmt.Sprintf("%s:%d-%d", uuidText(i.uuid), i.first, i.last)
+	}
+	return strings.Join(parts, ",")
+}
+
 func (s gtidSet) has(uuid [16]byte, number uint64) bool {
 	return slices.ContainsFunc(s, func(i interval) bool { return i.uuid == uuid && i.first <= number && number <= i.last })
 }

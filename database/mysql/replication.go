@@ -18,4 +18,5 @@ type replication struct {
 	relaySync *relaysync.Leftover
 	role      *role
 	evicting  mysqlbase.Mutex // held from the classification of replicas until their eviction
+	order     orderSearch     // only steps use it
 }

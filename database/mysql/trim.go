@@ -18,6 +18,9 @@ import (
 // trim relies on crash recovery to roll back a prepared transaction that isn't in the binary log.
 // One that InnoDB had committed stays with its GTID, and [replication.follow] then refuses. The
 // truncated part is saved beside the data directory, as a binary log.
+//
+// Another replica may have the truncated transactions. So the server loses its UUID first, and
+// never gives their GTIDs to others.
 func (s *seeder) trim(_ context.Context, fork string) error {
 	if !s.host.Gone() {
 		return nil
@@ -43,6 +46,13 @@ func (s *seeder) trim(_ context.Context, fork string) error {
 	}
 	failpoint.Reach("mysql.trim.tail-saved")
 	if !s.host.Gone() { // its unit started it meanwhile
+		return nil
+	}
+	if err := s.files.retireUUID(name); err != nil {
+		return fmt.Errorf("give the server a new server_uuid: %w", err)
+	}
+	failpoint.Reach("mysql.trim.uuid-retired")
+	if !s.host.Gone() {
 		return nil
 	}
 	if err := errors.Join(log.Truncate(t.from), log.Sync()); err != nil {
@@ -81,7 +91,8 @@ func (d dataDir) promotedAt(uuid string) uint64 {
 	return lastOf(string(set), uuid)
 }
 
-// savedTails are the files that trim wrote since the last promotion. Older ones have reused GTIDs.
+// savedTails are the files that trim wrote since the last promotion. Older ones may have reused
+// GTIDs.
 func (d dataDir) savedTails() []string {
 	promoted, never := os.Stat(filepath.Join(d.o.Data, promotedNote))
 	all, _ := filepath.Glob(d.keptPath("*.binlog"))
