@@ -27,7 +27,9 @@ type dataDir struct {
 // exchange hides old data behind #sql. The server takes any other folder for a database, and a dot in
 // its name makes mariadb-dump --all-databases fail.
 func (d *dataDir) exchange() local.Exchange {
-	return local.Exchange{Data: d.o.Data, Vital: "mysql", Identity: "ibdata1", Hidden: "#sql-", OnTrial: d.host.Rebuilder.OnTrial(), Index: d.index(), Logs: []string{"*.err"}, Own: []string{indexNote, "*.pem", "*.crt", "*.key", "*.flag"}}
+	return local.Exchange{Data: d.o.Data, Vital: "mysql", Identity: "ibdata1", Hidden: "#sql-",
+		OnTrial: d.host.Rebuilder.OnTrial(), Index: d.index(), Logs: []string{"*.err"},
+		Own: []string{indexNote, numberNote, "*.pem", "*.crt", "*.key", "*.flag"}}
 }
 
 // copyID is derived from InnoDB's first file, which every restore replaces. If that has another

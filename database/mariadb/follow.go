@@ -52,13 +52,31 @@ func (re *replication) follow(ctx context.Context, primary database.Peer, standb
 func (re *replication) followInPlace(ctx context.Context, primary database.Peer, standby bool) error {
 	return re.db.withSession(ctx, func(c *session) error {
 		if err := re.followAsIs(ctx, c, primary, standby); !mysqlbase.Is(err, errReplicaFiles) {
-			return re.explainRefusal(ctx, c, primary, err)
+			return c.stopIfErrant(ctx, primary, standby, re.explainRefusal(ctx, c, primary, err))
 		}
 		if err := c.Exec(ctx, "RESET SLAVE ALL"); err != nil {
 			return err
 		}
 		return re.followAsIs(ctx, c, primary, standby)
 	})
+}
+
+// stopIfErrant stops the receiver of a replica with errant transactions, which would otherwise
+// connect by itself. One that acknowledges to the primary stays, because commits may be waiting for
+// it.
+func (c *session) stopIfErrant(ctx context.Context, primary database.Peer, standby bool, refusal error) error {
+	if _, errant := errors.AsType[*database.Extra](refusal); !errant {
+		return refusal
+	}
+	f, err := c.facts(ctx)
+	connected := f.replica.source() == primary.Address && f.replica["slave_io_running"] == "Yes"
+	if err == nil && f.replica.receives() && !(connected && standby && f.set["rpl_semi_sync_slave_enabled"] == "ON") {
+		err = c.stopReceiver(ctx, f)
+	}
+	if err != nil {
+		return errors.Join(refusal, err)
+	}
+	return refusal
 }
 
 // followAsIs keeps the replica's configuration as far as it is correct.
@@ -127,6 +145,9 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 	}
 	from, passes, err := re.startPosition(ctx, c, there, f, primary)
 	if err != nil {
+		return err
+	}
+	if err := re.checkReuse(ctx, c, primary); err != nil {
 		return err
 	}
 	failpoint.Reach("mariadb.follow.compared")
@@ -216,7 +237,7 @@ func (re *replication) resume(ctx context.Context, c *session, f facts, primary 
 	}
 	connected := f.replica["slave_io_running"] == "Yes"
 	if connected && f.set["rpl_semi_sync_slave_enabled"] == mysqlbase.OnOff(standby) {
-		return nil
+		return re.compareRunning(ctx, c, primary)
 	}
 	if err := c.setAcknowledging(ctx, f, standby); err != nil {
 		return err
@@ -225,10 +246,60 @@ func (re *replication) resume(ctx context.Context, c *session, f facts, primary 
 	if c.wouldDropOwn(ctx, f, primary) {
 		return errOwnPending
 	}
+	brief, cancel := mysqlbase.Soon(ctx, stateTime)
+	defer cancel()
+	uncompared := re.db.withSession(brief, func(c *session) error { return re.compareRunning(brief, c, primary) })
+	if _, errant := errors.AsType[*database.Extra](uncompared); errant {
+		return uncompared
+	}
 	if err := c.Exec(ctx, "START SLAVE IO_THREAD"); err != nil {
 		return err
 	}
-	return c.receives(ctx, connected) // the source has accepted its position before
+	// The source has accepted the position of a connected receiver before.
+	if err := c.receives(ctx, connected); err != nil || uncompared == nil {
+		return err
+	}
+	return re.compareRunning(ctx, c, primary)
+}
+
+// compareRunning finds the errant transactions that don't make the primary refuse a replica's
+// position. The replica may keep its own writes in domains that the primary doesn't use.
+func (re *replication) compareRunning(ctx context.Context, c *session, primary database.Peer) error {
+	if err := re.checkReuse(ctx, c, primary); err != nil {
+		return err
+	}
+	own, err1 := c.Row(ctx, "SELECT @@global.server_id AS id, @@global.gtid_binlog_state AS state")
+	logged, err2 := parsePosition(own["state"])
+	passed := re.sqlThread.passed(nil)
+	isOwn := func(g gtid) bool { return fmt.Sprint(g.server) == own["id"] && !passed.has(g) }
+	if err := cmp.Or(err1, err2); err != nil || !slices.ContainsFunc(logged, isOwn) {
+		return err
+	}
+	theirs, err := re.primaryState(ctx, c, primary)
+	isErrant := func(g gtid) bool {
+		shared := slices.ContainsFunc(theirs, func(o gtid) bool { return o.domain == g.domain })
+		return shared && isOwn(g) && !theirs.has(g)
+	}
+	errant := slices.DeleteFunc(logged, func(g gtid) bool { return !isErrant(g) })
+	if err != nil || len(errant) == 0 {
+		return err
+	}
+	if _, err := c.harmlessTail(ctx, errant, isErrant); errors.Is(err, errHarmful) {
+		return re.describeErrant(ctx, c, errant, theirs)
+	} else if err != nil {
+		return err
+	}
+	return re.sqlThread.notePassed(errant)
+}
+
+// primaryState reads the last transaction of each domain and server in the primary's log.
+func (re *replication) primaryState(ctx context.Context, c *session, primary database.Peer) (position, error) {
+	there, err := re.db.logIn(ctx, c, primary)
+	if err != nil {
+		return nil, err
+	}
+	defer there.Close()
+	return there.gtids(ctx, "@@global.gtid_binlog_state")
 }
 
 // setAcknowledging leaves the receiver stopped if it changes the setting.

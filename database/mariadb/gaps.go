@@ -229,7 +229,8 @@ func (db *connections) lacksBetween(ctx context.Context, paths []string, first g
 			}
 		})
 		if err != nil || begins || !whole {
-			return err == nil && begins && !anotherWrote && found < last-first.number
+			lacks := last - first.number - min(found, last-first.number) // a promotion skips more
+			return err == nil && begins && !anotherWrote && lacks > 0 && lacks < skippedNumbers
 		}
 	}
 	return false

@@ -156,6 +156,10 @@ func (ro *role) promote(ctx context.Context, wait bool) error {
 		if err := errors.Join(ro.data.abandonRefetch(ctx, c, f), ro.probe.forgetSkipped()); err != nil {
 			return err
 		}
+		if err := ro.skipUsedNumbers(ctx, c, f); err != nil {
+			return fmt.Errorf("skip the GTIDs that this server may have used before: %w", err)
+		}
+		failpoint.Reach("mariadb.promote.numbers-skipped")
 		if f.replica != nil || ro.replayer.isStoppedReplica(f) {
 			if err := c.Do(ctx, "STOP SLAVE", "RESET SLAVE ALL"); err != nil {
 				return err
