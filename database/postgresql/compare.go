@@ -52,13 +52,26 @@ func (rw *rewinder) findLogs(ctx context.Context, here, there *session, f replst
 		return l, err
 	}
 	l.there, l.promotions = there, rw.replicas.expected().Promotions
-	r, err := there.Row(ctx, `SELECT id, convert_from(pg_read_binary_file('pg_wal/' || id || '.history', 0, 1 << 24, true), 'UTF8') AS text
+	l.theirs, err = there.history(ctx)
+	return l, err
+}
+
+// history returns the timelines of a primary.
+func (c *session) history(ctx context.Context) (wal.History, error) {
+	r, err := c.Row(ctx, `SELECT id,
+		convert_from(pg_read_binary_file('pg_wal/' || id || '.history', 0, 1 << 24, true), 'UTF8') AS text
 		FROM left(pg_walfile_name(pg_current_wal_lsn()), 8) AS id`)
 	if err != nil {
-		return l, err
+		return nil, err
 	}
-	l.theirs, err = wal.ParseHistory(wal.TimelineOf(r["id"]), r["text"])
-	return l, err
+	return wal.ParseHistory(wal.TimelineOf(r["id"]), r["text"])
+}
+
+// readWAL returns a part of one segment in hex, or "" if the server no longer has that segment.
+func (c *session) readWAL(ctx context.Context, h wal.History, segmentSize, from, to wal.LSN) (string, error) {
+	r, err := c.Row(ctx, fmt.Sprintf("SELECT encode(pg_read_binary_file('pg_wal/%s', %d, %d, true), 'hex') AS bytes",
+		h.SegmentFile(from, segmentSize), uint64(from%segmentSize), uint64(to-from)))
+	return r["bytes"], err
 }
 
 // name returns the name of the segment that contains a byte.
@@ -84,9 +97,8 @@ func (l logs) same(ctx context.Context, at wal.LSN) (bool, error) {
 // it.
 func (l logs) primarySample(ctx context.Context, from, to wal.LSN) (string, error) {
 	name := l.name(l.theirs, from)
-	r, err := l.there.Row(ctx, fmt.Sprintf("SELECT encode(pg_read_binary_file('pg_wal/%s', %d, %d, true), 'hex') AS bytes", name, uint64(from%l.own.SegmentSize), uint64(to-from)))
-	if err != nil || r["bytes"] != "" {
-		return r["bytes"], err
+	if bytes, err := l.there.readWAL(ctx, l.theirs, l.own.SegmentSize, from, to); err != nil || bytes != "" {
+		return bytes, err
 	}
 	command, err := l.here.restoreCommand(ctx)
 	if err != nil {
@@ -107,6 +119,11 @@ func (l logs) primarySample(ctx context.Context, from, to wal.LSN) (string, erro
 func (l logs) compare(ctx context.Context) (*waldump.Tail, error) {
 	from := min(l.own.History.Fork(l.theirs), l.own.End)
 	if from == 0 {
+		return &waldump.Tail{To: l.own.End}, nil
+	}
+	if namesake, err := l.onNamesake(ctx); err != nil {
+		return nil, err
+	} else if namesake {
 		return &waldump.Tail{To: l.own.End}, nil
 	}
 	switch same, err := l.same(ctx, from); {

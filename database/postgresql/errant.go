@@ -21,6 +21,21 @@ import (
 	"github.com/solevip/solevip/internal/private"
 )
 
+const systemQuery = "SELECT system_identifier AS id, pg_is_in_recovery() AS standby FROM pg_control_system()"
+
+// awaitPromotion waits briefly, because the ledger names a primary just before its promotion. It
+// returns the result of systemQuery.
+func (c *session) awaitPromotion(ctx context.Context, primary database.Peer) (system pgsql.Row, err error) {
+	poll.Briefly(ctx, peerTime, func() (bool, error) {
+		system, err = c.Row(ctx, systemQuery)
+		return err != nil || system["standby"] == "f", nil
+	})
+	if err == nil && system["standby"] != "f" {
+		err = fmt.Errorf("%s has not been promoted yet; solevip retries until it is", primary.Node)
+	}
+	return system, err
+}
+
 // reconcile makes the data able to follow the primary, or fails and leaves them as they are.
 func (rw *rewinder) reconcile(ctx context.Context, primary database.Peer) error {
 	c, err := rw.conns.session(ctx)
@@ -33,21 +48,13 @@ func (rw *rewinder) reconcile(ctx context.Context, primary database.Peer) error 
 		return err
 	}
 	defer there.Close()
-	const system = "SELECT system_identifier AS id, pg_is_in_recovery() AS standby FROM pg_control_system()"
-	here, err := c.Row(ctx, system)
+	here, err := c.Row(ctx, systemQuery)
 	if err != nil {
 		return err
 	}
-	var theirs pgsql.Row
-	poll.Briefly(ctx, peerTime, func() (bool, error) { // the ledger names a primary just before its promotion
-		theirs, err = there.Row(ctx, system)
-		return err != nil || theirs["standby"] == "f", nil
-	})
-	switch {
+	switch theirs, err := there.awaitPromotion(ctx, primary); {
 	case err != nil:
 		return err
-	case theirs["standby"] != "f":
-		return fmt.Errorf("%s has not been promoted yet; solevip retries until it is", primary.Node)
 	case theirs["id"] != here["id"]:
 		return &database.Extra{Positions: "all", Detail: "the system identifier differs from the primary's, so this server needs a rebuild: solevip db rebuild"}
 	}
@@ -55,6 +62,12 @@ func (rw *rewinder) reconcile(ctx context.Context, primary database.Peer) error 
 		return err
 	}
 	f, err := c.facts(ctx)
+	if err == nil {
+		err = rw.checkCanReplay(ctx, c, there, f)
+	}
+	if err != nil {
+		return err
+	}
 	moves := rw.replicas.expected().MayBeDeposed(f.Follows(), primary) && !f.Delayed()
 	if moves { // the previous primary may still send WAL, which the comparison would miss
 		err = c.stopReceiver(ctx, f)

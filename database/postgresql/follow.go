@@ -36,18 +36,42 @@ func (r *replication) follow(ctx context.Context, primary database.Peer, synchro
 	if err := r.pg.exchange().Forget(); err != nil { // the daemon may have ended while a copy started
 		return err
 	}
-	if f.Follows() != primary.Address || f.Receiver["status"] != "streaming" {
+	streams := f.Follows() == primary.Address && f.Receiver["status"] == "streaming"
+	if streams {
+		if streams, err = r.rewinder.sharesHistory(ctx, primary); err != nil {
+			return err
+		}
+	}
+	if !streams {
 		if f.Follows() == primary.Address { // the receiver may be refused, which only a new login would fix
 			r.conns.peers.At(primary.Address).Drain()
 		}
 		if err := r.rewinder.reconcile(ctx, primary); err != nil {
-			return err
+			return r.stopIfErrant(ctx, err)
 		}
 	}
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) { // a rewind took longer than a step
 		return nil
 	}
 	return r.stream(ctx, primary, synchronous)
+}
+
+// stopIfErrant removes the source of a standby with errant transactions. Its receiver would
+// otherwise connect by itself, and might overwrite them in the WAL.
+func (r *replication) stopIfErrant(ctx context.Context, refusal error) error {
+	if _, errant := errors.AsType[*database.Extra](refusal); !errant {
+		return refusal
+	}
+	err := r.conns.with(func(c *session, ctx context.Context) error {
+		if f, err := c.facts(ctx); err != nil || f.Settings["primary_conninfo"] == "" {
+			return err
+		}
+		return c.alter(ctx, autoconf.Set("primary_conninfo", ""))
+	})(ctx)
+	if err != nil {
+		return errors.Join(refusal, err)
+	}
+	return refusal
 }
 
 // stream connects a standby to the primary, and waits until it streams.
@@ -108,6 +132,9 @@ func (r *replication) stream(ctx context.Context, primary database.Peer, synchro
 		// The primary checks after this step, and only makes a caught-up standby synchronous.
 		poll.Briefly(ctx, catchUpTime, func() (bool, error) { return standbys.HasFlushed(ctx, there, who, 0) })
 		r.recordPassedFork(ctx, c)
+		if err := c.markTimeline(ctx, there); err != nil {
+			r.pg.o.Log.Debug("the beginning of the timeline is not recorded", "err", err)
+		}
 		return true, c.resumeOnTimeline(ctx, f, there)
 	})
 }
