@@ -62,6 +62,13 @@ var flaws = []flaw{
 				s.skipped = slices.Clone(s.log[len(s.log)-1:])
 			}
 		}},
+	{name: "a replica takes its tail for the primary's later commits", promise: "a member that is cut off",
+		method: "Follow", before: func(s *Server) {
+			if from := s.lastSource; from != nil && from.writable && len(s.log) <= len(from.log) {
+				s.skipped = slices.Clone(from.log[common(s.log, from.log):len(s.log)])
+				s.log = slices.Clone(from.log[:len(s.log)])
+			}
+		}},
 	{name: "commits wait with a timeout", promise: "Pair makes", method: "Pair",
 		after: func(s *Server) { s.n.w.after(400*time.Millisecond, s.unwait) }},
 	{name: "Pair makes commits wait before the standby is near", promise: "Pair fails", method: "Pair",

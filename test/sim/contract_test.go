@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -39,6 +40,9 @@ func checkPromise(t *testing.T, p contract.Promise, seed uint64, f flaw) (err er
 	subject := simulatedSubject
 	plan := PlanOf(seed, arbiter.ProtectFence)
 	plan.Databases, plan.Members, plan.Prompt, plan.Rewinds = true, 3, seed%3 != 0, seed%2 == 0
+	if subject.Traits = maps.Clone(subject.Traits); plan.Rewinds {
+		subject.Traits[contract.RenewsNothing] = "the server rewinds, as PostgreSQL does"
+	}
 	run(t, plan, tracer(), func(w *World) {
 		w.queue = queue{}
 		var members []contract.Member

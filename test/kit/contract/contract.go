@@ -71,6 +71,8 @@ const (
 	PairEvicts Trait = "Pair evicts other replicas"
 	// WaitsByName means that Pair needs to do neither.
 	WaitsByName Trait = "commits wait for one standby by name"
+	// RenewsNothing means that a driver has the methods of a [database.Renewer], but isn't one.
+	RenewsNothing Trait = "IsTail accepts no tail"
 	// NoTransactions means that [Session.Exec] is never called.
 	NoTransactions Trait = "clients have no transactions"
 	// NoInstaller means that the driver is no [database.Detacher].

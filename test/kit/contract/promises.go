@@ -36,6 +36,7 @@ var Promises = []Promise{
 	{Name: "Complete ends acknowledgements, also after a restart", check: completeDetaches},
 	{Name: "a former primary rejoins with every acknowledged row", check: failovers},
 	{Name: "a former primary that crashes while it rejoins loses nothing", check: interruptedRejoin},
+	{Name: "a member that is cut off across a move and a move back skips no commit", check: cutOffMember},
 	{Name: "errant transactions are kept and reported", check: errantTransactions},
 	{Name: "Replace installs a whole copy, or keeps the old data", check: replace},
 	{Name: "Detach leaves a primary and an asynchronous replica", check: detach, unless: NoInstaller},
