@@ -244,6 +244,9 @@ func keeperInput(cl *snapshot.Cluster, g *snapshot.Group, peers []database.Peer)
 			s.Wanted = request.Life
 		}
 	}
+	if in.Next != "" && in.Next == in.Data.Partner {
+		s.Wanted = in.Next
+	}
 	for _, p := range peers {
 		n := cl.Record.Nodes[p.Node]
 		reported, _ := n.Server(g.LedgerName)

@@ -95,6 +95,11 @@ type Replay struct {
 	SmallBacklog bool
 	// Pending says that a transaction was received completely, and is not replayed yet.
 	Pending bool
+	// Paused says that somebody has stopped replay without an error, as a dump does to note its position.
+	Paused bool
+	// Refused says that somebody has started replay, and a setting of solevip's has stopped it. Mend
+	// then starts it again, and changes nothing else.
+	Refused bool
 }
 
 // Process is what the machine knows of a server that doesn't answer.

@@ -15,6 +15,7 @@ type connections struct {
 	o         *Options
 	host      *mysqlbase.Host
 	variables atomic.Pointer[variableList]
+	choices   choices
 }
 
 // session is one connection, with the statements that only MariaDB has.
@@ -71,15 +72,16 @@ func (db *connections) with(do func(*session, context.Context) error) func(conte
 
 // forWriting takes a pooled connection, and makes it write under the current server_id. Otherwise
 // it would use the id from when it connected. After a change such writes count as another server's,
-// and mariadb-backup omits them from a backup's position.
+// and mariadb-backup omits them from a backup's position. It also takes the current binlog_format.
 func (db *connections) forWriting(ctx context.Context, take func(context.Context) (*mysqlbase.Session, error)) (*session, error) {
 	c, err := db.wrap(take(ctx))
 	if err != nil {
 		return nil, err
 	}
-	row, err := c.Row(ctx, "SELECT @@session.server_id = @@global.server_id AS same")
+	row, err := c.Row(ctx, `SELECT @@session.server_id = @@global.server_id
+		AND @@session.binlog_format = @@global.binlog_format AS same`)
 	if err == nil && row["same"] != "1" {
-		err = c.Exec(ctx, "SET SESSION server_id = @@global.server_id")
+		err = c.Exec(ctx, "SET SESSION server_id = @@global.server_id, binlog_format = @@global.binlog_format")
 	}
 	if err != nil {
 		c.Close()

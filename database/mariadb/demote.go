@@ -41,17 +41,19 @@ func (ro *role) demoteGracefully(ctx context.Context, patient bool) error {
 			if err := c.readOnly(ctx, patient); err != nil {
 				return err
 			}
-			if f.threads, err = c.threads(ctx, f); err != nil {
-				return err
-			}
+		}
+		if err := c.blockWrites(ctx, f); err != nil { // before the clients connect again
+			ro.o.Log.Debug("administrators can still write to the demoted server", "err", err)
+		}
+		if f.threads, err = c.threads(ctx, f); err != nil {
+			return err
 		}
 		if patient && f.waits() {
 			if _, off, _ := ro.probe.readLogStatus(ctx, f, binlog{}); off { // the last check may have been too early
 				return errors.New("the database server turned its binary log off, so the synchronous standby is missing the last writes")
 			}
 		}
-		// Administrators write despite read_only, so all sessions are killed. Later ones can't write,
-		// unless they are administrators', too.
+		// Administrators write despite read_only, so all sessions are killed. Later ones can't write.
 		before := c.clients(f)
 		return mysqlbase.Until(ctx, func() (bool, error) {
 			n, err := c.killSessions(ctx, before)
@@ -176,15 +178,20 @@ func (ro *role) undoDemote(ctx context.Context) error {
 		demoted := ro.demoted
 		ro.demoted = demotion{}
 		ro.mu.Unlock()
+		if f.set["read_only"] != "OFF" && (demoted.process != f.process || f.replica != nil) {
+			return errors.New("the server was restarted or became a replica after it was demoted")
+		}
+		spared, err := c.unblockWrites(ctx, f)
+		if err != nil {
+			return err
+		}
 		if f.set["read_only"] != "OFF" {
-			if demoted.process != f.process || f.replica != nil {
-				return errors.New("the server was restarted or became a replica after it was demoted")
-			}
 			if err := c.Exec(ctx, "SET GLOBAL read_only = OFF"); err != nil {
 				return err
 			}
 		}
 		ro.tasks.resume()
+		ro.endSpared(f, spared)
 		if demoted.process == f.process && demoted.events {
 			return c.Exec(ctx, "SET GLOBAL event_scheduler = ON")
 		}

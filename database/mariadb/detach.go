@@ -27,6 +27,7 @@ func (in *installer) detach(ctx context.Context, server database.Server, primary
 			return nil, err
 		}
 	}
+	resumes, opens := len(steps) > 0, primary && f.set["read_only"] != "OFF"
 	semiSync := f.set["rpl_semi_sync_master_enabled"] == "ON" || f.set["rpl_semi_sync_slave_enabled"] == "ON"
 	if semiSync || f.set["rpl_semi_sync_master_timeout"] == mysqlbase.WaitForever {
 		off := func(ctx context.Context) error {
@@ -34,8 +35,14 @@ func (in *installer) detach(ctx context.Context, server database.Server, primary
 		}
 		steps = append(steps, database.Step{Text: "turn semi-synchronous replication off: commits no longer wait for a replica", Do: off})
 	}
-	if primary && f.set["read_only"] != "OFF" {
+	if opens {
 		steps = append(steps, database.OpenStep(server))
+	}
+	if resumes || opens || f.hasOwnStatements() { // those two steps may add some
+		steps = append(steps, database.Step{
+			Text: "remove solevip's statements from init_connect and init_slave; administrators can write",
+			Do:   in.removeOwnStatements,
+		})
 	}
 	files, err := in.detachFiles(primary)
 	steps = append(steps, files...)
@@ -43,6 +50,19 @@ func (in *installer) detach(ctx context.Context, server database.Server, primary
 		steps = append(steps, in.host.Unit().Detach(ctx)...)
 	}
 	return steps, err
+}
+
+func (f facts) hasOwnStatements() bool {
+	partly, _ := f.writeBlock()
+	return partly || strings.Contains(f.set["init_slave"], keepFormat)
+}
+
+// removeOwnStatements leaves binlog_format as it is until the server's next start.
+func (in *installer) removeOwnStatements(ctx context.Context) error {
+	return in.db.withFacts(ctx, func(c *session, f facts) error {
+		_, err := c.unblockWrites(ctx, f)
+		return errors.Join(err, c.RemoveStatement(ctx, "init_slave", keepFormat))
+	})
 }
 
 // resumeSteps make a replica replicate that has restarted, or is in a refetch. A plain START SLAVE

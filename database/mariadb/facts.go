@@ -53,7 +53,8 @@ func (c *session) facts(ctx context.Context) (facts, error) {
 }
 
 const readStatus = `SELECT variable_name AS name, variable_value AS value FROM information_schema.global_status
-	WHERE variable_name LIKE 'Rpl\_semi\_sync%' OR variable_name IN ('Slave_skipped_errors', 'Threads_connected', 'Binlog_snapshot_file', 'Binlog_snapshot_position')`
+	WHERE variable_name LIKE 'Rpl\_semi\_sync%' OR variable_name IN ('Slave_skipped_errors', 'Threads_connected', 'Binlog_snapshot_file', 'Binlog_snapshot_position')
+	OR variable_name IN ('Slave_open_temp_tables', 'Com_create_temporary_table')`
 
 // switchTime is how long a busy server may take from setting the variable to starting semi-sync.
 const switchTime = 250 * time.Millisecond
@@ -95,6 +96,7 @@ func (c *session) activity(ctx context.Context, f facts) (_ facts, err error) {
 			f.others = append(f.others, r)
 		}
 	}
+	f.excuseWorkers()
 	return f, err
 }
 
@@ -135,6 +137,7 @@ const listVariables = `SELECT variable_name AS name, variable_value AS value FRO
 	'rpl_semi_sync_master_enabled', 'rpl_semi_sync_master_timeout', 'rpl_semi_sync_master_wait_point', 'rpl_semi_sync_master_wait_no_slave',
 	'rpl_semi_sync_slave_enabled', 'relay_log_index', 'event_scheduler', 'wsrep_on', 'binlog_storage_engine', 'have_ssl', 'read_binlog_speed_limit',
 	'innodb_doublewrite', 'slave_net_timeout', 'slave_skip_errors', 'slave_exec_mode', 'gtid_domain_id', 'pid_file',
+	'binlog_format', 'tx_read_only', 'transaction_read_only', 'init_connect', 'init_slave',
 	'log_bin_basename', 'log_bin_index', 'max_connections', 'tmpdir', 'relay_log_basename', 'innodb_log_group_home_dir') OR variable_name LIKE 'replicate\_%'`
 
 // errUnknownVariable is the server's error number for a name that it doesn't have.

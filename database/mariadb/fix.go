@@ -11,6 +11,9 @@ import (
 // fix stops both threads of a replica only for a new login.
 func (re *replication) fix(ctx context.Context) error {
 	return re.db.withFacts(ctx, func(c *session, f facts) (err error) {
+		if f.replica.refused() { // also during a maintenance, so nothing else is changed
+			return c.startApplier(ctx, "START SLAVE SQL_THREAD")
+		}
 		for _, r := range f.brokenRules() {
 			if r.fixable {
 				err = errors.Join(err, c.Exec(ctx, r.statement()))
@@ -19,6 +22,7 @@ func (re *replication) fix(ctx context.Context) error {
 		if f.waitsAsReplica() {
 			err = errors.Join(err, re.db.setSemiSync(ctx, false))
 		}
+		err = errors.Join(err, c.setRowFormat(ctx, f), c.fixWriteBlock(ctx, f))
 		return errors.Join(err, re.fixApplier(ctx, c, f), re.fixAccount(ctx, c, f),
 			re.optionFile.relaySync.Mend(ctx, func() error { return re.fixRelaySync(ctx, c, f) }))
 	})
@@ -31,11 +35,24 @@ func (re *replication) fixApplier(ctx context.Context, c *session, f facts) erro
 	case re.sqlThread.mayStepOver(f):
 		return re.sqlThread.stepOver(ctx, c, f)
 	case r.paused():
-		return c.Exec(ctx, "START SLAVE SQL_THREAD")
+		return c.startApplier(ctx, "START SLAVE SQL_THREAD")
 	case r.limited():
-		return c.Do(ctx, "STOP SLAVE SQL_THREAD", "START SLAVE SQL_THREAD")
+		if err := c.Exec(ctx, "STOP SLAVE SQL_THREAD"); err != nil {
+			return err
+		}
+		return c.startApplier(ctx, "START SLAVE SQL_THREAD")
 	}
 	return nil
+}
+
+func (c *session) fixWriteBlock(ctx context.Context, f facts) (err error) {
+	switch {
+	case c.db.needsWriteBlock(f):
+		err = c.blockWrites(ctx, f)
+	case c.db.hasStaleWriteBlock(f):
+		_, err = c.unblockWrites(ctx, f)
+	}
+	return err
 }
 
 // fixRelaySync gives the running server the value of its next start, unless somebody has set

@@ -93,6 +93,7 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 			return err
 		}
 	}
+	c.prepareReplica(ctx, f)
 	if r := re.data.runningRefetch(f); r != nil {
 		if f.follows(primary) && f.replica.applies() {
 			err = re.finishRefetch(ctx, c, *r)
@@ -381,7 +382,11 @@ func (c *session) startReplica(ctx context.Context, primary database.Peer, l mys
 		return err
 	}
 	failpoint.Reach("mariadb.follow.source-set")
-	if err := c.Do(ctx, "SET GLOBAL slave_net_timeout = 10", "SET GLOBAL rpl_semi_sync_slave_enabled = "+mysqlbase.OnOff(standby), "START SLAVE"); err != nil {
+	acknowledge := "SET GLOBAL rpl_semi_sync_slave_enabled = " + mysqlbase.OnOff(standby)
+	if err := c.Do(ctx, "SET GLOBAL slave_net_timeout = 10", acknowledge); err != nil {
+		return err
+	}
+	if err := c.startApplier(ctx, "START SLAVE"); err != nil {
 		return err
 	}
 	return c.receives(ctx, before == nil)

@@ -151,7 +151,7 @@ func (pr *probe) noteApplier(f facts, log binlog) (search *runner.Job) {
 	pr.mu.Lock()
 	defer pr.mu.Unlock()
 	a := &pr.applier
-	logsAll := f.replica != nil && f.set["log_slave_updates"] == "ON" && len(log.problems(f)) == 0
+	logsAll := f.replica != nil && f.set["log_slave_updates"] == "ON" && len(log.problems(f)) == 0 && !f.mayLeaveGaps()
 	if a.source != f.replica.source() || !logsAll {
 		// A check may have the new source, and still the position from before this server wrote itself.
 		*a = applier{process: f.process, source: f.replica.source(), thread: thread, at: f.position()}

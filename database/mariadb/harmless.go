@@ -163,7 +163,7 @@ func (st *sqlThread) stepOverWith(ctx context.Context, c *session, f facts, star
 	}
 	st.o.Log.Info("resuming replication past errant transactions that changed no data", "last", which.String())
 	return c.withoutStrictMode(ctx, func() error {
-		if err := c.Exec(ctx, start); err != nil {
+		if err := c.startApplier(ctx, start); err != nil {
 			return err
 		}
 		_, err := c.nextApplied(ctx, f.set["gtid_slave_pos"])
@@ -197,5 +197,5 @@ func (st *sqlThread) start(ctx context.Context, c *session, f facts) error {
 			return err
 		}
 	}
-	return c.Exec(ctx, "START SLAVE SQL_THREAD")
+	return c.startApplier(ctx, "START SLAVE SQL_THREAD")
 }

@@ -36,13 +36,16 @@ func TestHeartbeat(t *testing.T) {
 		t.Errorf("without a table: %v, %v", h, err)
 	}
 	for i, format := range []string{"STATEMENT", "MIXED", "ROW"} {
-		c, err := a.host.Heartbeats(a.ctx())
-		must(t, err)
-		must(t, c.Exec(a.ctx(), "SET SESSION binlog_format = "+format))
-		c.Close()
+		a.do("SET GLOBAL binlog_format = " + format)
 		a.beat(uint64(i + 1))
 		at := a.beat(uint64(i + 1)) // a number may be repeated
 		b.awaitHeartbeat(uint64(i + 1))
+		c, err := a.host.Heartbeats(a.ctx())
+		must(t, err)
+		if row, err := c.Row(a.ctx(), "SELECT @@session.binlog_format AS format"); row["format"] != format {
+			t.Errorf("the heartbeat's session has %v, not %s: %v", row, format, err)
+		}
+		c.Close()
 		if has, err := b.HasReceived(b.ctx(), at); !has || err != nil {
 			t.Errorf("%s: %s wasn't received: %v", format, at, err)
 		}

@@ -35,6 +35,9 @@ type Plan = database.Plan
 
 var startsReadOnly = setting{name: "read_only", value: "ON", once: true}
 
+// A binary log that db init turns on expires after seven days.
+const expiry, defaultExpiry = "binlog_expire_logs_seconds", "604800"
+
 // setting is a line of the settings file.
 type setting struct {
 	name, value string
@@ -93,6 +96,10 @@ func (in *installer) setup(ctx context.Context, server database.Server, p Plan) 
 	if err != nil {
 		return nil, err
 	}
+	format, err := in.formatSteps(ctx, c, p, f)
+	if err != nil {
+		return nil, err
+	}
 	file := in.optionFile.read()
 	want := wanted(p, f, file)
 	if err := checkOneLine(want); err != nil {
@@ -114,7 +121,7 @@ func (in *installer) setup(ctx context.Context, server database.Server, p Plan) 
 		write = append(write, setup.Lasting(unit)...)
 	}
 	apply, err := in.apply(server, p, write, want, f)
-	return slices.Concat(in.host.DisableSocket(ctx), apply, account, last), err
+	return slices.Concat(in.host.DisableSocket(ctx), apply, format, account, last), err
 }
 
 func (in *installer) accountSteps(ctx context.Context, c *session, p Plan) ([]database.Step, error) {
@@ -149,12 +156,14 @@ func wanted(p Plan, f facts, file settingsText) []setting {
 	if inherited := !p.Managed && f.set[semiSync] == "ON" && !f.waits(); inherited || file.values[semiSync] != "" {
 		out = slices.Insert(out, 0, setting{name: semiSync, value: "OFF", once: !inherited})
 	}
-	seconds := file.values["binlog_expire_logs_seconds"]
-	if kept, known := mysqlbase.LogsKept(f.set); !known || seconds != "" { // by default all are kept, until the disk is full
+	seconds := file.values[expiry]
+	// By default all logs are kept, until the disk is full. The operator may rely on that for logs
+	// that were on already.
+	if kept, known := mysqlbase.LogsKept(f.set); !known && f.set["log_bin"] != "ON" || seconds != "" {
 		if known {
 			seconds = strconv.Itoa(int(kept.Seconds()))
 		}
-		out = append(out, setting{name: "binlog_expire_logs_seconds", value: cmp.Or(seconds, "604800")})
+		out = append(out, setting{name: expiry, value: cmp.Or(seconds, defaultExpiry)})
 	}
 	if now := f.set["bind_address"]; mysqlbase.Loopback(now) {
 		out = append(out, setting{name: "bind_address", value: "*", restart: true})

@@ -107,6 +107,8 @@ func (pr *probe) check(ctx context.Context) database.State {
 		pr.watchApplier(ctx, &state, f, log)
 		state.Unsure = cmp.Or(state.Unsure, mysqlbase.BlockedApplier(f.threads))
 		state.Replay = mysqlbase.Replay(f.replica, f.threads, f.replica.paused())
+		state.Replay.Refused = f.replica.refused()
+		state.Replay.Paused = state.Replay.Paused && f.replica[refusedByBlock] == ""
 		state.Replay.Pending = f.replica != nil && f.replica.left(f.set["gtid_slave_pos"])
 	}
 	state.Problems = slices.Concat(state.Problems, log.problems(f), pr.problems(f), pr.host.AccountProblems(ctx, state), pr.unitProblems(), pr.data.exchange().Kept())

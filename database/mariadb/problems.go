@@ -109,7 +109,7 @@ func (pr *probe) problems(f facts) []database.Problem {
 	}
 	out = append(out, pr.host.Storage(f.set)...)
 	out = append(out, pr.installationProblems(f)...)
-	out = append(out, pr.replicaProblems(f)...)
+	out = slices.Concat(out, pr.replicaProblems(f), pr.db.formatProblems(f), pr.db.writeBlockProblems(f))
 	out = append(out, pr.optionFile.relaySync.Problems(f.set[relaysync.Variable], pr.optionFile.storesRelaySync)...)
 	return append(out, mysqlbase.InBackground(pr.o.Log, &pr.reads, &pr.schema, "schema", pr.host.SurveyEvery(pr.schema.Last()), pr.schemaProblems)...)
 }
@@ -124,31 +124,9 @@ func (pr *probe) schemaProblems(ctx context.Context) ([]database.Problem, error)
 	if err != nil {
 		return nil, err
 	}
-	users, err := c.privilegedAccounts(ctx)
-	if err != nil {
-		return nil, err
-	}
 	asleep, err1 := c.Asleep(ctx)
 	memory, err2 := c.MemoryTables(ctx)
-	return slices.Concat(tables, users, asleep, memory), cmp.Or(err1, err2)
-}
-
-// privilegedAccounts finds network accounts that can write despite read_only.
-func (c *session) privilegedAccounts(ctx context.Context) ([]database.Problem, error) {
-	rows, err := c.Rows(ctx, `SELECT DISTINCT grantee FROM information_schema.user_privileges WHERE privilege_type IN ('SUPER', 'READ_ONLY ADMIN', 'READ ONLY ADMIN')
-		AND grantee NOT LIKE '%@''localhost''' AND grantee NOT LIKE '''PUBLIC''%' ORDER BY 1 LIMIT 6`)
-	if err != nil || len(rows) == 0 {
-		return nil, err
-	}
-	var names []string
-	for _, r := range rows {
-		names = append(names, r["grantee"])
-	}
-	return []database.Problem{{
-		Code:   problem.WritableReplica,
-		Text:   "these accounts can write to a read-only replica, which would break replication: " + mysqlbase.Few(names),
-		Remedy: "on the primary, for each of these accounts: REVOKE SUPER, READ_ONLY ADMIN ON *.* FROM " + names[0],
-	}}, nil
+	return slices.Concat(tables, asleep, memory), cmp.Or(err1, err2)
 }
 
 // replicaProblems finds what would make a failover fail, or lose writes.

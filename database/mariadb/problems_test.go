@@ -32,11 +32,8 @@ func TestProblems(t *testing.T) {
 		{"CREATE TABLE shop.old (id INT) ENGINE = MyISAM", "shop.old (MyISAM)", "ALTER TABLE shop.old ENGINE = InnoDB", false},
 		{"CREATE TABLE shop.`ä; DO 1` (id INT) ENGINE = MyISAM", "`shop`.`ä; DO 1` (MyISAM)", "ALTER TABLE `shop`.`ä; DO 1` ENGINE = InnoDB", false},
 		{"CREATE TABLE shop.aria (id INT) ENGINE = Aria", "shop.aria (Aria)", "ALTER TABLE shop.aria ENGINE = InnoDB", false},
-		{"GRANT SUPER ON *.* TO boss@'%'", "'boss'@'%'", "REVOKE SUPER ON *.* FROM boss@'%'", false},
+		{"SET GLOBAL binlog_format = STATEMENT", "binlog_format is STATEMENT", "SET GLOBAL binlog_format = ROW", false},
 	} {
-		if strings.HasPrefix(row.change, "GRANT") {
-			a.do("CREATE USER boss@'%'")
-		}
 		a.do(row.change)
 		state := a.surveyed()
 		if len(state.Problems) != 1 || !strings.Contains(state.Problems[0].Text, row.says) || state.Problems[0].Breaks != row.breaks ||

@@ -129,8 +129,8 @@ func (c *session) applied(ctx context.Context) error {
 			return true, err
 		case !before.left(now["at"]) || !r.left(now["at"]):
 			return true, nil
-		case r.paused(): // a backup tool has stopped it meanwhile
-			err := c.Exec(ctx, "START SLAVE SQL_THREAD")
+		case r.paused() || !r.applies() && r["last_sql_errno"] == errReadOnlyTransaction:
+			err := c.startApplier(ctx, "START SLAVE SQL_THREAD") // a backup tool has stopped or restarted it
 			return err != nil, err
 		case r["slave_sql_running"] == "No":
 			return true, fmt.Errorf("the replica can't apply its relay log (applied %s, received %s): %w", now["at"], r["gtid_io_pos"], r.whyStopped())
@@ -153,6 +153,9 @@ func (ro *role) promote(ctx context.Context, wait bool) error {
 		if err := f.mayPromote(); err != nil {
 			return err
 		}
+		if err := ro.db.logLastApplied(ctx, f); err != nil {
+			ro.o.Log.Warn("could not log the last applied GTID; the other members may need a rebuild", "err", err)
+		}
 		if err := errors.Join(ro.data.abandonRefetch(ctx, c, f), ro.probe.forgetSkipped()); err != nil {
 			return err
 		}
@@ -166,6 +169,14 @@ func (ro *role) promote(ctx context.Context, wait bool) error {
 			}
 		}
 		failpoint.Reach("mariadb.promote.source-removed")
+		if err := c.setRowFormat(ctx, f); err != nil {
+			ro.o.Log.Warn("could not set binlog_format to ROW; solevip tries again", "err", err)
+		}
+		spared, err := c.unblockWrites(ctx, f)
+		if err != nil {
+			return err
+		}
+		failpoint.Reach("mariadb.promote.writes-unblocked")
 		if err := ro.data.forgetCrash(); err != nil {
 			ro.o.Log.Warn("could not remove the crash marker; this server may need a rebuild when it becomes a replica", "err", err)
 		}
@@ -199,6 +210,7 @@ func (ro *role) promote(ctx context.Context, wait bool) error {
 			}
 		}
 		ro.tasks.resume()
+		ro.endSpared(f, spared)
 		if events && f.set["event_scheduler"] == "OFF" {
 			return c.Exec(ctx, "SET GLOBAL event_scheduler = ON")
 		}

@@ -76,7 +76,8 @@ func TestApplierThatWorks(t *testing.T) {
 	})
 	// A prepared transaction keeps its locks without a session, so there is none to end.
 	holder := b.client("root")
-	for _, statement := range []string{"SET sql_log_bin = 0", "XA START 'lock'", "UPDATE shop.orders SET who = 'held'", "XA END 'lock'", "XA PREPARE 'lock'"} {
+	for _, statement := range []string{"SET tx_read_only = 0, sql_log_bin = 0", "XA START 'lock'",
+		"UPDATE shop.orders SET who = 'held'", "XA END 'lock'", "XA PREPARE 'lock'"} {
 		_, err := holder.ExecContext(b.ctx(), statement)
 		must(t, err)
 	}

@@ -16,6 +16,7 @@ func newRehearsal(host *mysqlbase.Host) *mysqlbase.Rehearsal {
 		// The column create_options would open every table.
 		Kinds: `SELECT name, GROUP_CONCAT(kind ORDER BY kind) AS value FROM (SELECT name, CONCAT(flag) AS kind FROM information_schema.innodb_sys_tablespaces
 			UNION ALL SELECT name, CONCAT('key', current_key_id) FROM information_schema.innodb_tablespaces_encryption) AS kinds GROUP BY name`,
+		UnlessUndone: " AND NOT " + hasWriteBlock,
 		LoadPlugin: func(string) string {
 			return "install the plugin on that node, load it with plugin_load_add in the server's option file, and restart the server"
 		},

@@ -140,7 +140,7 @@ func TestInterruptedReplayAppliesEachCommitOnce(t *testing.T) {
 	b.crashAndStart(database.Replica)
 	for i := range 3 { // a prepared transaction blocks the applier, and has no session to end
 		holder := b.client("root")
-		for _, statement := range []string{"SET sql_log_bin = 0", "XA START '#'",
+		for _, statement := range []string{"SET tx_read_only = 0, sql_log_bin = 0", "XA START '#'",
 			"INSERT INTO shop.orders VALUES (#, 'b')", "XA END '#'", "XA PREPARE '#'"} {
 			_, err := holder.Exec(strings.ReplaceAll(statement, "#", fmt.Sprint(i)))
 			must(t, err)

@@ -155,9 +155,18 @@ func (of *optionFile) removeRelaySync() error {
 const variablesQuery = "SELECT variable_name FROM information_schema.system_variables WHERE "
 
 // settings doesn't count expire_logs_days as set, because binlog_expire_logs_seconds has its value.
+// Nor does it count the binlog_format that solevip has set, which no file may get.
 func (in *installer) settings(ctx context.Context) ([]database.Setting, error) {
-	return in.host.Settings(ctx, variablesQuery+"global_value_origin IN ('CONFIG', 'COMMAND-LINE', 'SQL') AND variable_name <> 'EXPIRE_LOGS_DAYS'",
-		"SELECT 1 FROM DUAL WHERE @@have_ssl = 'YES'")
+	const explicit = variablesQuery + "global_value_origin IN ('CONFIG', 'COMMAND-LINE', 'SQL') " +
+		"AND variable_name <> 'EXPIRE_LOGS_DAYS' AND NOT (" + formatIsSet + ")"
+	all, err := in.host.Settings(ctx, explicit, "SELECT 1 FROM DUAL WHERE @@have_ssl = 'YES'")
+	for i, set := range all {
+		if set.Name == expiry { // db init sets it only on the members whose log it turns on
+			isOurs := set.Value == defaultExpiry && in.optionFile.read().values[expiry] == defaultExpiry
+			all[i].Default = isOurs || set.Value == "0" && !set.Explicit
+		}
+	}
+	return all, err
 }
 
 // planAdoption sets the values on the running server first. A value that it refuses must not reach

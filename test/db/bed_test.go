@@ -318,6 +318,9 @@ func (b *bed) do(node string, statements ...string) (out string, err error) {
 		return "", err
 	}
 	defer conn.Close()
+	if !b.isPostgreSQL() { // these writes are deliberate, also on a replica
+		statements = append([]string{"SET SESSION TRANSACTION READ WRITE"}, statements...)
+	}
 	for _, s := range statements {
 		if strings.HasPrefix(s, "SELECT") {
 			err = conn.QueryRowContext(ctx, s).Scan(&out)

@@ -343,7 +343,11 @@ func failsOverDespiteLateLock(b *bed, writer, partner string) {
 func failsOverDespiteReader(b *bed, writer, partner string) {
 	reader, end := b.sit(b.local(partner), "BEGIN", "SELECT COUNT(*) FROM shop.odd")
 	defer end()
-	idle, end := b.sit(b.local(partner))
+	user := "root"
+	if _, is := b.engine.(mariaDB); is { // an administrator's session is read-only there, so it must end
+		user = "app"
+	}
+	idle, end := b.sit(b.engine.open(user, b.dialer(partner)))
 	defer end()
 	_, err := b.do(writer, "ALTER TABLE shop.odd COMMENT 'changed'")
 	b.must(err)

@@ -275,9 +275,9 @@ func chooseTarget(cl *snapshot.Cluster, g *snapshot.Group, forecast map[string]v
 const proofTime = 5 * time.Second
 
 // planWhenProved plans a move. It waits up to [proofTime] if only the proof of the target's data is
-// missing, or a member's first probe of the services.
+// missing, or a member's first probe of the services. It also waits out a pause of the target's replay.
 func (q *Moves) planWhenProved(ctx context.Context, req api.SwitchoverRequest) (move, error) {
-	for end := time.Now().Add(proofTime); ; {
+	for began, limit := time.Now(), proofTime; ; {
 		snap, err := q.Loop.Snapshot(ctx)
 		if err != nil {
 			return move{}, err
@@ -287,7 +287,10 @@ func (q *Moves) planWhenProved(ctx context.Context, req api.SwitchoverRequest) (
 			return move{}, noSuchGroup(req.Group)
 		}
 		p, err := planMove(snap, g, req)
-		if !p.unproved || time.Now().After(end) {
+		if side := fitness.Proof(snap.Cluster, g).Side(p.to); side.ReplayBlocked != "" && !side.Applying {
+			limit = proofTime + proof.PauseTime
+		}
+		if !p.unproved || time.Since(began) > limit {
 			return p, err
 		}
 		select {

@@ -29,6 +29,8 @@ type replica struct {
 	orphanedSince time.Duration // since when it is disconnected from a primary that is down
 	blockedAt     time.Duration // when a check last found replay blocked
 	volunteers    bool          // the running Follow makes it acknowledge
+	pausedSince   time.Duration // since when replay is paused at pausedAt
+	pausedAt      string        // a position
 	following
 }
 
@@ -68,6 +70,8 @@ func (m *Machine) chooseAsReplica(now time.Duration) (Step, string) {
 		return Follow, "this replica is to become the synchronous standby of " + primary.Node
 	case s.Acknowledges && !m.ShouldAcknowledge():
 		return Follow, "this node becomes an asynchronous replica, because it is not the synchronous standby"
+	case s.Connected && m.leavesReplayPaused(now):
+		return nothing, "replay was stopped, perhaps by a dump; solevip resumes it after " + proof.PauseTime.String()
 	case interrupted < reconnectTime:
 		return nothing, "replicating from " + primary.Node
 	case g.isStandby() && g.side(primary.Node).Ails():
@@ -78,6 +82,16 @@ func (m *Machine) chooseAsReplica(now time.Duration) (Step, string) {
 		return Follow, s.Replay.Blocked + "; solevip keeps trying to resume it"
 	}
 	return Follow, fmt.Sprintf("replication has been interrupted for %v", interrupted.Round(time.Second))
+}
+
+// leavesReplayPaused reports whether a pause of replay may go on. It ends early when the standby is
+// about to take over.
+func (m *Machine) leavesReplayPaused(now time.Duration) bool {
+	g := m.ledger
+	primary, _ := g.member(g.Data.Writer)
+	side := g.side(primary.Node)
+	needed := g.isStandby() && (g.Wanted == g.Self || primary.OutOfService || side.Leaves() || side.Ails())
+	return m.server.Replay.Paused && now-m.replica.pausedSince < proof.PauseTime && !needed
 }
 
 // completesEviction reports whether this standby only has to take the new name that an eviction gave
@@ -134,6 +148,10 @@ func (r *replica) note(now time.Duration, s dbstate.State, is Reading) {
 	if s.Replay.Blocked != "" {
 		r.blockedAt = now
 	}
+	if s.Position != r.pausedAt { // replay has run since the last check, so this is another pause
+		r.pausedSince, r.pausedAt = 0, s.Position
+	}
+	since(&r.pausedSince, now, s.Replay.Paused)
 	if r.Err = is.Err; is.Err != nil {
 		return
 	}

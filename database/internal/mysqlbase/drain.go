@@ -189,7 +189,46 @@ const (
 	gate     = "DO IF(LEFT(USER(), 8) = 'solevip_', 0, GET_LOCK(" + gateLock + ", 3600) + RELEASE_LOCK(" + gateLock + "))"
 )
 
-// withoutGate returns the operator's part of init_connect.
+// OwnStatement ends each other statement that solevip puts before the operator's in init_connect or
+// init_slave. Such a statement has no semicolon.
+const OwnStatement = " /* solevip */"
+
+var ownStatements = regexp.MustCompile(`^([^;]*` + regexp.QuoteMeta(OwnStatement) + `(; |$))+`)
+
+// OperatorsPart returns init_connect or init_slave without any of solevip's statements.
+func OperatorsPart(text string) string { return ownStatements.ReplaceAllString(withoutGate(text), "") }
+
+// AddStatement puts a statement before those in init_connect or init_slave, unless it is there.
+func (c *Session) AddStatement(ctx context.Context, variable, statement string) error {
+	return c.editStatements(ctx, variable, func(list string) string {
+		if strings.Contains(list, statement) {
+			return list
+		}
+		return strings.TrimSuffix(statement+"; "+list, "; ")
+	})
+}
+
+// RemoveStatement undoes [Session.AddStatement].
+func (c *Session) RemoveStatement(ctx context.Context, variable, statement string) error {
+	return c.editStatements(ctx, variable, func(list string) string {
+		before, after, _ := strings.Cut(list, statement)
+		if after == "" && before != list {
+			return strings.TrimSuffix(before, "; ")
+		}
+		return before + strings.TrimPrefix(after, "; ")
+	})
+}
+
+// editStatements reads the variable itself, because the server's lists cut long values off.
+func (c *Session) editStatements(ctx context.Context, variable string, edit func(string) string) error {
+	row, err := c.Row(ctx, "SELECT @@global."+variable+" AS list")
+	if list := edit(row["list"]); err == nil && list != row["list"] {
+		return c.Exec(ctx, "SET GLOBAL "+variable+" = ?", list)
+	}
+	return err
+}
+
+// withoutGate returns init_connect as it is outside a drain.
 func withoutGate(text string) string { return strings.TrimPrefix(strings.TrimPrefix(text, gate), "; ") }
 
 func (d *drain) closeGate(ctx context.Context) error {

@@ -97,6 +97,11 @@ func (h *Host) logIn(ctx context.Context, widen bool) (l *link, err error) {
 	h.mu.Unlock()
 	// MariaDB's thread pool then serves it before the clients that queue. Other servers go without.
 	_, _ = l.conn.ExecContext(ctx, "/*M! SET SESSION thread_pool_priority = 'high', idle_transaction_timeout = 0, idle_write_transaction_timeout = 0 */")
+	// On a MariaDB replica, an administrator's session begins read-only.
+	if _, err := l.conn.ExecContext(ctx, "SET SESSION TRANSACTION READ WRITE"); err != nil {
+		l.close()
+		return nil, because(ctx, err)
+	}
 	return l, nil
 }
 

@@ -67,6 +67,48 @@ func (h *Host) Backup(ctx context.Context, c *Session, l Lock) (string, error) {
 	return oneOf(c.shown(ctx, l.Holders, clients)), err
 }
 
+// EndUnmarked disconnects the clients that don't hold the user lock whose name is mark and their id.
+// It spares a session that may belong to a backup or a dump, or is still logging in, and returns the
+// ids of those. With such ids, it considers no others, and ends only idle ones, which commit nothing.
+func (m Mover) EndUnmarked(ctx context.Context, c *Session, mark string, only []string) (spared []string, err error) {
+	all, clients, err := m.Host.threads(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	isMeant := func(t thread) bool { return only == nil || slices.Contains(only, t.id) }
+	for _, t := range those(all, func(t thread) bool { return isMeant(t) && t.user == "unauthenticated user" }) {
+		spared = append(spared, t.id)
+	}
+	if clients, err = c.unmarked(ctx, those(clients, isMeant), mark); err != nil || len(clients) == 0 {
+		return spared, err
+	}
+	var backups []thread
+	if held, _ := m.Backup.Probe(ctx, c); held { // a backup has further sessions, which hold no lock
+		backups = c.mayBackUp(ctx, clients)
+	}
+	for _, t := range clients {
+		if slices.Contains(backups, t) || t.age > 0 || !t.idle() && (t.busy > 0 || only != nil) {
+			spared = append(spared, t.id)
+		} else if err := c.Kill(ctx, t.id); err != nil {
+			return spared, err
+		}
+	}
+	return spared, nil
+}
+
+func (c *Session) unmarked(ctx context.Context, clients []thread, mark string) ([]thread, error) {
+	if len(clients) == 0 {
+		return nil, nil
+	}
+	var holders []string
+	for _, t := range clients {
+		holders = append(holders, "IS_USED_LOCK("+Quote(mark+t.id)+")")
+	}
+	row, err := c.Row(ctx, "SELECT CONCAT_WS(' ', "+strings.Join(holders, ", ")+") AS ids")
+	marked := strings.Fields(row["ids"])
+	return those(clients, func(t thread) bool { return !slices.Contains(marked, t.id) }), err
+}
+
 // oneOf names the session that holds a lock, as far as the server shows it.
 func oneOf(suspects []thread) string {
 	var names []string

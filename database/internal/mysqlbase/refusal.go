@@ -46,7 +46,7 @@ func (h *Host) testLogin(ctx context.Context) dbstate.Logins {
 		return dbstate.Logins{Result: dbstate.Refuses, Why: "offline_mode is on", Remedy: "SET GLOBAL offline_mode = OFF"}
 	}
 	// PREPARE runs nothing, but takes only one statement.
-	statement := strings.TrimRight(withoutGate(rows[0]["statement"]), "; \t\n")
+	statement := strings.TrimRight(OperatorsPart(rows[0]["statement"]), "; \t\n")
 	if statement == "" || strings.Contains(statement, ";") {
 		return dbstate.Logins{Result: dbstate.LoginWorks}
 	}

@@ -28,6 +28,9 @@ type Rehearsal struct {
 	Accounts string
 	// Kinds selects a name, as schema/table, and a value that is equal for tables that are stored alike.
 	Kinds string
+	// UnlessUndone continues an SQL condition, so that it is false if a promotion ends the default of
+	// read-only transactions.
+	UnlessUndone string
 	// LoadPlugin is the remedy for a login plugin, and Keys the one for an encrypted table.
 	LoadPlugin func(name string) string
 	Keys       string
@@ -114,9 +117,9 @@ func (r *Rehearsal) logIn(ctx context.Context, c *Session, loaded map[string]str
 			}
 		}
 	}
-	row, err2 := c.Row(ctx, "SELECT @@global.transaction_read_only AS refuses")
+	row, err2 := c.Row(ctx, "SELECT @@global.transaction_read_only"+r.UnlessUndone+" AS refuses")
 	if Is(err2, errUnknownVariable) { // MariaDB before 11.1
-		row, err2 = c.Row(ctx, "SELECT @@global.tx_read_only AS refuses")
+		row, err2 = c.Row(ctx, "SELECT @@global.tx_read_only"+r.UnlessUndone+" AS refuses")
 	}
 	if row["refuses"] == "1" {
 		found = append(found, rehearsal.Lacks(problem.StaysReadOnly, "writes", "transactions are read-only by default, so clients can't write after a promotion",

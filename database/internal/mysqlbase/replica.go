@@ -28,7 +28,7 @@ func Replay(status map[string]string, threads []map[string]string, paused bool) 
 		return r
 	}
 	if r.Blocked = BlockedApplier(threads); paused {
-		r.Blocked = "the replication SQL thread was stopped"
+		r.Blocked, r.Paused = "the replication SQL thread was stopped", true
 	}
 	bytes, known := unappliedBytes(status)
 	r.SmallBacklog = known && bytes <= smallBacklog

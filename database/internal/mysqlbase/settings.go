@@ -80,7 +80,10 @@ func (h *Host) Settings(ctx context.Context, explicitQuery, tlsQuestion string) 
 	if err := cmp.Or(err1, err2); err != nil {
 		return nil, err
 	}
-	values["init_connect"] = withoutGate(values["init_connect"])
+	values["init_connect"] = OperatorsPart(values["init_connect"])
+	if text, known := values["init_slave"]; known {
+		values["init_slave"] = OperatorsPart(text)
+	}
 	if limit, err := strconv.Atoi(values["max_connections"]); err == nil {
 		values["max_connections"] = strconv.Itoa(h.operatorsLimit(limit))
 	}

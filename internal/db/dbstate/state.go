@@ -57,8 +57,8 @@ type (
 		Detail string
 	}
 	Replay struct {
-		Blocked               string
-		SmallBacklog, Pending bool
+		Blocked                                string
+		SmallBacklog, Pending, Paused, Refused bool
 	}
 	Problem struct {
 		Text, Remedy                                   string

@@ -14,6 +14,10 @@ import (
 // CatchUpTime is how long a prompt failover may spend on the backlog of a blocked replay.
 const CatchUpTime = 30 * time.Second
 
+// PauseTime is how long replay stays stopped when somebody has stopped it without an error. A dump
+// does that until it has its snapshot and the matching position.
+const PauseTime = 10 * time.Second
+
 // judgeFailover is [Judge] for an unplanned failover.
 func judgeFailover(p Pair) Verdict {
 	strict := Judge(p)
