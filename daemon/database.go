@@ -28,6 +28,7 @@ type databaseState struct {
 	addresses     string          // see [rundir.Leftover]
 	incarnation   string          // of the server, as the machine knows it
 	missed        string          // the text of the marker [rundir.Missed]
+	wait          *string         // that of [rundir.Wait]; nil until this process has written or removed it
 	tracker       problem.Tracker // of this node's own server
 	wanted        string          // the standby that a switchover on this node waits for
 	awaitsPartner bool            // the standby began with a partner, so the node serves until it can hand over
@@ -57,6 +58,8 @@ func (g *group) addKeeper(o *Options, client *ledger.Client, changed func()) {
 	})
 	if in := g.inherited(); in != nil {
 		k.Inherit(in.Epoch)
+		wait, _ := rundir.Wait(o.RunDir, g.o.Name).Read()
+		k.ResumeWait(wait)
 	}
 	if missed, ok := rundir.Missed(o.RunDir, g.o.Name).Read(); ok {
 		g.db.missed = cmp.Or(missed, "replicas may be missing writes")
@@ -101,6 +104,22 @@ func (g *group) saveMissed(runDir string, sealed bool, log *slog.Logger) {
 	}
 	if err != nil {
 		log.Error("could not record that replicas are missing writes; after the ledger migration, run solevip db rebuild on each replica", "group", g.o.Name, "error", err)
+	}
+}
+
+// saveWait keeps the wait for the first standby for the next process.
+func (g *group) saveWait(runDir string, log *slog.Logger) {
+	wait, marker := g.keeper.Wait(), rundir.Wait(runDir, g.o.Name)
+	if g.db.wait != nil && *g.db.wait == wait {
+		return
+	}
+	save := marker.Remove
+	if g.db.wait = &wait; wait != "" {
+		save = func() error { return marker.Write(wait) }
+	}
+	if err := save(); err != nil {
+		log.Warn("could not record since when commits wait; a restart of solevip would prolong that wait",
+			"group", g.o.Name, "error", err)
 	}
 }
 

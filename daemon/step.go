@@ -342,6 +342,7 @@ func (s *stepper) tendDatabase(now time.Duration, g *group) {
 	}
 	g.keeper.Tell(keeperInput(cl, is, g.o.Database.Peers))
 	g.saveMissed(s.o.RunDir, cl.Record.Sealed(), s.log)
+	g.saveWait(s.o.RunDir, s.log)
 	status.TrackServer(&g.db.tracker, cl, is, g.keeper.Report())
 	s.groups.changed = true // its facts may have changed
 	if r := g.keeper.Report(); r.Life != g.db.incarnation {

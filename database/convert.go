@@ -56,7 +56,7 @@ func (g Standing) forMachine() control.Standing {
 
 func expectedOf(e control.Expect) Expected {
 	out := Expected{Partner: Peer(e.Standby), Fork: e.Fork, Deposed: e.Deposed, Unfenced: e.Unfenced}
-	out.Promotions = e.Promotions
+	out.Promotions, out.AloneAfter = e.Promotions, e.AloneAfter
 	for _, m := range e.Members {
 		out.Members = append(out.Members, Peer(m))
 	}

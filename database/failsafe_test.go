@@ -78,7 +78,7 @@ func TestWithoutLedgerAWriterWhoseCommitsDontWaitIsClosed(t *testing.T) {
 		}
 		b.partnerSays(ready, ledgerReturns)
 		did := b.after(time.Nanosecond)
-		want(t, did[:min(3, len(did))], "server: complete", "ledger: arbiter.Open", "server: open wait=false")
+		want(t, did[:min(3, len(did))], "server: complete", "ledger: arbiter.Open", "server: open wait=true")
 	})
 }
 

@@ -2,8 +2,10 @@ package database
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -67,7 +69,8 @@ func (k *Keeper) makeWritable(ctx context.Context, epoch uint64) error {
 	if err != nil {
 		return fmt.Errorf("not promoting: the database's disk accepts no writes, and another node has all the data: %w", err)
 	}
-	swaps := before.ExpectsSwap() && k.prepareSwap(ctx)
+	followers := before.Followers()
+	swaps := len(followers) > 0 && k.prepareSwap(ctx) && before.ExpectsSwap()
 	if swaps {
 		defer k.enter(control.Swap)()
 	}
@@ -80,13 +83,55 @@ func (k *Keeper) makeWritable(ctx context.Context, epoch uint64) error {
 	}
 	failpoint.Reach("keeper.promote.recorded")
 	k.record(control.PromotionRecorded{})
-	switch g := before.Standing(); {
-	case before.MayRestoreStandby(g) && k.view().MayRestoreStandby(g):
-		return k.promoteOrRestoreStandby(ctx, g, epoch)
-	case swaps:
-		return k.promoteWithStandby(ctx, epoch, g.Data.Writer)
+	g := before.Standing()
+	if before.MayRestoreStandby(g) && k.view().MayRestoreStandby(g) {
+		return k.promoteOrRestoreStandby(ctx, g, epoch, followers)
 	}
-	return k.o.Server.Open(ctx, k.o.Never)
+	if err := k.promoteServer(ctx, followers); err != nil || !swaps {
+		return err
+	}
+	k.addFirstStandby(ctx, epoch, g.Data.Writer)
+	return nil
+}
+
+// promoteServer makes the server writable. Its commits wait if a member can follow, until a later step
+// adds the standby or ends the wait.
+func (k *Keeper) promoteServer(ctx context.Context, followers []string) error {
+	err := k.o.Server.Open(ctx, k.o.Never || len(followers) > 0)
+	if errors.Is(err, ErrNotInForce) && !k.o.Never && ctx.Err() == nil { // alone_after has passed
+		k.o.Log.Warn("promoting with asynchronous commits", "reason", err)
+		return k.o.Server.Open(ctx, false)
+	}
+	if err == nil && len(followers) > 0 {
+		k.awaitFollowers(followers)
+	}
+	return err
+}
+
+func (k *Keeper) awaitFollowers(nodes []string) {
+	k.o.Log.Info("commits wait until another member replicates them", "members", strings.Join(nodes, ","))
+	k.send(control.AwaitsFollowers{Nodes: nodes})
+	failpoint.Reach("keeper.promote.awaiting-standby")
+}
+
+// Wait describes the wait of commits for the first standby, or is "". The caller keeps it for
+// [Keeper.ResumeWait] in the next process of this boot, so that a restart doesn't prolong the wait.
+func (k *Keeper) Wait() string {
+	w := k.view().FollowerWait()
+	if w.Began == 0 {
+		return ""
+	}
+	text, _ := json.Marshal(w) // numbers and strings can't fail
+	return string(text)
+}
+
+// ResumeWait takes what [Keeper.Wait] said in an earlier process. After any other text, a wait that the
+// server has begins anew.
+func (k *Keeper) ResumeWait(text string) {
+	var w control.FollowerWait
+	if json.Unmarshal([]byte(text), &w) == nil && w.Began <= k.o.Clock() && !k.o.Never {
+		k.record(control.WaitResumed{Wait: w})
+	}
 }
 
 // applyReceived makes the server read-only, so it spares the writable server that db init named. That
@@ -134,8 +179,13 @@ func (k *Keeper) reject(s State, why string) error {
 // promoteOrRestoreStandby promotes a server whose standby the ledger has just dropped; g is from before
 // that. Commits wait until the promotion is done. So if it fails, the standby still has every
 // acknowledged write, and the ledger names it again.
-func (k *Keeper) promoteOrRestoreStandby(ctx context.Context, g control.Standing, epoch uint64) error {
+func (k *Keeper) promoteOrRestoreStandby(
+	ctx context.Context, g control.Standing, epoch uint64, followers []string,
+) error {
 	err := k.o.Server.Open(ctx, true)
+	for errors.Is(err, ErrNotInForce) && ctx.Err() == nil {
+		err = k.o.Server.Open(ctx, true)
+	}
 	failpoint.Reach("keeper.promote.writable-again")
 	switch {
 	case err == nil && k.o.Never:
@@ -149,7 +199,7 @@ func (k *Keeper) promoteOrRestoreStandby(ctx context.Context, g control.Standing
 	return errors.Join(err, k.o.Agree(ctx, again))
 }
 
-// prepareSwap reports whether the previous primary will be able to connect at once.
+// prepareSwap reports whether a follower that has all of the log will be able to connect at once.
 func (k *Keeper) prepareSwap(ctx context.Context) bool {
 	server, can := k.o.Server.(Swapper)
 	if !can {
@@ -159,18 +209,13 @@ func (k *Keeper) prepareSwap(ctx context.Context) bool {
 	defer cancel()
 	err := server.PrepareSwap(ctx)
 	if err != nil {
-		k.o.Log.Info("promoting without a synchronous standby", "reason", err)
+		k.o.Log.Info("the other members may be slow to connect", "reason", err)
 	}
 	return err == nil
 }
 
-// promoteWithStandby promotes the server with commits waiting, and adds a standby in the usual order.
-// If none comes in time, the next step ends the wait.
-func (k *Keeper) promoteWithStandby(ctx context.Context, epoch uint64, previous string) error {
-	if err := k.o.Server.Open(ctx, true); err != nil {
-		return err
-	}
-	failpoint.Reach("keeper.promote.awaiting-standby")
+// addFirstStandby adds a standby in the usual order before the VIP comes up, if one comes in time.
+func (k *Keeper) addFirstStandby(ctx context.Context, epoch uint64, previous string) {
 	end := time.Now().Add(swapTime)
 	limit, cancel := context.WithDeadlineCause(ctx, end, errors.New(previous+" is not replicating yet"))
 	defer cancel()
@@ -181,9 +226,8 @@ func (k *Keeper) promoteWithStandby(ctx context.Context, epoch uint64, previous 
 		err = k.addStandby(ctx, m, standby, time.Until(end))
 	}
 	if err != nil {
-		k.o.Log.Info("promoting without a synchronous standby", "reason", err)
+		k.o.Log.Info("the switchover ends without a synchronous standby", "reason", err)
 	}
-	return nil
 }
 
 // awaitFollower returns the member that reports that it acknowledges this server's commits.

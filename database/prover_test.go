@@ -328,6 +328,9 @@ func TestAWriterIsItsData(t *testing.T) {
 				if opened := b.Report().Writable; opened != row.open || (b.Fault() == "") != row.open {
 					t.Errorf("open: %v, fault %q, after %q", opened, b.Fault(), did)
 				}
+				if row.open { // commits wait for db2 until then
+					b.after(time.Minute)
+				}
 				if d := b.data(); !row.open && d.Partner != "db2" || row.open && !d.Trusts("db1", row.copy) {
 					t.Errorf("%+v", d)
 				}

@@ -134,6 +134,8 @@ func (k *Keeper) watchTimers(ctx context.Context) {
 			fired = control.ConfirmTimer
 		case <-k.timers[control.GapTimer].C:
 			fired = control.GapTimer
+		case <-k.timers[control.FollowerTimer].C:
+			fired = control.FollowerTimer
 		case <-ctx.Done():
 			return
 		}
@@ -143,10 +145,21 @@ func (k *Keeper) watchTimers(ctx context.Context) {
 
 // cancelWhen returns a context that ends when a condition, which is polled, returns an error.
 func cancelWhen(ctx context.Context, every time.Duration, condition func() error) (_ context.Context, stop func()) {
+	return cancelOn(ctx, nil, every, condition)
+}
+
+// cancelOn is [cancelWhen] that also tests the condition at each signal.
+func cancelOn(ctx context.Context, s signal, every time.Duration, condition func() error) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var polling sync.WaitGroup
 	polling.Go(func() {
-		for poll.Sleep(ctx, every) {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-s:
+			case <-time.After(every):
+			}
 			if err := condition(); err != nil {
 				cancel(err)
 			}

@@ -3,6 +3,7 @@ package database
 import (
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/solevip/solevip/arbiter"
 )
@@ -80,6 +81,9 @@ type Expected struct {
 	Deposed bool
 	// Unfenced is [Options.Unfenced].
 	Unfenced bool
+	// AloneAfter is [Options.AloneAfter], or 0 for never. If commits don't wait yet after that long,
+	// [Server.Open] leaves the server read-only, and returns [ErrNotInForce].
+	AloneAfter time.Duration
 }
 
 // MayBeDeposed reports whether a replica's source may be a former primary that still runs.

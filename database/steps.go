@@ -58,6 +58,8 @@ func (k *Keeper) perform(ctx context.Context, step control.Step, log *slog.Logge
 			goal = "replace the synchronous standby"
 			log.Info("replacing the synchronous standby",
 				"step", string(step), "from", g.Data.Partner, "to", m.Nominee())
+		case m.WaitsForStandby(k.o.Clock()) > 0:
+			log.Info("commits keep waiting for the next synchronous standby")
 		case m.StandbyLeaves():
 			log.Info("commits become asynchronous until a standby is ready again")
 		default:
@@ -147,7 +149,7 @@ func (k *Keeper) dropStandby(ctx context.Context, g control.Standing, gap bool) 
 		return err
 	}
 	failpoint.Reach("keeper.drop-standby.recorded")
-	if now := k.o.Clock(); k.o.Never || k.view().WaitsForNominee(now) > 0 {
+	if now := k.o.Clock(); k.o.Never || k.view().WaitsForStandby(now) > 0 {
 		return nil
 	}
 	return k.o.Server.Unpair(ctx)
@@ -169,7 +171,8 @@ func (k *Keeper) verifyPrimaryData(ctx context.Context) error {
 // by then it must have every commit, and each later one must wait for it.
 func (k *Keeper) addStandby(ctx context.Context, m *control.Machine, standby control.Member, within time.Duration) error {
 	g, proved := m.Standing(), control.StandbyProved{Proof: m.BeginProof(k.o.Clock())}
-	limit, cancel := k.limitProof(ctx, within, m.Nominee() != "")
+	awaited := m.Nominee() != "" || m.WaitsForStandby(k.o.Clock()) > 0 && !m.In(control.Swap)
+	limit, cancel := k.limitProof(ctx, within, awaited)
 	defer cancel()
 	err := k.o.Server.Pair(limit, Peer(standby.Peer))
 	if err == nil {
@@ -183,9 +186,9 @@ func (k *Keeper) addStandby(ctx context.Context, m *control.Machine, standby con
 	return errors.Join(err, k.dropStandby(ctx, g, false)) // whatever the ledger says by now
 }
 
-// limitProof lets the proof of a nominee outlast its limit for as long as commits don't suffer.
-func (k *Keeper) limitProof(ctx context.Context, within time.Duration, nominee bool) (context.Context, func()) {
-	if !nominee {
+// limitProof lets the proof of an awaited standby outlast its limit for as long as commits don't suffer.
+func (k *Keeper) limitProof(ctx context.Context, within time.Duration, awaited bool) (context.Context, func()) {
+	if !awaited {
 		return context.WithTimeout(ctx, within)
 	}
 	began := k.o.Clock()
@@ -199,7 +202,7 @@ func (k *Keeper) limitProof(ctx context.Context, within time.Duration, nominee b
 
 // follow also finds out whether a rebuild without an operator may remove errant transactions.
 func (k *Keeper) follow(ctx context.Context, m *control.Machine) error {
-	ctx, stop := cancelWhen(ctx, control.CheckEvery/10, func() error {
+	ctx, stop := cancelOn(ctx, k.recorded, control.CheckEvery/10, func() error {
 		// A former primary may never respond. A rewind that has begun is left to finish.
 		if is := k.view(); is.Primary() != m.Primary() && (k.copies.running.Read().Phase == "" || is.RewindLostItsSource()) {
 			return context.Canceled

@@ -147,7 +147,7 @@ func TestACancelledCloseKillsNothing(t *testing.T) {
 		if err := b.Promote(context.Background(), 3); err != nil {
 			t.Error(err)
 		}
-		want(t, b.tape.take(), "server: complete", "ledger: open", "server: open wait=false")
+		want(t, b.tape.take(), "server: complete", "ledger: open", "server: open wait=true")
 	})
 }
 

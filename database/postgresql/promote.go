@@ -32,7 +32,7 @@ func (r *role) promote(ctx context.Context, wait bool) error {
 		return err
 	})
 	if err == nil && wait {
-		if err = c.inForce(ctx); err == nil {
+		if err = r.awaitInForce(ctx, c); err == nil {
 			err = c.requireSyncCommit(ctx)
 		}
 	}
@@ -54,6 +54,18 @@ func (r *role) promote(ctx context.Context, wait bool) error {
 	}
 	r.checkpoint()
 	return r.lowerLimits(ctx, wait)
+}
+
+// awaitInForce returns when commits wait, or fails after alone_after: the checkpointer may be busy for
+// minutes.
+func (r *role) awaitInForce(ctx context.Context, c *session) error {
+	var giveUp time.Time
+	if limit := r.replicas.expected().AloneAfter; limit > 0 {
+		giveUp = time.Now().Add(limit)
+	}
+	err := c.inForce(ctx, giveUp)
+	r.sync.applied.Store(err == nil)
+	return err
 }
 
 // configurePrimary writes the note and the settings for a promotion. Call it within
@@ -158,7 +170,9 @@ func (r *role) checkpoint() {
 		if err == nil {
 			defer c.Drop()
 			err = c.Do(ctx, switchIfArchived)
-			poll.Briefly(ctx, syncFirst, func() (bool, error) { return r.pg.data().Note().With != "", nil })
+			poll.Briefly(ctx, syncFirst, func() (bool, error) {
+				return r.sync.applied.Load() || r.pg.data().Note().With != "", nil
+			})
 			err = errors.Join(err, c.Do(ctx, "CHECKPOINT"))
 		}
 		if err != nil {

@@ -26,6 +26,7 @@ type role struct {
 	sync        *syncConfig
 	archive     *archive
 	process     *process
+	replicas    *replicas
 	checkpoints runner.Lane
 }
 

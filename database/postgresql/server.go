@@ -102,6 +102,7 @@ func assemble(pg *instance) *Server {
 	s.probe.logins.Server, s.probe.logins.Login = pg.kernel(), s.probe.tryLogin
 	s.process = &process{pg: pg, conns: conns, lifecycle: lifecycle}
 	s.role = &role{pg: pg, conns: conns, lifecycle: lifecycle, sync: names, archive: archive, process: s.process}
+	s.role.replicas = replicas
 	rewinder := &rewinder{pg: pg, conns: conns, lifecycle: lifecycle, replicas: replicas, archive: archive, process: s.process}
 	s.replication = &replication{pg: pg, conns: conns, replicas: replicas, sync: names, archive: archive, logical: logical, account: account, role: s.role, rewinder: rewinder, accounts: store}
 	s.seeder = &seeder{pg: pg, conns: conns, probe: s.probe, process: s.process}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -30,6 +31,9 @@ type syncConfig struct {
 	// Both are used within [instance.exclusively].
 	releases  runner.Lane
 	requested autoconf.Setting // by the last call of setNames, which may have failed half-way
+
+	// applied says that the last promotion has seen commits wait, and no step has ended that since.
+	applied atomic.Bool
 }
 
 func namesSetting(names []string) autoconf.Setting {
@@ -40,6 +44,7 @@ func namesSetting(names []string) autoconf.Setting {
 // it within [instance.exclusively].
 func (sc *syncConfig) setNames(ctx context.Context, c *session, names ...string) error {
 	if sc.releases.Stop(context.WithoutCancel(ctx)); len(names) == 0 {
+		sc.applied.Store(false)
 		defer sc.startRelease()
 	}
 	sc.requested = namesSetting(names)
@@ -68,8 +73,8 @@ func (sc *syncConfig) written() string {
 // switches the waiting on, and it reloads no settings while it syncs or is behind schedule.
 //
 // The proof is a later commit that waits, or a checkpointer that has gone back to sleep after a
-// signal, because it reloads before it sleeps.
-func (c *session) inForce(ctx context.Context) error {
+// signal, because it reloads before it sleeps. A giveUp of zero sets no limit.
+func (c *session) inForce(ctx context.Context, giveUp time.Time) error {
 	const query = `SELECT pid, wait_event IN ('CheckpointerMain', 'CheckpointWriteDelay') AS rests,
 		EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query_start > pg_conf_load_time()) AS waits
 		FROM pg_stat_activity WHERE backend_type = 'checkpointer'`
@@ -97,7 +102,7 @@ func (c *session) inForce(ctx context.Context) error {
 				return true, err
 			}
 		}
-		return false, database.ErrNotInForce
+		return !giveUp.IsZero() && time.Now().After(giveUp), database.ErrNotInForce
 	})
 }
 
@@ -130,9 +135,10 @@ func (r *replication) enableSync(ctx context.Context, standby database.Peer) err
 		return err
 	}
 	failpoint.Reach("postgresql.enable-sync.commits-wait")
-	// The checkpointer has no part in a change from one proved standby to another.
-	if replaces := former != "" && former != standbys.IncarnationOf(who) && strings.Contains(before, former); !replaces {
-		if err := c.inForce(ctx); err != nil {
+	// The checkpointer has no part in a change from one awaited name to another.
+	replaces := former != "" && former != standbys.IncarnationOf(who) && strings.Contains(before, former)
+	if first := r.sync.applied.Load() && strings.Contains(before, standbys.Nobody); !replaces && !first {
+		if err := c.inForce(ctx, time.Time{}); err != nil {
 			return err
 		}
 	}

@@ -239,6 +239,9 @@ func (c *column) replacements(b *bed) {
 	planned := longest(func(node string) { b.mustAsk("arb", "node", "standby", node, "--reason", "patches", "--yes") },
 		func(node string) { b.mustAsk("arb", "node", "online", node) })
 	c.below("three members, the standby is taken out of service: no write, longest", "< 200 ms", planned, 200*time.Millisecond)
+	killed := serverKilled
+	killed.before, killed.explain = func(b *bed, _ string) { b.roles() }, nil
+	c.note("three members, the primary's server is killed: no write, median", ms(b.measure(killed, 5).median(noWrite)))
 	crash := longest(func(node string) { b.must(b.PowerOff(node)) }, func(string) {})
 	c.below("three members, the standby's machine crashes: no write, longest", "< 1.5 s", crash, 1500*time.Millisecond)
 }

@@ -3,6 +3,7 @@
 package db_test
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -110,8 +111,6 @@ var unreachedPoints = map[string]struct {
 	kinds []string
 	why   string
 }{
-	"keeper.promote.awaiting-standby": {[]string{"postgresql"},
-		"a former primary needs a restart, so the promotion doesn't wait for it"},
 	"mariadb.replay.position-set":     {[]string{"mariadb"}, onlyAcceptLoss},
 	"mariadb.replay.started":          {[]string{"mariadb"}, onlyAcceptLoss},
 	"mariadb.replay.applied":          {[]string{"mariadb"}, onlyAcceptLoss},
@@ -164,20 +163,20 @@ func TestJudgeOnUntestedPoints(t *testing.T) {
 	at := func(point string, f victim) []sweepRound { return []sweepRound{{at: place{point: point}, fault: f}} }
 	for name, c := range map[string]struct {
 		hit, missed []sweepRound
-		point       string
+		kind, point string
 		gaps        int
 	}{
 		"interrupted":             {hit: at("mysql.a.b", killServer), point: "mysql.a.b"},
 		"never reached":           {point: "mysqlbase.a.b", gaps: 1},
 		"of another driver":       {point: "mariadb.a.b"},
 		"listed":                  {point: "setup.restart.stopped"},
-		"listed for another kind": {point: "keeper.promote.awaiting-standby", gaps: 1},
+		"listed for another kind": {kind: "postgresql", point: "setup.restart.stopped", gaps: 1},
 		"one fault always missed": {hit: at("mysql.a.b", killServer), missed: at("mysql.a.b", killDaemon),
 			point: "mysql.a.b", gaps: 1},
 		"hit by another procedure": {hit: at("mysql.a.b", killServer), missed: at("mysql.a.b", killServer),
 			point: "mysql.a.b"},
 	} {
-		results := sweepResults{kind: "mysql", hit: c.hit, missed: c.missed}
+		results := sweepResults{kind: cmp.Or(c.kind, "mysql"), hit: c.hit, missed: c.missed}
 		if gaps := results.untested([]string{c.point}); len(gaps) != c.gaps {
 			t.Errorf("%s: %q", name, gaps)
 		}

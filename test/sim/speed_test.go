@@ -108,8 +108,9 @@ func swapsInVain(w *World) {
 		w.runTo(w.now + time.Millisecond)
 	}
 	writer.hangs = w.now + 10*time.Second
-	if w.answersAfter(partner, 1500*time.Millisecond); partner.waits {
-		w.fail("serves", "commits on %s wait for nobody", partner.n.name)
+	w.answersAfter(partner, 1500*time.Millisecond)
+	if w.runTo(w.now + w.plan.aloneAfter() - time.Second); partner.waits {
+		w.fail("serves", "commits on %s wait for longer than alone_after", partner.n.name)
 	}
 	w.repaired()
 }
@@ -133,7 +134,8 @@ func hangsAndIsReplaced(w *World) {
 
 var speedMistakes = []mistake{
 	speedMistake("a writer steps down before it is closed", swapsBy(switchOver), "database/switchover.go", "\terr := s.drainAndDemote(ctx)\n", "if planted {\n k.o.Server.(Swapper).StepDown(ctx)\n}\n\terr := s.drainAndDemote(ctx)\n"),
-	speedMistake("commits don't wait during a swap", swapsBy(switchOver), "database/promote.go", "Open(ctx, true); err", "Open(ctx, !planted); err"),
+	speedMistake("commits don't wait during a swap", swapsBy(switchOver), "database/promote.go",
+		"k.o.Never || len(followers) > 0", "k.o.Never || !planted && len(followers) > 0"),
 	speedMistake("the address comes before the partner", swapsBy(switchOver), "database/promote.go", "previous)\n\tif err == nil {", "previous)\n\tif err == nil && !planted {"),
 	speedMistake("a passing fault ends the wait for the partner", swapsBy(switchOverWithPassingFault), "database/internal/control/promote.go", "; !member.Alive ||", "; planted && !g.mayFollow(previous) || !member.Alive ||"),
 	speedMistake("a new writer pairs without a look", swapsBy(switchOverToLaxWriter), "database/promote.go", "\tk.check(ctx) // a primary", "if !planted {\n k.check(ctx)\n} // a primary"),

@@ -198,6 +198,9 @@ func Detached(runDir, group string) Marker { return marker(runDir, group+".detac
 // Missed carries the result of database.Keeper.Missed from a sealed ledger to the new one.
 func Missed(runDir, group string) Marker { return marker(runDir, group+".missed") }
 
+// Wait carries the result of database.Keeper.Wait to the next process.
+func Wait(runDir, group string) Marker { return marker(runDir, group+".wait") }
+
 func marker(runDir, name string) Marker {
 	if runDir == "" {
 		return Marker{}

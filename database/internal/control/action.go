@@ -59,6 +59,7 @@ type (
 		Fork                    string
 		Promotions              []string
 		Deposed, Unfenced       bool
+		AloneAfter              time.Duration
 	}
 	// Notify has the daemon read the report.
 	Notify struct{}
@@ -92,6 +93,7 @@ const (
 	HeartbeatTimer // the last heartbeat is no longer fresh
 	ConfirmTimer   // the grace for a confirmation is over
 	GapTimer
+	FollowerTimer // a follower's turn, or its pause after a failure, is over
 	Timers
 )
 

@@ -40,13 +40,14 @@ func (e Decide) apply(m *Machine, now time.Duration) {
 	m.noteRejoined()
 	m.considerFailover(now)
 	m.steps.noteGoal(m.ledger.Data.Writer, m.ShouldAcknowledge())
+	m.hurryFollow(now)
 	m.considerRebuild(now)
 	step, why := m.choose(now, own)
 	if m.steps.failed != "" && m.failureIsOver(now, step) {
 		m.steps.failed, m.steps.notSetUp = "", false
 	}
 	m.replica.volunteers = step == Follow && m.ShouldAcknowledge()
-	if left := m.WaitsForNominee(now); left > 0 {
+	if left := m.WaitsForStandby(now); left > 0 {
 		m.emit(SetTimer{AloneAfterTimer, left + time.Millisecond})
 	}
 	if m.standby.silentSince != 0 {
@@ -86,6 +87,7 @@ func (m *Machine) failureIsOver(now time.Duration, next Step) bool {
 func (m *Machine) choose(now time.Duration, own proof.Facts) (Step, string) {
 	g, s, serves, backsOff := m.ledger, m.server, m.serves(), m.steps.backsOff(now)
 	writable := s.Up && s.Writable
+	mayDrop := serves && s.Writable && m.steps.last != DropStandby && (g.Data.Partner != "" || m.seeksStandby())
 	switch {
 	case g.Data.Writer == "" && g.CutOff:
 		return nothing, "solevip won't promote or demote this server until the cluster has a quorum"
@@ -115,7 +117,7 @@ func (m *Machine) choose(now time.Duration, own proof.Facts) (Step, string) {
 		return nothing, "failing over to " + g.Data.Partner + ", because " + m.failover.why
 	case m.rebuildMayBegin():
 		return Rebuild, "rebuilding, because " + string(m.deadEnd())
-	case backsOff && !(serves && s.Writable && m.steps.last != DropStandby && (g.Data.Partner != "" || m.replacement.began != 0)): // no other failure delays a drop
+	case backsOff && !mayDrop: // no other failure delays a drop
 		return nothing, ""
 	case g.Maintenance && !(s.Up && serves) && !m.completesEviction() && now >= m.rejoin.until:
 		return nothing, "solevip doesn't manage this server during maintenance"
@@ -133,7 +135,7 @@ func (m *Machine) choose(now time.Duration, own proof.Facts) (Step, string) {
 
 // chooseDetached only ends the primary's wait, which an ordinary replica would never acknowledge.
 func (m *Machine) chooseDetached() (Step, string) {
-	m.replacement = replacement{}
+	m.replacement, m.followerWait = replacement{}, FollowerWait{}
 	if m.ledger.isPrimary() && m.server.Up && m.server.Waits {
 		return DisableSync, "the database is detached, so commits must not wait for a standby"
 	}
@@ -152,6 +154,7 @@ func (m *Machine) chooseMinor(now time.Duration, own proof.Facts) (Step, string)
 		return nothing, ""
 	case m.copyIsUnregistered(own) && !g.CutOff:
 		return RegisterCopy, "this data directory is not registered in the ledger yet"
+	case m.seeksStandby() && m.waitsForFollower(now) > 0 && own.Breaks == "": // a fix would delay the standby
 	case fixable != "" && !g.Maintenance && g.Data.Trusts(g.Self, s.Copy):
 		return Fix, fixable
 	}
@@ -190,6 +193,9 @@ func (e StepEnded) apply(m *Machine, now time.Duration) {
 	m.refusal.stepEnded(now, e)
 	m.noteStepForRebuild(now, e)
 	m.replacement.stepEnded(now, e)
+	if !e.Step.isMinor() {
+		m.followerWait.notInForce = e.Step == AddStandby && e.Cause == NotInForce && m.replacement.began == 0
+	}
 	if e.Cause == NotLogged { // no heartbeat may have run while there was no standby
 		m.noteUnlogged(now)
 	}

@@ -21,6 +21,8 @@ type (
 	Serving struct{ Epoch uint64 }
 	// Recalled brings [Machine.Missed] of an earlier process.
 	Recalled struct{ Missed string }
+	// WaitResumed brings [Machine.FollowerWait] of an earlier process.
+	WaitResumed struct{ Wait FollowerWait }
 	// Tick only says that time has passed.
 	Tick struct{}
 )
@@ -98,6 +100,8 @@ type (
 	Ended struct{ Phase Phase }
 	// PromotionRecorded says that the ledger now names this node as the primary.
 	PromotionRecorded struct{}
+	// AwaitsFollowers says that the server has become writable, and for whom its commits wait.
+	AwaitsFollowers struct{ Nodes []string }
 	// Promoted says that a promotion which the daemon asked for is complete.
 	Promoted struct{ Epoch uint64 }
 	// DemotionBegan is answered with [Demote].

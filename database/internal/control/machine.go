@@ -4,6 +4,7 @@
 //   - choose.go picks the next step, safest case first.
 //   - standby.go decides when the synchronous standby is dropped or added.
 //   - replace.go has a third member take its place.
+//   - follower.go has the commits of a new primary wait for its first standby.
 //   - failover.go decides what happens when the primary's server dies or stalls.
 //   - lagging.go leaves the group to the last primary while the standby has much to replay.
 //   - refusal.go moves the group away from a server that refuses every new client, and restarts it.
@@ -67,6 +68,8 @@ type Machine struct {
 	upkeep      Upkeep
 	replies     Replies
 
+	followerWait FollowerWait
+
 	announced string   // the gist of the facts that the daemon was last notified of
 	actions   []Action // of the current call of Step
 }
@@ -92,7 +95,7 @@ func (e TimerFired) apply(m *Machine, now time.Duration) {
 	switch e.Timer {
 	case DownAfterTimer: // a check of a server that hangs may be running, so the daemon asks itself
 		m.emit(Notify{})
-	case AloneAfterTimer, ConfirmTimer:
+	case AloneAfterTimer, ConfirmTimer, FollowerTimer:
 		m.emit(CheckNow{})
 	case HeartbeatTimer:
 		if m.announce(now); m.ledger.hasStandby() {

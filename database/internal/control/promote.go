@@ -55,7 +55,7 @@ func (e Serving) apply(m *Machine, _ time.Duration) { m.role.epoch = e.Epoch }
 
 func (PromotionRecorded) apply(m *Machine, _ time.Duration) {
 	m.role.neverWritable = false
-	m.replacement = replacement{settled: true}
+	m.replacement, m.followerWait = replacement{settled: true}, FollowerWait{}
 	if m.heartbeat.fails() { // that was before this promotion, and the next may wait long for the standby
 		m.heartbeat.last = Outcome{}
 	}

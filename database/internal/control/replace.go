@@ -176,6 +176,9 @@ func (g Standing) whyNoTakeover(standby Member) string {
 func (m *Machine) keepNominee(now time.Duration, own proof.Facts) {
 	g, r := m.ledger, &m.replacement
 	r.spare, r.unfitSince = "", 0
+	if m.nominateFirstFollower(now) {
+		return
+	}
 	nominee, _ := g.member(r.nominee.node)
 	if m.grade(now, own, nominee) != unusable {
 		if now-r.nominee.at < nomineeTurn || r.nominee.at != 0 && g.whyNotStandby(own, nominee) == "" {
@@ -220,7 +223,7 @@ const LongestProof = 10 * time.Second
 // ProofLimit replaces that unless [Machine.CommitsEnd]. Nobody else acknowledges meanwhile, so a
 // nominee must leave time for the next member.
 func (m *Machine) ProofLimit(now time.Duration) time.Duration {
-	if left := m.WaitsForNominee(now); left > 0 {
+	if left := m.WaitsForStandby(now); left > 0 {
 		return min(left, nomineeTurn)
 	} else if m.Nominee() != "" {
 		return min(max(m.patience(), nomineeTurn), LongestProof)

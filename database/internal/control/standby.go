@@ -28,7 +28,8 @@ import (
 //  5. At once, when it announces an orderly stop. It acknowledges until commits no longer wait for it,
 //     so clients don't pause. The exceptions of case 3 apply.
 //
-// Where a third member can take its place, commits keep waiting for that one (replace.go).
+// Where a third member can take its place, commits keep waiting for that one (replace.go). After a
+// promotion they wait for the first standby (follower.go).
 //
 // The ledger also forgets the standby with each promotion, db detach, db accept-loss and import, and
 // when the standby itself reports missed writes or a new copy. Lag in replay alone never does.
@@ -51,7 +52,8 @@ func (m *Machine) chooseAsPrimary(now time.Duration, own proof.Facts) (Step, str
 	silent, ownFault := verdict.Level == proof.Silent, m.stallsByItself(now)
 	silentFor := m.noteSilence(now, silent && !ownFault)
 	replace := m.nominate(now, own, verdict, silentFor)
-	replacing, waits := !paired && m.replacement.began != 0, m.WaitsForNominee(now) > 0
+	m.noteFollowers(now)
+	seeks, waits := m.seeksStandby(), m.WaitsForStandby(now) > 0
 	candidate, acknowledges := m.Candidate()
 	unfit := "no replica is ready to become one"
 	if acknowledges {
@@ -70,7 +72,7 @@ func (m *Machine) chooseAsPrimary(now time.Duration, own proof.Facts) (Step, str
 			m.replacement.suspect = mention{g.Data.Partner, now}
 		}
 		return ReplaceStandby, replace
-	case replace != "" && waits:
+	case replace != "" && m.WaitsForNominee(now) > 0:
 		return nothing, m.Nominee() + " is about to become the synchronous standby, because " + replace
 	case verdict.Level == proof.Broken:
 		return DropStandby, verdict.Why
@@ -86,9 +88,11 @@ func (m *Machine) chooseAsPrimary(now time.Duration, own proof.Facts) (Step, str
 		return nothing, "waiting for the ledger to record the synchronous standby"
 	case m.proposalIsOpen():
 		return DropStandby, "the ledger has not confirmed the synchronous standby"
-	case replacing && !waits && !m.Never && !g.CutOff:
+	case seeks && !waits && !m.Never && !g.CutOff && !(m.followerWait.notInForce && unfit == ""):
 		return DropStandby, "no other member has become the synchronous standby in time"
-	case silent || m.steps.backsOff(now) && !replacing:
+	case seeks && !waits && m.mayStopWaitingWithoutQuorum() && !m.CommitsEnd(now):
+		return DisableSync, "no other member has become the synchronous standby in time"
+	case silent || m.steps.backsOff(now) && !seeks:
 		return nothing, verdict.Why
 	case !paired && !s.Waits && m.Never && (m.steps.last != EnableSync || unfit != ""): // AddStandby enables it, too
 		return EnableSync, "commits are asynchronous, which the configuration forbids (alone_after: never)"
@@ -97,8 +101,10 @@ func (m *Machine) chooseAsPrimary(now time.Duration, own proof.Facts) (Step, str
 			m.replacement.nominee = mention{candidate.Node, now}
 		}
 		return AddStandby, candidate.Node + " is connected and replicating"
-	case replacing && waits:
+	case seeks && waits && m.Nominee() != "":
 		return nothing, m.Nominee() + " is becoming the synchronous standby"
+	case seeks && waits:
+		return nothing, "commits wait until another member has become the synchronous standby"
 	case !paired && s.Waits && !m.Never && !g.CutOff:
 		return DropStandby, "commits are waiting, but there is no synchronous standby"
 	case !paired && s.Waits:

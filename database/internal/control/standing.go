@@ -61,7 +61,9 @@ func (e Recorded) apply(m *Machine, _ time.Duration) {
 	}
 	if m.Heartbeats && (was.Self == "" || !reflect.DeepEqual(was.expected(), g.expected())) {
 		expect := g.expected()
-		expect.Unfenced = m.Unfenced
+		if expect.Unfenced = m.Unfenced; !m.Never {
+			expect.AloneAfter = m.AloneAfter
+		}
 		m.emit(expect)
 	}
 	if g.Data.Serial != was.Data.Serial || g.Data.Copies != was.Data.Copies || reported && g.gists() != was.gists() ||
@@ -123,6 +125,9 @@ func (g Standing) pair(own proof.Facts, node string) proof.Pair {
 func (g Standing) gists() (all string) {
 	if len(g.Members) > 2 {
 		all = g.side(g.Data.Writer).Nominee
+	}
+	if !g.isPrimary() && g.Data.Partner == "" && g.side(g.Data.Writer).Waits {
+		all += " waits"
 	}
 	for _, m := range g.Members {
 		if m.Node != g.Self && g.isPrimary() {

@@ -3,6 +3,7 @@ package mysqlbase
 import (
 	"context"
 	"fmt"
+	"net"
 	"strconv"
 	"sync"
 	"time"
@@ -126,6 +127,11 @@ const (
 // knock logs in, and asks the node of a full server for room while the caller waits.
 func (h *Host) knock(ctx, caller context.Context, peer database.Peer, config *mysql.Config) (l *link, hard bool, err error) {
 	config.Timeout = dialTime
+	config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+		return poll.Redial(ctx, func(ctx context.Context) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, address)
+		})
+	}
 	began := time.Now()
 	for tries, asks := 0, true; ; tries++ {
 		l, err = h.connect(ctx, config)

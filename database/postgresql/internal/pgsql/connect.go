@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
@@ -138,7 +139,11 @@ func (e Endpoint) ConnectPeer(ctx context.Context, user, password string, at net
 		return nil, fmt.Errorf("the server's address or a file of replication_tls can't be used: %w", err)
 	}
 	config.Password, config.RuntimeParams = password, parameters
-	config.DialFunc = kept.Dialer.DialContext
+	config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+		return poll.Redial(ctx, func(ctx context.Context) (net.Conn, error) {
+			return kept.Dialer.DialContext(ctx, network, address)
+		})
+	}
 	conn, err := kept.Connect(ctx, config)
 	if err != nil {
 		return nil, because(ctx, err)
