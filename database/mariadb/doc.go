@@ -4,7 +4,7 @@
 // file of its name: probe, process, role, replication, seeder and installer.
 //
 // Semi-synchronous replication makes commits wait, always AFTER_SYNC and without a timeout: only
-// the caller may end a wait. Three surprising properties of the server shape this package:
+// the caller may end a wait. Four surprising properties of the server shape this package:
 //
 //   - A replica with GTIDs discards its relay log when its threads start after both were stopped,
 //     including transactions that it has acknowledged. So one thread keeps running until all are
@@ -14,4 +14,6 @@
 //     even reports success. So a server on which a client's commit waits is demoted by kill -9.
 //   - A statement keeps running after its client disconnects. So each abandoned statement is killed
 //     over a second connection.
+//   - A source accepts any position that its log has, whatever transaction the replica has under
+//     that GTID. So a server that becomes the primary again leaves out many numbers (reuse.go).
 package mariadb
