@@ -16,7 +16,7 @@ func (s State) forMachine() dbstate.State {
 		Source: s.Source, Connected: s.Connected, Applying: s.Applying, Acknowledges: s.Acknowledges, Renamed: s.Renamed, Lag: s.Lag,
 		Life: s.Life, Copy: s.Copy, Position: s.Position, Received: s.Received, Commits: s.Commits, Log: s.Log, Version: s.Version, Tables: s.Tables,
 		Unsure: s.Unsure, FullDisk: s.FullDisk, Backup: s.Backup, Answering: s.Answering, Acks: s.Acks, Due: s.Due, Recovery: s.Recovery,
-		Rebuild: s.Rebuild, Logins: s.Logins, Started: s.Started,
+		Rebuild: s.Rebuild, Logins: s.Logins, Started: s.Started, Slots: s.Slots,
 		Replay: dbstate.Replay(s.Replay), Process: dbstate.Process(s.Process), Stall: dbstate.Stall{On: dbstate.Obstacle(s.Stall.On), Detail: s.Stall.Detail},
 	}
 	for _, p := range s.Problems {
@@ -31,7 +31,7 @@ func stateOf(s dbstate.State) State {
 		Source: s.Source, Connected: s.Connected, Applying: s.Applying, Acknowledges: s.Acknowledges, Renamed: s.Renamed, Lag: s.Lag,
 		Life: s.Life, Copy: s.Copy, Position: s.Position, Received: s.Received, Commits: s.Commits, Log: s.Log, Version: s.Version, Tables: s.Tables,
 		Unsure: s.Unsure, FullDisk: s.FullDisk, Backup: s.Backup, Answering: s.Answering, Acks: s.Acks, Due: s.Due, Recovery: s.Recovery,
-		Rebuild: s.Rebuild, Logins: s.Logins, Started: s.Started,
+		Rebuild: s.Rebuild, Logins: s.Logins, Started: s.Started, Slots: s.Slots,
 		Replay: Replay(s.Replay), Process: Process(s.Process), Stall: Stall{On: Obstacle(s.Stall.On), Detail: s.Stall.Detail},
 	}
 	for _, p := range s.Problems {
@@ -44,6 +44,7 @@ func (g Standing) forMachine() control.Standing {
 	out := control.Standing{
 		Self: g.Self, Group: g.Group, Wanted: g.Wanted, Epoch: g.Epoch, Data: g.Data, Heartbeat: g.Heartbeat, Holds: g.Holds, Taken: g.Taken,
 		Maintenance: g.Aside, HandedOver: g.HandedOver, KnowsCopies: g.KnowsCopies, Sealed: g.Sealed, CutOff: g.CutOff, Failsafe: g.Failsafe,
+		CheckRequests: g.CheckRequests,
 	}
 	for _, m := range g.Members {
 		out.Members = append(out.Members, control.Member{

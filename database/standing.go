@@ -20,6 +20,8 @@ type Standing struct {
 	Members []Member
 	// Wanted is the member that a switchover needs as the synchronous standby, or "".
 	Wanted string
+	// CheckRequests has a number for each node that grows when a planned move needs a new check.
+	CheckRequests map[string]uint64
 	// Taken says that another node has claimed the group.
 	Taken bool
 	// HandedOver says that the previous holder released the group on purpose.

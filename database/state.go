@@ -79,6 +79,8 @@ type State struct {
 	Tables Tables
 	// Rebuild is set on a server that is not writable, also while it is down.
 	Rebuild RebuildState
+	// Slots is set by a kind of server that has replication slots. Each check reads them anew.
+	Slots *dbstate.Slots
 	// Acks is set on a primary whose replication connections could be read.
 	Acks *Acks
 	// Due lists the housekeeping that the server needs and could run now. The tasks that concern

@@ -250,7 +250,7 @@ func (p *probe) examine(ctx context.Context) (database.State, error) {
 	}
 	p.lifecycle.endsAtCrash.Store(life)
 	state := f.State()
-	state.Started = fmt.Sprint(first)
+	state.Started, state.Slots = fmt.Sprint(first), slots.ListUsers(f, p.pg.data().Major())
 	if state.Recovery = p.pg.recoveryStage(ctx, f); state.Recovery != "" { // the advice for a standby would undo it
 		c.Close()
 		return state, nil

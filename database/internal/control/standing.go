@@ -1,6 +1,7 @@
 package control
 
 import (
+	"maps"
 	"reflect"
 	"slices"
 	"time"
@@ -18,6 +19,8 @@ type Standing struct {
 	Data        arbiter.Data
 	Members     []Member
 	Heartbeat   arbiter.Heartbeat
+
+	CheckRequests map[string]uint64
 
 	Holds, Taken, HandedOver, Maintenance, KnowsCopies, Sealed, CutOff, Failsafe bool
 
@@ -67,7 +70,7 @@ func (e Recorded) apply(m *Machine, _ time.Duration) {
 		m.emit(expect)
 	}
 	if g.Data.Serial != was.Data.Serial || g.Data.Copies != was.Data.Copies || reported && g.gists() != was.gists() ||
-		g.Failsafe != was.Failsafe || g.Wanted != was.Wanted {
+		g.Failsafe != was.Failsafe || g.Wanted != was.Wanted || !maps.Equal(g.CheckRequests, was.CheckRequests) {
 		m.emit(CheckNow{})
 	}
 }

@@ -35,6 +35,7 @@ type State struct {
 	Log       *lag.Position
 	Tables    Tables
 	Rebuild   Rebuild
+	Slots     *Slots
 	Acks      *Acks
 	Due       []Task
 }

@@ -22,15 +22,15 @@ import (
 
 // Facts is a snapshot of what a server reports about itself. The keys are the columns of [query].
 type Facts struct {
-	Server    pgsql.Row   // its role and WAL positions
-	Settings  pgsql.Row   // by name
-	Receiver  pgsql.Row   // pg_stat_wal_receiver; nil if none runs
-	Replicas  []pgsql.Row // pg_stat_replication
-	IdleSlots []pgsql.Row
-	Activity  pgsql.Row // a summary of pg_stat_activity
-	Source    pgsql.Row // the parameters in primary_conninfo
-	Note      datadir.Note
-	torn      bool // see [TornWatch]
+	Server   pgsql.Row   // its role and WAL positions
+	Settings pgsql.Row   // by name
+	Receiver pgsql.Row   // pg_stat_wal_receiver; nil if none runs
+	Replicas []pgsql.Row // pg_stat_replication
+	Slots    []pgsql.Row // pg_replication_slots
+	Activity pgsql.Row   // a summary of pg_stat_activity
+	Source   pgsql.Row   // the parameters in primary_conninfo
+	Note     datadir.Note
+	torn     bool // see [TornWatch]
 }
 
 // inConflict is true of a startup process that waits for a query to end. Version 19 renames the wait
@@ -60,7 +60,10 @@ SELECT count(*) FILTER (WHERE wait_event = 'SyncRep') AS waiting, max(wait_event
 		+ coalesce(current_setting('reserved_connections', true)::int, 0) >= current_setting('max_connections')::int AS full,
 	max(pid) FILTER (WHERE backend_type = 'checkpointer') AS checkpointer,
 	max(pid) FILTER (WHERE backend_type = 'startup') AS applier, bool_or(backend_type = 'startup' AND ` + inConflict + `) AS blocked FROM pg_stat_activity;
-SELECT slot_name AS name FROM pg_replication_slots WHERE NOT active`
+SELECT slot_name AS name, active, temporary, datoid || ' ' || plugin AS decodes, restart_lsn AS restart,
+	confirmed_flush_lsn AS confirmed, newer->>'failover' AS failover, newer->>'synced' AS synced,
+	wal_status = 'lost' OR newer->>'conflicting' = 'true' OR newer->>'invalidation_reason' IS NOT NULL AS invalid
+	FROM pg_replication_slots AS s, to_jsonb(s) AS newer ORDER BY 1`
 
 // Read takes a snapshot of the local server.
 func Read(ctx context.Context, c pgsql.Querier, dir datadir.Dir, torn *TornWatch) (f Facts, err error) {
@@ -68,7 +71,7 @@ func Read(ctx context.Context, c pgsql.Querier, dir datadir.Dir, torn *TornWatch
 	if err != nil {
 		return f, err
 	}
-	f.Server, f.Settings, f.Replicas, f.Activity, f.IdleSlots = all[0][0], pgsql.Row{}, all[3], all[4][0], all[5]
+	f.Server, f.Settings, f.Replicas, f.Activity, f.Slots = all[0][0], pgsql.Row{}, all[3], all[4][0], all[5]
 	for _, r := range all[1] {
 		f.Settings[r["name"]] = r["setting"]
 	}

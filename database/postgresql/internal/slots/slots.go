@@ -94,7 +94,10 @@ func Abandoned(f replstate.Facts, a standbys.Connected, others int) (out []strin
 			streaming = append(streaming, NameFor(standbys.IncarnationOf(name)))
 		}
 	}
-	for _, r := range f.IdleSlots {
+	for _, r := range f.Slots {
+		if r["active"] == "t" {
+			continue
+		}
 		unowned := strings.HasPrefix(r["name"], Prefix) && !slices.ContainsFunc(streaming, func(own string) bool { return strings.HasPrefix(r["name"], own) })
 		if unowned && others > 0 && len(streaming) >= others || strings.HasPrefix(r["name"], NameFor(standbys.IncarnationOf(a.Awaited()[0]))) {
 			out = append(out, r["name"])
