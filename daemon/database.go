@@ -27,7 +27,7 @@ type databaseState struct {
 	proof         proof.Watch     // kept on every node, even without a keeper
 	addresses     string          // see [rundir.Leftover]
 	incarnation   string          // of the server, as the machine knows it
-	missed        string          // the text of the marker [rundir.Missed]
+	missed        bool            // the marker [rundir.Missed] exists
 	wait          *string         // that of [rundir.Wait]; nil until this process has written or removed it
 	tracker       problem.Tracker // of this node's own server
 	wanted        string          // the standby that a switchover on this node waits for
@@ -62,8 +62,8 @@ func (g *group) addKeeper(o *Options, client *ledger.Client, changed func()) {
 		k.ResumeWait(wait)
 	}
 	if missed, ok := rundir.Missed(o.RunDir, g.o.Name).Read(); ok {
-		g.db.missed = cmp.Or(missed, "replicas may be missing writes")
-		k.Recall(g.db.missed)
+		g.db.missed = true
+		k.Recall(cmp.Or(missed, "replicas may be missing writes"))
 	}
 	g.keeper = k
 }
@@ -91,19 +91,10 @@ func copyFrom(copies Copies, group string) func(context.Context, string) (io.Rea
 	return func(ctx context.Context, node string) (io.ReadCloser, error) { return copies.Get(ctx, node, group) }
 }
 
-// saveMissed writes the marker of missed writes while the ledger is sealed, and removes it once a
-// ledger has recorded them.
-func (g *group) saveMissed(runDir string, sealed bool, log *slog.Logger) {
-	var err error
-	switch missed := g.keeper.Missed(); {
-	case runDir == "" || (missed == "") == (g.db.missed == ""):
-	case missed == "":
-		g.db.missed, err = "", rundir.Missed(runDir, g.o.Name).Remove()
-	case sealed:
-		g.db.missed, err = missed, rundir.Missed(runDir, g.o.Name).Write(missed)
-	}
-	if err != nil {
-		log.Error("could not record that replicas are missing writes; after the ledger migration, run solevip db rebuild on each replica", "group", g.o.Name, "error", err)
+// removeMissed removes the marker of missed writes once a ledger has recorded them.
+func (g *group) removeMissed(runDir string) {
+	if g.db.missed && g.keeper.Missed() == "" {
+		g.db.missed = rundir.Missed(runDir, g.o.Name).Remove() != nil
 	}
 }
 

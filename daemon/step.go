@@ -341,7 +341,7 @@ func (s *stepper) tendDatabase(now time.Duration, g *group) {
 		s.notifier.Changed(g.o.Name, s.publisher.Restarted(cl, &g.stopwatch, g.o.Name, crashed, r.Up && r.Writable))
 	}
 	g.keeper.Tell(keeperInput(cl, is, g.o.Database.Peers))
-	g.saveMissed(s.o.RunDir, cl.Record.Sealed(), s.log)
+	g.removeMissed(s.o.RunDir)
 	g.saveWait(s.o.RunDir, s.log)
 	status.TrackServer(&g.db.tracker, cl, is, g.keeper.Report())
 	s.groups.changed = true // its facts may have changed

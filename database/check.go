@@ -25,7 +25,9 @@ func (k *Keeper) check(ctx context.Context) State {
 		e.KillCommand = server.KillCommand()
 	}
 	e.Stop = dbstate.Stop(k.stopped()) // last, because a stop is noted before the server ends
+	k.readNote(ctx, s)
 	k.send(e)
+	k.saveNote(ctx, s)
 	if s.Up {
 		k.responded.send()
 	}

@@ -66,6 +66,11 @@ type Server interface {
 	// Replace installs a copy, and starts the server read-only. The old data stay until the copy is
 	// complete, and come back if it is not.
 	Replace(ctx context.Context, from io.Reader) error
+	// ReadNote returns what WriteNote has kept with the present data, or nil.
+	ReadNote(ctx context.Context) ([]byte, error)
+	// WriteNote keeps a text with the data durably, or removes it if it is nil. The note goes and comes
+	// back with the data. Both methods may run beside any step, and while the server is down.
+	WriteNote(ctx context.Context, text []byte) error
 }
 
 // Role is what a server that starts will be, as far as the ledger knows.

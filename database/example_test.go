@@ -184,5 +184,8 @@ func (m *memoryServer) Follow(_ context.Context, primary database.Peer, synchron
 	})
 }
 
+func (m *memoryServer) ReadNote(context.Context) ([]byte, error) { return nil, nil }
+func (m *memoryServer) WriteNote(context.Context, []byte) error  { return nil }
+
 func (m *memoryServer) Send(context.Context, io.Writer) error    { return errors.ErrUnsupported }
 func (m *memoryServer) Replace(context.Context, io.Reader) error { return errors.ErrUnsupported }

@@ -70,6 +70,7 @@ type Keeper struct {
 	responded    signal // a check has found the server up
 	recorded     signal // the ledger's record may have changed
 
+	note      noteFile
 	copies    copies
 	gapPrefix string                // makes the names of this process's gaps unique
 	quote     atomic.Pointer[Quote] // of the last step that failed with one
@@ -119,7 +120,7 @@ func (k *Keeper) Inherit(epoch uint64) {
 	k.record(control.Serving{Epoch: epoch})
 }
 
-// Recall takes what [Keeper.Missed] said in an earlier process.
+// Recall takes what [Keeper.Missed] said in a process of release 0.5.0, which kept no note of it.
 func (k *Keeper) Recall(missed string) { k.record(control.Recalled{Missed: missed}) }
 
 // view returns a copy of the machine, for queries.

@@ -50,6 +50,7 @@ type server struct {
 	stop  Stop
 	fails map[string]error
 	busy  time.Time // until then each look runs out of time
+	note  []byte
 }
 
 func (s *server) do(ctx context.Context, what string, change func(*State)) error {
@@ -134,6 +135,21 @@ func (s *server) Follow(ctx context.Context, w Peer, partner bool) error {
 	return s.do(ctx, fmt.Sprintf("follow %s partner=%v", w.Node, partner), func(s *State) {
 		s.Source, s.Connected, s.Applying, s.Acknowledges = w.Address, true, true, partner
 	})
+}
+
+func (s *server) ReadNote(context.Context) ([]byte, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.note, s.fails["read-note"]
+}
+
+func (s *server) WriteNote(_ context.Context, text []byte) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.fails["write-note"] == nil {
+		s.note = text
+	}
+	return s.fails["write-note"]
 }
 
 func (s *server) Send(context.Context, io.Writer) error    { return errors.ErrUnsupported }

@@ -188,8 +188,9 @@ func (k *Keeper) Vouch(ctx context.Context) error {
 	}
 	defer k.release()
 	s := k.check(ctx)
-	if m := k.view(); m.ReplicatesOnlyIfVouched() && m.WhyNoCopy() == nil {
-		if err := k.withPrograms(ctx, func(ctx context.Context) error { return k.follow(ctx, m) }); err != nil {
+	if m := k.view(); (m.ReplicatesOnlyIfVouched() || m.CanCompare()) && m.WhyNoCopy() == nil {
+		err := k.withPrograms(ctx, func(ctx context.Context) error { return k.follow(ctx, m) })
+		if k.record(control.Compared{Epoch: m.Standing().Data.Epoch, Outcome: outcome(err)}); err != nil {
 			return k.keepQuote(err)
 		}
 		s = k.check(ctx)
@@ -197,7 +198,11 @@ func (k *Keeper) Vouch(ctx context.Context) error {
 	if err := k.view().WhyNotVouch(s.forMachine()); err != nil {
 		return err
 	}
-	return k.registerCopy(ctx)
+	if err := k.registerCopy(ctx); err != nil {
+		return err
+	}
+	k.record(control.Vouched{})
+	return nil
 }
 
 func (k *Keeper) registerCopy(ctx context.Context) error {

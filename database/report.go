@@ -79,6 +79,5 @@ func (k *Keeper) Ails() bool {
 	return k.view().WouldFailOver(now)
 }
 
-// Missed says why a copy may have missed writes while the ledger doesn't know that, or is "". A sealed
-// ledger never learns it, so the caller keeps it for [Keeper.Recall] in the next process.
+// Missed says why a copy may have missed writes while the ledger doesn't know that, or is "".
 func (k *Keeper) Missed() string { return k.view().Missed() }

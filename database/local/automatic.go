@@ -39,9 +39,6 @@ func (e Exchange) RebuildState(s database.State) (r dbstate.Rebuild) {
 	if id, token, _ := strings.Cut(string(note), " "); id != "" && id == s.Copy {
 		r.Token = token
 	}
-	if s.Connected && s.Applying {
-		return r
-	}
 	kept := e.keptPaths()
 	if i := slices.IndexFunc(kept, func(path string) bool { return strings.HasSuffix(path, automaticSuffix) }); i >= 0 {
 		r.KeptCopy = kept[i]

@@ -153,6 +153,9 @@ func (e Exchange) Adopt() error { return e.adopt(e.Claim) }
 func (e Exchange) AdoptOwned() error { return e.adopt(e.Sync) }
 
 func (e Exchange) adopt(secure func() error) error {
+	if err := e.removeAll(filepath.Join(e.Fresh(), findingsNote)); err != nil { // it is about the source's data
+		return err
+	}
 	if err := errors.Join(e.keepLink(), secure(), e.noteToken()); err != nil {
 		return err
 	}

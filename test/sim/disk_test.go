@@ -25,6 +25,24 @@ type disk struct {
 	unlogged []int // committed, and not in the log
 	tables   int   // created without being logged
 	skipped  []int // in the log, and not in the tables
+
+	findings []byte // the keeper's note
+}
+
+func (d *statements) ReadNote(ctx context.Context) ([]byte, error) {
+	var text []byte
+	read := func(answer func()) { text = d.s.findings; answer() }
+	if err := d.p.wait(ctx, "database", d.s.data.group+" read note", read); err != nil {
+		return nil, err
+	}
+	return text, nil
+}
+
+func (d *statements) WriteNote(ctx context.Context, text []byte) error {
+	return d.p.wait(ctx, "database", d.s.data.group+" write note", func(answer func()) {
+		d.s.findings = text
+		answer()
+	})
 }
 
 // newCopy is the id of files that were just made.
@@ -170,6 +188,11 @@ func (d *statements) Renew(ctx context.Context, from io.Reader, _ database.Extra
 		return err
 	}
 	s := d.s
-	d.p.tell("renews", func() { s.data.cuts(s, s.log[min(at, len(s.log)):]) })
+	d.p.tell("renews", func() {
+		// A receiver that connected by itself has added writes of the present primary to the tail.
+		copied := s.data.rows(s.data.named(s.data.record.Data.Writer).disk)
+		tail := slices.Clone(s.log[min(at, len(s.log)):])
+		s.data.cuts(s, slices.DeleteFunc(tail, func(id int) bool { return copied[id] }))
+	})
 	return d.Replace(ctx, from)
 }

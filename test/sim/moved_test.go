@@ -332,7 +332,8 @@ var moveMistakes = []mistake{
 		"arbiter/seal.go", "admitted = !c.Gap", "admitted = !c.Gap && !planted",
 	}}},
 	{name: "writes that were missed in a sealed ledger are forgotten", in: spoilable(), play: gapWhileSealed, edits: []edit{{
-		"database/internal/control/trust.go", "m.trust.recalled = e.Missed", "if !planted {\n m.trust.recalled = e.Missed\n}",
+		"database/internal/control/findings.go", "\tr.matched, m.trust.recalled =",
+		"if planted {\n e.Missed = \"\"\n}\nr.matched, m.trust.recalled =",
 	}}},
 	{name: "a ledger from a backup acts before all members have joined", in: under(fenced), play: movesUnsealed, edits: []edit{{
 		"arbiter/era.go", "known && r.Expects(node)", "known && !planted && r.Expects(node)",

@@ -195,7 +195,7 @@ type Marker struct{ path string }
 // Detached marks a detached database, for a daemon that starts without a quorum.
 func Detached(runDir, group string) Marker { return marker(runDir, group+".detached") }
 
-// Missed carries the result of database.Keeper.Missed from a sealed ledger to the new one.
+// Missed is where release 0.5.0 keeps the result of database.Keeper.Missed while the ledger is sealed.
 func Missed(runDir, group string) Marker { return marker(runDir, group+".missed") }
 
 // Wait carries the result of database.Keeper.Wait to the next process.

@@ -59,6 +59,8 @@ func serverState(n api.DatabaseNode, s proof.Side, current bool, primary string)
 		return api.DatabaseWritable
 	case s.Diverged():
 		return api.DatabaseDiverged
+	case s.Uncompared && s.Source == primary:
+		return api.DatabaseUnknown
 	case !s.Receiving || s.Source != primary:
 		return api.DatabaseDisconnected
 	case !s.Applying:

@@ -46,7 +46,8 @@ func (e Decide) apply(m *Machine, now time.Duration) {
 	if m.steps.failed != "" && m.failureIsOver(now, step) {
 		m.steps.failed, m.steps.notSetUp = "", false
 	}
-	m.replica.volunteers = step == Follow && m.ShouldAcknowledge()
+	m.replica.volunteers = step == Follow && m.acknowledgesAfterFollow(now)
+	m.replica.comparison.running = m.ledger.Data.Epoch
 	if left := m.WaitsForStandby(now); left > 0 {
 		m.emit(SetTimer{AloneAfterTimer, left + time.Millisecond})
 	}
@@ -119,7 +120,7 @@ func (m *Machine) choose(now time.Duration, own proof.Facts) (Step, string) {
 		return Rebuild, "rebuilding, because " + string(m.deadEnd())
 	case backsOff && !mayDrop: // no other failure delays a drop
 		return nothing, ""
-	case g.Maintenance && !(s.Up && serves) && !m.completesEviction() && now >= m.rejoin.until:
+	case m.leavesToOperator(now) && !m.comparesInMaintenance():
 		return nothing, "solevip doesn't manage this server during maintenance"
 	case m.deadEnd() == rewindInterrupted:
 		return nothing, "the server can't start until it is rebuilt"
@@ -131,6 +132,11 @@ func (m *Machine) choose(now time.Duration, own proof.Facts) (Step, string) {
 		return nothing, "this node was the last primary, and will be promoted again once it has the lease"
 	}
 	return m.chooseAsReplica(now)
+}
+
+// leavesToOperator reports whether a maintenance forbids changing this server.
+func (m *Machine) leavesToOperator(now time.Duration) bool {
+	return m.ledger.Maintenance && !(m.server.Up && m.serves()) && !m.completesEviction() && now >= m.rejoin.until
 }
 
 // chooseDetached only ends the primary's wait, which an ordinary replica would never acknowledge.
@@ -189,7 +195,9 @@ func (s *steps) ended(now time.Duration, step Step, failed bool) {
 }
 
 func (e StepEnded) apply(m *Machine, now time.Duration) {
-	m.replica.stepEnded(e)
+	if e.Step == Follow {
+		Compared{m.replica.comparison.running, e.Outcome}.apply(m, now)
+	}
 	m.refusal.stepEnded(now, e)
 	m.noteStepForRebuild(now, e)
 	m.replacement.stepEnded(now, e)

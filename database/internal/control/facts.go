@@ -116,6 +116,9 @@ func (m *Machine) replicaFacts(now time.Duration, f proof.Facts) proof.Facts {
 	s, r := m.server.State, &m.replica
 	f.Data, f.Applied, f.Received = r.Applied.Data, r.Applied.Number, r.Received
 	f.Receiving, f.Acknowledges, f.Applying = s.Connected, s.Acknowledges, s.Applying
+	if f.Compared, f.Uncompared = r.comparison.epoch, m.awaitsComparison(); f.Uncompared {
+		f.Receiving = false
+	}
 	f.Loses = arbiter.Brief(dbstate.FirstProblem(s, func(p dbstate.Problem) bool { return p.LostByMove }))
 	f.Advancing, f.Fed = r.advances(m.server.at), s.Connected && r.advanced != 0 && now-r.advanced < proof.Standstill
 	if r.Err != nil {

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/problem"
 )
 
 // MarkGapTask names the action [MarkGap] in the upkeep lane.
@@ -57,29 +56,56 @@ type tableDifference struct {
 // compareTables reports tables that bypassed the log. A replica that isn't connected is not compared,
 // because its heartbeats may be from another history.
 func (m *Machine) compareTables(s dbstate.State) []dbstate.Problem {
-	d, primary := &m.replica.tables, m.Side(m.ledger.Data.Writer)
+	r, d, primary := &m.replica, &m.replica.tables, m.Side(m.ledger.Data.Writer)
 	overlap := min(s.Tables.From, primary.Tables.From) > 0 && max(s.Tables.From, primary.Tables.From) <= min(s.Tables.To, primary.Tables.To)
 	if s.Connected && s.Source == m.Primary().Address && primary.Open && overlap {
 		*d = tableDifference{primary.Node, s.Copy, primary.Tables.Count - s.Tables.Count}
+		r.noteTables(s.Tables.Count, primary.Tables.Count)
+	} else {
+		m.doubtTables(s, primary.Tables)
 	}
 	switch {
-	// A previous primary that can't follow shares no heartbeat with the new one, so this is only a doubt.
-	case m.Errant() != nil && m.ledger.Data.Fork(m.ledger.Self) != "" && primary.Tables.To > 0 && s.Tables.Count > primary.Tables.Count:
-		return []dbstate.Problem{{Code: problem.OnlyCopy, Warns: true, Remedy: dbstate.SaveOnlyCopy,
-			Text: "the previous primary has more tables than the current one, and they may be in no binary log"}}
-	case d.missing == 0 || d.primary != primary.Node || d.copyID != s.Copy:
+	case d.missing <= 0 || d.primary != primary.Node || d.copyID != s.Copy:
 		*d = tableDifference{}
 		return nil
-	case d.missing > 0 && gapIn(s) != "": // the driver knows the cause
+	case gapIn(s) != "": // the driver knows the cause
 		return nil
-	case d.missing < 0:
-		return []dbstate.Problem{{Code: problem.OnlyCopy, Warns: true, Remedy: dbstate.SaveOnlyCopy,
-			Text: "the server has tables that the primary lacks, because they were created or dropped with sql_log_bin = 0"}}
 	}
 	return []dbstate.Problem{dbstate.Bypassed("the replica lacks tables that the primary has, as after a load with sql_log_bin = 0 (myloader's default)")}
 }
 
-// mayBeOnlyCopy reports whether this replica has data that neither the primary nor any log has.
-func (m *Machine) mayBeOnlyCopy() bool {
-	return dbstate.FirstProblem(m.server.State, func(p dbstate.Problem) bool { return p.Code == problem.OnlyCopy }) != ""
+// noteTables takes the two counts of one heartbeat. A replica with fewer tables may still have its own.
+func (r *replica) noteTables(own, primary int) {
+	const why = "the server has tables that the primary lacks, " +
+		"because they were created or dropped with sql_log_bin = 0"
+	if own > primary {
+		r.onlyCopy = onlyCopy{why: why, surplus: own - primary}
+	} else if own == primary {
+		r.onlyCopy, r.matched = onlyCopy{}, own
+	}
+}
+
+// doubtTables judges a server that can't follow. It shares no heartbeat with the primary, which may
+// have dropped tables since. So more tables are only a doubt, and none if their number once matched.
+func (m *Machine) doubtTables(s dbstate.State, primary dbstate.Tables) {
+	const why = "the server has more tables than the primary, and they may be in no binary log"
+	c, own := &m.replica.onlyCopy, s.Tables.Count
+	stuck := m.rebuild.refusal.cause != "" || m.Errant() != nil && m.ledger.Data.Fork(m.ledger.Self) != ""
+	switch {
+	case !stuck && m.Errant() == nil || s.Applying && s.Replay.Pending: // replay may drop tables
+		c.stuckAt = 0
+	case s.Tables == dbstate.Tables{}:
+	case c.surplus > 0 && own <= c.stuckAt-c.surplus: // an operator has dropped them
+		*c = onlyCopy{}
+	case c.surplus > 0:
+		c.stuckAt = max(c.stuckAt, own)
+	case stuck && primary.To > 0 && own > primary.Count && own != m.replica.matched:
+		*c = onlyCopy{why, own - primary.Count, own}
+	}
+}
+
+// awaitsTableCount reports whether only one of the two servers has counted its tables yet.
+func (m *Machine) awaitsTableCount() bool {
+	var unknown dbstate.Tables
+	return m.server.Up && (m.server.Tables == unknown) != (m.Side(m.ledger.Data.Writer).Tables == unknown)
 }

@@ -9,6 +9,8 @@
 //   - lagging.go leaves the group to the last primary while the standby has much to replay.
 //   - refusal.go moves the group away from a server that refuses every new client, and restarts it.
 //   - replica.go keeps the other members replicating.
+//   - compare.go has each of them compared with the primary after a promotion.
+//   - findings.go lists what must be known of a copy after a restart.
 //   - rebuild.go decides when a replica that can't continue is rebuilt without an operator.
 //   - promote.go and demote.go have the conditions of a role change that the daemon asks for.
 //   - rehearsal.go schedules the rehearsal of a takeover, and says which findings count.

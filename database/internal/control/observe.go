@@ -56,6 +56,7 @@ func (m *Machine) observe(now time.Duration, e Observed) {
 		s.Lag = e.ledger.lag(s, e.Reading)
 		s.Problems = append(m.compareTables(s), s.Problems...)
 	}
+	s.Problems = append(m.updateFindings(s), s.Problems...)
 	s.Problems = problemsIn(s, m.Group)
 	o := &m.server
 	o.State, o.stop, o.killCommand, o.replication = s, e.Stop, e.KillCommand, e.ledger.replication(s, e.Reading)
@@ -67,6 +68,7 @@ func (m *Machine) observe(now time.Duration, e Observed) {
 	m.noteBacklog(now)
 	m.noteProgress(now, s)
 	m.noteTrust(now, s)
+	m.noteComparison()
 	m.noteHeartbeat(now, s)
 	m.standby.waits.note(now, s, m.heartbeat.runningFor(now))
 	if s.Up && m.steps.last == Start { // no back-off may keep a server waiting that has started after all

@@ -108,8 +108,9 @@ func (m *Machine) RewindLostItsSource() bool {
 	return !s.Up && source.IsValid() && source != m.Primary().Address && s.at-s.downSince >= rewoundPatience
 }
 
+// replicates is false with errant transactions, because a receiver can connect in spite of them.
 func (m *Machine) replicates() bool {
-	return m.server.Connected && m.server.Applying && m.server.Source == m.Primary().Address
+	return m.server.Connected && m.server.Applying && m.server.Source == m.Primary().Address && m.Errant() == nil
 }
 
 // MayRebuild reports whether this node's copy may be replaced from a primary without an operator. The
@@ -124,6 +125,8 @@ func (m *Machine) whyKeepData(copyID string) string {
 		return "the database is detached"
 	case m.mayBeOnlyCopy():
 		return "the replica may have the only complete copy"
+	case m.trust.note.err != nil:
+		return "the findings about the data can't be read (" + m.trust.note.err.Error() + ")"
 	case !g.Data.Trusts(g.Self, copyID) || m.server.Recovery != "":
 		return "the data were restored, or are not known to be complete"
 	case g.isStandby():
@@ -159,6 +162,8 @@ func (m *Machine) whyNoRebuild() string {
 		return primary.Node + " has no room to make a copy"
 	case g.CutOff || !g.Holds || !member.Alive || !primary.Fresh || primary.Ails() || primary.Leaves():
 		return "the primary " + primary.Node + " is not known to be healthy"
+	case m.awaitsTableCount() || s.Copy != "" && s.Copy != m.trust.note.copyID:
+		return "the check of the data has not finished"
 	}
 	return ""
 }

@@ -37,8 +37,13 @@ type replica struct {
 // following ends with a rebuild.
 type following struct {
 	interruptedSince time.Duration
-	errant           Outcome // of the last Follow, if errant transactions made it fail
+	comparison       comparison
 	tables           tableDifference
+
+	// These outlast the process: see [Findings].
+	errant   Outcome
+	onlyCopy onlyCopy
+	matched  int
 }
 
 // chooseAsReplica leaves working replication alone: a server may forget what it has received when
@@ -72,6 +77,8 @@ func (m *Machine) chooseAsReplica(now time.Duration) (Step, string) {
 		return Follow, "this node becomes an asynchronous replica, because it is not the synchronous standby"
 	case s.Connected && m.leavesReplayPaused(now):
 		return nothing, "replay was stopped, perhaps by a dump; solevip resumes it after " + proof.PauseTime.String()
+	case m.mustCompare():
+		return Follow, "this replica has not been compared with " + primary.Node + " since the last promotion"
 	case interrupted < reconnectTime:
 		return nothing, "replicating from " + primary.Node
 	case g.isStandby() && g.side(primary.Node).Ails():
@@ -132,17 +139,8 @@ func (m *Machine) ShouldAcknowledge() bool {
 	return fallback == g.Self
 }
 
-// Errant returns the last Follow's error if that names errant transactions, or nil.
+// Errant returns the error of the last comparison if that found errant transactions, or nil.
 func (m *Machine) Errant() error { return m.replica.errant.Err }
-
-func (r *replica) stepEnded(e StepEnded) {
-	switch {
-	case e.Step == Follow && (e.Cause == Errant || e.Cause == UnacknowledgedTail):
-		r.errant = e.Outcome
-	case e.Step == Follow:
-		r.errant = Outcome{}
-	}
-}
 
 func (r *replica) note(now time.Duration, s dbstate.State, is Reading) {
 	if s.Replay.Blocked != "" {

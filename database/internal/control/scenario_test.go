@@ -37,6 +37,8 @@ import (
 //	proved                the driver has proved a standby, which is now proposed to the ledger
 //	rehearsed [error|step|table]  end the rehearsal, without a result or with such a finding
 //	replay                begin a promotion, which stays in the replay of the received log
+//	restart               restart the daemon, which keeps only the note in the data directory
+//	report                from now on, also show what db1 reports as a replica
 //	restarting            the running restart stops the primary
 //	demote [planned]      begin a demotion, which "done demotion" ends
 //
@@ -72,7 +74,8 @@ type player struct {
 	roleLane string            // what runs there
 	said     map[string]string // the last value of each part of the status
 
-	showsError bool
+	showsError, showsReport bool
+	notes                   map[string]Findings // by copy
 }
 
 func (p *player) play(line string) {
@@ -124,6 +127,10 @@ func (p *player) play(line string) {
 		p.end(rest)
 	case "errors":
 		p.showsError = true
+	case "report":
+		p.showsReport = true
+	case "restart":
+		p.m, p.roleLane = Machine{Config: p.m.Config}, ""
 	case "proved":
 		p.step(StandbyProved{})
 	case "restarting":
@@ -181,6 +188,7 @@ func (p *player) begin(primary bool) {
 		p.play(`ledger Data: {Writer: "db2", Partner: "db1"}`)
 		p.play(`server Source: "10.0.0.2:3306", Connected: true, Applying: true, Acknowledges: true`)
 		p.play(`db2 up: true, open: true`)
+		p.m.replica.comparison.epoch = p.ledger.Data.Epoch
 		return
 	}
 	p.play(`ledger Epoch: 3, Data: {Writer: "db1", Partner: "db2"}`)
@@ -211,7 +219,14 @@ func (p *player) second() {
 		}
 		p.step(p.replies)
 	}
+	if p.m.trust.note.copyID != p.server.Copy && p.server.Copy != "" {
+		p.step(NoteRead{Copy: p.server.Copy, Findings: p.notes[p.server.Copy]})
+	}
 	p.step(Observed{Observe: p.m.Step(p.now, CheckBegan{})[0].(Observe), State: p.server, Stop: p.stop})
+	if p.notes == nil {
+		p.notes = map[string]Findings{}
+	}
+	p.notes[p.server.Copy] = p.m.Findings()
 	if _, running := p.m.Heartbeat(); !running {
 		p.step(HeartbeatDue{})
 	}
@@ -228,6 +243,11 @@ func (p *player) second() {
 	p.report("status", p.m.Status().Doing)
 	if p.showsError {
 		p.report("error", p.m.Status().Failed)
+	}
+	if f := p.m.facts(p.now); p.showsReport {
+		p.report("receiving", fmt.Sprint(f.Receiving))
+		p.report("errant", map[bool]string{true: "yes"}[f.Extra])
+		p.report("only copy", p.m.Findings().OnlyCopy)
 	}
 	p.report("notice", p.m.Status().Notice.Text)
 	p.report("claims a rebuild", map[bool]string{true: "yes"}[p.m.rebuild.claimed])

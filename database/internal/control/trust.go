@@ -17,6 +17,7 @@ type trust struct {
 	missed       string // why writes may have been left out, until the ledger knows
 	missedAt     uint64 // [arbiter.Data.Distrusts] when that was first seen
 	recalled     string // the same from an earlier process; it becomes missed
+	note         note
 	gap          gapMark
 	newCopy      newCopy
 	rejected     rejection

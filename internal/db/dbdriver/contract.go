@@ -171,6 +171,11 @@ type Seeder interface {
 	// Restore is Replace with the data of rebuild_command. The old data also come back unless the
 	// backup's Identify and CatchUp succeed.
 	Restore(ctx context.Context, b database.Backup) error
+	// ReadNote returns what WriteNote has kept with the present data, or nil. It is no step.
+	ReadNote(ctx context.Context) ([]byte, error)
+	// WriteNote keeps the keeper's findings in the data directory durably, or removes them if the text
+	// is nil. Replace and Restore put the note aside with the old data. It is no step.
+	WriteNote(ctx context.Context, text []byte) error
 }
 
 // Installer serves db init and db detach. Its methods change nothing. The command shows each

@@ -10,8 +10,7 @@ type Rebuild struct {
 	// AwaitsLogFrom is set while a starting server needs the log of that server to become consistent, as
 	// it does after a rewind. Its source can't be changed before that.
 	AwaitsLogFrom netip.AddrPort
-	// KeptCopy is the path of old data that an earlier automatic rebuild has kept, or "". It is only
-	// set while the server doesn't replicate.
+	// KeptCopy is the path of old data that an earlier automatic rebuild has kept, or "".
 	KeptCopy string
 	// Token is the one that the automatic rebuild which made the present data was given, or "".
 	Token string

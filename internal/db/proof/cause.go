@@ -275,7 +275,7 @@ func (c Case) unable(s Side) cause {
 		return cause{Problem: c.NeedsCopy(s.Node, s.Node+" is not set up as a replica yet")}
 	case data.IsOrdinary(s.Node):
 		return cause{Problem: c.NeedsCopy(s.Node, s.Node+"'s database server is detached")}
-	case s.OnlyCopy && (s.Extra || !s.Trusted):
+	case s.OnlyCopy && (s.Extra || !s.Trusted || s.DeadEnd != ""):
 		return cause{Problem: c.lookAt(problem.OnlyCopy, s.Node, s.Node+" has data that the primary lacks, and may be the only complete copy")}
 	case s.DeadEnd != "" && (!s.Extra || s.ClaimsRebuild):
 		return cause{Problem: c.needsRebuild(s)}

@@ -91,6 +91,11 @@ type Facts struct {
 	Fed          bool   `json:"fed,omitempty"`       // its log has grown within [Standstill]
 	Received     uint64 `json:"received,omitempty"`  // the newest heartbeat in its log
 
+	// Compared is the epoch of the promotion after which the replica was last compared with the primary,
+	// or 0. Uncompared says that Receiving is false only because that comparison is due.
+	Compared   uint64 `json:"compared,omitempty"`
+	Uncompared bool   `json:"uncompared,omitempty"`
+
 	// Check changes with each regular check of the standby; it is 0 in releases before 0.4.0. While no
 	// primary serves, nothing else shows that the server responds. Only then CheckAge is set, and each
 	// check is reported at once.

@@ -221,6 +221,9 @@ func (p Pair) silence() Reason {
 // unlinked says how a replica's own report falls short of a partner's.
 func (p Pair) unlinked() Reason {
 	switch w, r := p.Writer, p.Partner; {
+	case r.Source == w.Node && !r.Receiving && r.Uncompared:
+		why := r.Node + " has not been checked for errant transactions yet"
+		return Reason{problem.Unconfirmed, r.Node, with(why, r.note)}
 	case r.Source != w.Node || !r.Receiving:
 		return because(problem.NotReceiving, r.Node, "%s is not replicating from %s", r.Node, w.Node)
 	case !r.Acknowledges:

@@ -28,6 +28,10 @@ func SideOf(node string, told arbiter.Served, data arbiter.Data, fresh bool) Sid
 	if told.Copy == "" && !trusted && data.CopyOf(node) != "" { // that ends no partnership, and proves none
 		trusted, facts.ReplayBlocked, facts.Unsure = true, "", "the data directory has not been identified yet"
 	}
+	// A replica that was cut off may report before it has learned of the last promotions.
+	if facts.Receiving && facts.Compared != 0 && facts.Compared != data.Epoch && trusted && node != data.Partner {
+		facts.Receiving, facts.Uncompared = false, true
+	}
 	return Side{Node: node, Facts: facts, Reports: reports, Fresh: fresh, Life: told.Life, Trusted: trusted, note: told.Note}
 }
 

@@ -22,4 +22,6 @@ func (u unreachable) Reopen(context.Context) error                      { return
 func (u unreachable) Kill(context.Context) error                        { return u.why }
 func (u unreachable) Follow(context.Context, database.Peer, bool) error { return u.why }
 func (u unreachable) Send(context.Context, io.Writer) error             { return u.why }
+func (u unreachable) ReadNote(context.Context) ([]byte, error)          { return nil, u.why }
+func (u unreachable) WriteNote(context.Context, []byte) error           { return u.why }
 func (u unreachable) Replace(context.Context, io.Reader) error          { return u.why }
