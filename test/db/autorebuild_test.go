@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/lab"
 	"github.com/solevip/solevip/test/kit/tier"
 )
@@ -34,6 +35,7 @@ func TestAutomaticRebuilds(t *testing.T) {
 	} {
 		playOn(t, onAll, 0, builtIn{}, s)
 	}
+	playOn(t, withBinaryLog, 0, builtIn{}, scenario{name: "the only copy is kept", o: pair, befall: onlyCopyMissesLog})
 }
 
 // awaitAutomaticRebuild waits until a node has notified of a rebuild, and returns the old data.
@@ -78,6 +80,42 @@ func logIsMissingTwice(b *bed, former, primary string) {
 	b.must(os.RemoveAll(kept))
 	b.awaitAutomaticRebuild(former)
 	b.rejoins(former, primary)
+}
+
+// onlyCopyMissesLog has a replica with a table of its own return when the primary has purged its log.
+// By then the primary has more tables, so only the note in the data directory shows the difference.
+func onlyCopyMissesLog(b *bed, primary, standby string) {
+	unlogged := func(statement string) {
+		if b.isMySQL() {
+			b.insist(standby, []string{"SET GLOBAL super_read_only = OFF", "SET sql_log_bin = 0", statement,
+				"SET GLOBAL super_read_only = ON"})
+		} else {
+			b.insist(standby, []string{"SET tx_read_only = 0", "SET sql_log_bin = 0", statement})
+		}
+	}
+	unlogged("CREATE TABLE shop.closing (id INT PRIMARY KEY)")
+	b.tells(standby, string(problem.OnlyCopy))
+	b.heartbeats(primary, 2)
+	b.must(b.PowerOff(standby))
+	b.unpaired(primary, "while its standby is off")
+	b.insist(primary, []string{"CREATE TABLE shop.a (id INT PRIMARY KEY)", "CREATE TABLE shop.b (id INT PRIMARY KEY)"})
+	b.more(300)
+	needed := b.newestBinaryLog(primary)
+	b.await("the log is purged", func() bool { // the server keeps it while it still sends it to the standby
+		b.purge(primary)
+		_, err := os.Stat(b.file(primary, "data", needed))
+		return err != nil
+	})
+	b.must(b.PowerOn(standby))
+	b.must(b.up(standby))
+	b.tells(standby, string(problem.OnlyCopy))
+	b.heartbeats(primary, 10)
+	if _, err := os.Stat(b.file(standby, "rebuilds")); err == nil {
+		b.t.Fatal("the only copy of a table is rebuilt")
+	}
+	unlogged("DROP TABLE shop.closing")
+	b.awaitAutomaticRebuild(standby)
+	b.rejoins(standby, primary)
 }
 
 // thirdMissesFailover has commits reach only the third member, which is then off until the previous

@@ -366,7 +366,7 @@ func (d *statements) Follow(ctx context.Context, writer database.Peer, partner b
 		case !source.up || !s.reaches(source):
 			return errDown
 		}
-		if s.lacksLogOf(source) {
+		if s.compareWith(source); s.lacksLogOf(source) {
 			return errLogMissing
 		}
 		if extra := s.follow(source, partner); extra != nil {

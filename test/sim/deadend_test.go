@@ -21,6 +21,9 @@ type deadEnds struct {
 	// keepsSource has it name its last source after a restart, while replication is still stopped.
 	keepsSource bool
 	copying     bool // from the request for a copy until that is in place
+
+	ownTables  int    // that no other server and no log has
+	comparedIn uint64 // the epoch of the last promotion before the last Follow
 }
 
 const errLogMissing = database.LogMissing("the log is missing")
@@ -52,6 +55,8 @@ func (s *Server) judgeRebuild() {
 		w.fail("kept", "%s is the standby, and is rebuilt automatically", name)
 	case listed != "" && listed != arbiter.AnyCopy && listed != s.copy:
 		w.fail("kept", "the data of %s were restored, and are rebuilt automatically", name)
+	case s.ownTables > 0:
+		w.fail("kept", "%s has the only copy of a table, and is rebuilt automatically", name)
 	case s.hasOld:
 		w.fail("kept", "%s is rebuilt automatically while the old data of the last time are kept", name)
 	case slices.ContainsFunc(s.data.servers, func(o *Server) bool { return o != s && o.copying }):

@@ -222,6 +222,7 @@ func (d *Data) agreed(c arbiter.Command, after arbiter.Record) {
 		s.barred = after.Nodes[s.n.name].Barred
 	}
 	d.noteReplacement(c)
+	d.judgeComparison(c)
 	switch c := c.(type) {
 	case arbiter.Entrust:
 		d.w.audit.Entrusted++
