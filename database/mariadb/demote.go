@@ -73,6 +73,9 @@ func (ro *role) beginDemotion(ctx context.Context, c *session, f facts) error {
 		ro.mu.Unlock()
 	}
 	if f.set["event_scheduler"] == "ON" {
+		if f.primary() {
+			_ = ro.data.notePausedScheduler(f.process) // a full disk must not stop a demotion
+		}
 		if err := c.Exec(ctx, "SET GLOBAL event_scheduler = OFF"); err != nil {
 			return err
 		}
@@ -193,7 +196,10 @@ func (ro *role) undoDemote(ctx context.Context) error {
 		ro.tasks.resume()
 		ro.endSpared(f, spared)
 		if demoted.process == f.process && demoted.events {
-			return c.Exec(ctx, "SET GLOBAL event_scheduler = ON")
+			if err := c.Exec(ctx, "SET GLOBAL event_scheduler = ON"); err != nil {
+				return err
+			}
+			_ = ro.data.forgetPausedScheduler() // otherwise the next record of the events does
 		}
 		return nil
 	})

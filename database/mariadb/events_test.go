@@ -137,3 +137,40 @@ func TestEventsInOtherCharacterSets(t *testing.T) {
 		return a.get("SELECT @@gtid_slave_pos") == b.get("SELECT @@gtid_binlog_pos")
 	})
 }
+
+func TestAKilledSwitchoverLeavesTheSchedulerOn(t *testing.T) {
+	tier.Lab(t)
+	a, b := newPair(t)
+	scheduler := func(n *node, want, when string) {
+		t.Helper()
+		n.await("the events are recorded", func() bool { return n.Upkeep(n.ctx(), dbstate.RecordEvents) == nil })
+		got := n.get("SELECT CONCAT(@@event_scheduler, ' ', COUNT(*)) FROM solevip.event")
+		if got != want {
+			t.Fatalf("%s, the scheduler and its record are %q, want %q", when, got, want)
+		}
+	}
+	for name, leftBehind := range map[string]func(){
+		"writable":  func() { a.do("SET GLOBAL read_only = OFF") }, // as in the middle of the drain
+		"read-only": func() { must(t, a.Open(a.ctx(), true)) },
+	} {
+		a.do("SET GLOBAL event_scheduler = ON") // too recently to be recorded
+		must(t, a.Drain(a.ctx()))
+		a.reload(database.Expected{Partner: b.peer, Members: []database.Peer{b.peer}})
+		leftBehind()
+		scheduler(a, "ON 1", "after a drain that left the server "+name)
+		a.do("SET GLOBAL event_scheduler = OFF")
+		scheduler(a, "OFF 0", "after an operator has turned it off")
+	}
+
+	t.Log("a completed switchover leaves nothing to restore")
+	a.do("SET GLOBAL event_scheduler = ON")
+	for _, move := range [][2]*node{{a, b}, {b, a}} {
+		from, to := move[0], move[1]
+		must(t, from.Close(from.ctx(), true))
+		_, err := to.Complete(to.ctx())
+		must(t, err)
+		must(t, to.Open(to.ctx(), false))
+		must(t, from.Follow(from.ctx(), to.peer, true))
+		scheduler(to, "OFF 0", "on the next primary")
+	}
+}

@@ -164,6 +164,7 @@ func (ro *role) promote(ctx context.Context, wait bool) error {
 		}
 		failpoint.Reach("mariadb.promote.numbers-skipped")
 		if f.replica != nil || ro.replayer.isStoppedReplica(f) {
+			_ = ro.data.forgetPausedScheduler() // another primary's record counts now
 			if err := c.Do(ctx, "STOP SLAVE", "RESET SLAVE ALL"); err != nil {
 				return err
 			}

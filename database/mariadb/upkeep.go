@@ -104,6 +104,9 @@ func (re *replication) recordEvents(ctx context.Context, f facts) error {
 		return err
 	}
 	defer c.Close()
+	if err := re.data.resumeScheduler(ctx, c, f); err != nil {
+		return err
+	}
 	err = re.replicas.loadLockouts(ctx, c)
 	if f.waits() && !f.hasAckClient() {
 		return errors.Join(err, mysqlbase.ErrWouldWait)
