@@ -246,4 +246,15 @@ func (l loopAccess) WantStandby(ctx context.Context, name, node string) error {
 	return err
 }
 
+func (l loopAccess) RequestCheck(ctx context.Context, name string) (uint64, error) {
+	return mailbox.Ask(ctx, l.mailbox, func(now time.Duration) uint64 {
+		request := uint64(now.Milliseconds()) + 1 // by the clock, so that it also grows across a reload
+		if t := l.stepper.groups; t.byName[name] != nil {
+			request = max(request, t.byName[name].db.checkRequest+1)
+			t.byName[name].db.checkRequest, t.changed = request, true
+		}
+		return request
+	})
+}
+
 func (l loopAccess) Go(f func(context.Context)) { l.mailbox.GoLater(f) }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -31,12 +32,16 @@ type databaseState struct {
 	wait          *string         // that of [rundir.Wait]; nil until this process has written or removed it
 	tracker       problem.Tracker // of this node's own server
 	wanted        string          // the standby that a switchover on this node waits for
+	checkRequest  uint64          // grows when a planned move on this node needs the servers checked
 	awaitsPartner bool            // the standby began with a partner, so the node serves until it can hand over
 }
 
 // wantedSuffix marks the line of a node's server report that asks for a standby, in place of an
 // incarnation. No group has such a name, so older releases skip it.
 const wantedSuffix = " standby"
+
+// checkSuffix likewise marks the line that asks the members to check their servers at once.
+const checkSuffix = " check"
 
 // hasDatabase reports whether the configuration or the ledger's data show a database behind the
 // group.
@@ -252,6 +257,12 @@ func keeperInput(cl *snapshot.Cluster, g *snapshot.Group, peers []database.Peer)
 	for _, n := range cl.Nodes {
 		if request, made := cl.Record.Nodes[n.Name].Server(g.LedgerName + wantedSuffix); made && !cl.Silent(n.Name) {
 			s.Wanted = request.Life
+		}
+		if request, made := cl.Record.Nodes[n.Name].Server(g.LedgerName + checkSuffix); made {
+			if s.CheckRequests == nil {
+				s.CheckRequests = map[string]uint64{}
+			}
+			s.CheckRequests[n.Name], _ = strconv.ParseUint(request.Life, 10, 64)
 		}
 	}
 	if in.Next != "" && in.Next == in.Data.Partner {

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -217,6 +218,9 @@ func (t *groupTable) updateSession(cl *snapshot.Cluster, s *claim.Session) (news
 		}
 		if g.db.wanted != "" {
 			served[g.nameIn(cl.Record)+wantedSuffix] = arbiter.Served{Life: g.db.wanted}
+		}
+		if n := g.db.checkRequest; n != 0 {
+			served[g.nameIn(cl.Record)+checkSuffix] = arbiter.Served{Life: strconv.FormatUint(n, 10)}
 		}
 	}
 	news = s.TellDown(arbiter.Down(down...))
