@@ -175,7 +175,9 @@ func useOther(bin, root string) {
 	if err := os.Chmod(bin, 0o755); err != nil {
 		panic(err)
 	}
-	for _, name := range []string{"mariadbd", "mariadb-install-db", "mariadb-backup", "mbstream", "mariadb-binlog"} {
+	for _, name := range []string{
+		"mariadbd", "mariadb-install-db", "mariadb-backup", "mbstream", "mariadb-binlog", "mariadb-upgrade",
+	} {
 		program(bin+"/"+name, strings.NewReplacer("ROOT", root, "NAME", name).Replace(
 			`if [ $(id -u) != 0 ]; then # the server's user can't change the root
 	set -- ROOT/usr/lib/*/ld-linux* ROOT/usr/bin/NAME "$@"

@@ -89,14 +89,14 @@ func (db *connections) wantsWriteBlock(f facts) bool {
 	return !is.access && (partly || f.set[f.accessVariable()] == "OFF") && !db.awaitsUpgrade(f)
 }
 
-// needsWriteBlock reports whether a running replica lacks the block.
+// needsWriteBlock reports whether a replica lacks the block, even one that is stopped.
 func (db *connections) needsWriteBlock(f facts) bool {
 	_, fully := f.writeBlock()
-	return !fully && !f.writable() && f.replica.receives() && db.wantsWriteBlock(f)
+	return !fully && !f.writable() && f.replica != nil && db.wantsWriteBlock(f)
 }
 
-// hasStaleWriteBlock reports whether the block is in the way. A server that was made writable by
-// hand keeps it, because it is demoted next.
+// hasStaleWriteBlock reports whether the block is in the way of mariadb-upgrade, or was set before
+// the operator's options could be read.
 func (db *connections) hasStaleWriteBlock(f facts) bool {
 	partly, _ := f.writeBlock()
 	return partly && !db.wantsWriteBlock(f)
@@ -108,7 +108,7 @@ func (db *connections) writeBlockProblems(f facts) []database.Problem {
 	case db.needsWriteBlock(f):
 		p.Text = "administrators can write to this replica; solevip makes their sessions read-only"
 	case db.hasStaleWriteBlock(f):
-		p.Text = "solevip lets administrators write to this replica again, as mariadb-upgrade needs"
+		p.Text = "solevip lets administrators write to this replica, for mariadb-upgrade or by your option file"
 	case f.replica.receives() && db.awaitsUpgrade(f):
 		p = database.Problem{
 			Code:   problem.WritableReplica,

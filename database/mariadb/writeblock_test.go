@@ -150,7 +150,14 @@ func TestTheWriteBlockIsRestored(t *testing.T) {
 	if b.look().Life != life {
 		t.Error("the standby has lost its relay log")
 	}
+
+	t.Log("a replica that has restarted gets it before it replicates again")
 	must(t, a.Unpair(a.ctx()))
+	must(t, b.Kill(b.ctx()))
+	must(t, b.Start(b.ctx(), database.Replica))
+	b.do("SET GLOBAL init_connect = 'DO 1', init_slave = 'DO 2'")
+	must(t, b.Mend(b.ctx()))
+	b.refusesAdministrators()
 	b.detach(false)
 	if got := b.get("SELECT CONCAT_WS(', ', @@global.init_connect, @@global.init_slave)"); got != "DO 1, DO 2" {
 		t.Errorf("after the detach the statements are %q", got)
