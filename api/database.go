@@ -45,7 +45,7 @@ type Database struct {
 	// Named says that Entrusted still matters: Writer is not opened yet, or it writes alone in the
 	// first epoch after an operator gave up other data.
 	Named bool `json:"named,omitempty"`
-	// LostByMove says what every switchover or failover loses, such as a logical replication slot.
+	// LostByMove says which replication slots a move to the synchronous standby would lose.
 	LostByMove string `json:"lost_by_move,omitempty"`
 }
 

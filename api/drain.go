@@ -80,7 +80,8 @@ type DrainRequest struct {
 	// Failure says how the command has failed. Reboots says that it has begun or scheduled a reboot.
 	Failure string `json:"failure,omitempty"`
 	Reboots bool   `json:"reboots,omitempty"`
-	// Force releases the lock of a node whose command may still run.
+	// Force releases the lock of a node whose command may still run. With [DrainAcquire] it lets the
+	// switchovers lose replication slots.
 	Force bool `json:"force,omitempty"`
 }
 

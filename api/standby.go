@@ -18,7 +18,8 @@ type StandbyRequest struct {
 	On       bool   `json:"on"`
 	Operator string `json:"operator"`
 	Reason   string `json:"reason,omitempty"`
-	// Force moves a group even if the next holder's rehearsal of a takeover has failed.
+	// Force moves a group even if the next holder's rehearsal of a takeover has failed, or if that
+	// loses replication slots.
 	Force bool `json:"force,omitempty"`
 }
 

@@ -278,8 +278,9 @@ func (r *reader) stoppedStandby() {
 }
 
 func (r *reader) unsafeSetting() {
-	r.run("db1", r.engine.sql("alter role app set synchronous_commit = off"))
-	r.symptom("[database-commits-dont-wait]")
+	r.run("db1", r.engine.sql("alter system set fsync = off"))
+	r.run("db1", r.engine.sql("select pg_reload_conf()"))
+	r.symptom("[database-unsafe-setting]")
 	r.step("db1")
 }
 

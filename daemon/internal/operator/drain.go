@@ -128,6 +128,11 @@ func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRe
 	if a.Refusal = refuseHolder(s); a.Refusal != nil {
 		return a, nil
 	}
+	if !req.Force {
+		if a.Refusal, a.Why, err = q.checkSlots(ctx, snap); a.Refusal != nil || a.Why != "" || err != nil {
+			return a, err
+		}
+	}
 	if a.Why = whyNotSpared(snap, s, repeats); a.Why == "" && !repeats {
 		a.Why = drain.Yields(s, req.Yield)
 	}
@@ -142,7 +147,7 @@ func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRe
 		return a, err
 	}
 	if err = q.confirmSpared(ctx, repeats); err == nil {
-		a.Moves, err = q.handOver(ctx)
+		a.Moves, err = q.handOver(ctx, req.Force)
 		a.Attempted = err != nil
 	}
 	if err = cmp.Or(err, context.Cause(ctx)); err != nil { // no command has run, so the lock goes back

@@ -50,9 +50,6 @@ func refuseDrain(snap *snapshot.Snapshot) *api.Error {
 // refuseHolder says why only an operator can move one of this node's groups, or is nil.
 func refuseHolder(s api.Status) *api.Error {
 	for _, g := range drain.Held(s, s.Node) {
-		if d := g.Database; d != nil && d.LostByMove != "" {
-			return &api.Error{What: g.Name + ": " + d.LostByMove, Hint: "run solevip switchover " + g.Name + " yourself, and then the drain again"}
-		}
 		for _, n := range s.Nodes {
 			if manager := n.Managers[g.Name]; manager != "" && n.Name != s.Node {
 				return &api.Error{
@@ -131,7 +128,7 @@ const rejoinTime = 2 * time.Minute
 
 // handOver moves this node's groups to other members. Where a third member can be the synchronous
 // standby, that replaces this node, so commits stay protected.
-func (q *Drains) handOver(ctx context.Context) (moves []api.SwitchoverAnswer, err error) {
+func (q *Drains) handOver(ctx context.Context, mayLoseSlots bool) (moves []api.SwitchoverAnswer, err error) {
 	s, err := q.status(ctx)
 	if err != nil {
 		return nil, err
@@ -140,7 +137,7 @@ func (q *Drains) handOver(ctx context.Context) (moves []api.SwitchoverAnswer, er
 		if !switchesOver(g) {
 			continue
 		}
-		moved, err := q.Switchover(ctx, api.SwitchoverRequest{Group: g.Name, NoPin: true})
+		moved, err := q.switchover(ctx, api.SwitchoverRequest{Group: g.Name, NoPin: true}, mayLoseSlots)
 		if err != nil {
 			return moves, err
 		}

@@ -9,8 +9,7 @@ import (
 
 func TestAPrimaryThatOnlyAnOperatorCanMoveIsRefusedADrain(t *testing.T) {
 	for want, spoil := range map[string]func(*api.Status){
-		"Patroni":  func(s *api.Status) { s.Nodes[1].Managers = map[string]string{"db": "Patroni"} },
-		"debezium": func(s *api.Status) { s.Groups[0].Database = &api.Database{LostByMove: "it loses the slot debezium"} },
+		"Patroni": func(s *api.Status) { s.Nodes[1].Managers = map[string]string{"db": "Patroni"} },
 	} {
 		s := api.Status{Node: "db1", Nodes: []api.Machine{{Name: "db1"}, {Name: "db2"}}, Groups: []api.Group{{Name: "db", Holder: "db1"}}}
 		if refusal := refuseHolder(s); refusal != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/confdiff"
 	"github.com/solevip/solevip/daemon/internal/failback"
+	"github.com/solevip/solevip/daemon/internal/fitness"
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
@@ -49,6 +50,7 @@ func (fb *Failbacks) Plan(group string, f failback.Facts) (Failback, failback.Ob
 	}
 	heard, missed := status.HearsHolder(g)
 	doubt := cmp.Or(p.warning, ownDoubt(snap, group), snap.Failures[f.Holder][group].Stop.On(group, f.Holder))
+	loss, lossMayPass := fitness.Proof(snap.Cluster, g).SlotLoss(self)
 	switch nodes := snap.Cluster.Record.Nodes; {
 	case err != nil:
 		return Failback{}, failback.Obstacle{Why: err.Error()}
@@ -56,8 +58,8 @@ func (fb *Failbacks) Plan(group string, f failback.Facts) (Failback, failback.Ob
 		return Failback{}, failback.Obstacle{Why: "a switchover is in progress", Passing: true}
 	case !doubt.IsZero(): // its code leads to the warning, which has the remedy
 		return Failback{}, failback.Obstacle{Why: doubt.What + doubt.Code.Tag()}
-	case p.writer.LeavesBehind != "":
-		return Failback{}, failback.Obstacle{Why: p.writer.LeavesBehind}
+	case !loss.IsZero():
+		return Failback{}, failback.Obstacle{Why: loss.What + loss.Code.Tag(), Passing: lossMayPass}
 	case !f.Healthier(self) && !confdiff.SamePriorities(nodes[self].Shared, nodes[f.Holder].Shared, group):
 		// By its own file, the holder might take the group back.
 		return Failback{}, failback.Obstacle{Why: fmt.Sprintf("the configurations of %s and %s differ", self, f.Holder)}
@@ -84,6 +86,9 @@ func ownDoubt(snap *snapshot.Snapshot, group string) api.Problem {
 // Run requests the switchover, and waits for its end.
 func (f Failback) Run(ctx context.Context) (err error) {
 	q, p := f.moves, f.move
+	if err := q.refuseSlotLoss(ctx, f.group, p.to); err != nil { // one may be newer than the plan
+		return err
+	}
 	if p.replaces {
 		if p, err = q.replaceStandby(ctx, api.SwitchoverRequest{Group: f.group, NoPin: true}, p); err != nil {
 			return err

@@ -37,9 +37,19 @@ func (q *Moves) Switchover(ctx context.Context, req api.SwitchoverRequest) (api.
 	if req.ResumeFailback {
 		return resumeFailback(ctx, q, req)
 	}
+	return q.switchover(ctx, req, req.Force)
+}
+
+// switchover lets a drain accept the loss of replication slots, and force nothing else.
+func (q *Moves) switchover(
+	ctx context.Context, req api.SwitchoverRequest, mayLoseSlots bool,
+) (api.SwitchoverAnswer, error) {
 	p, err := q.planWhenProved(ctx, req)
 	if err == nil && !req.Force {
 		err = q.checkServices(ctx, req.Group, p)
+	}
+	if err == nil && !mayLoseSlots {
+		err = q.refuseSlotLoss(ctx, req.Group, p.to)
 	}
 	if err == nil && p.replaces && !req.DryRun {
 		req.To = p.to
@@ -190,6 +200,8 @@ func planWith(forecaster status.ForecastFunc, snap *snapshot.Snapshot, g *snapsh
 func refusedTarget(group, to string, why verdict.Cause) error {
 	hint := why.Advice()
 	switch {
+	case why.Code == problem.SlotNotCopied:
+		hint = askAgain(group) + orForce
 	case why.Passing:
 		hint = askAgain(group)
 	case why.Code == problem.NodeUnfit:
@@ -470,6 +482,11 @@ func (q *Moves) Standby(ctx context.Context, req api.StandbyRequest) error {
 		}
 		if err := refuseUnrehearsed(ctx, q.Loop, snap, req); err != nil {
 			return err
+		}
+		if !req.Force {
+			if err := q.refuseLeavingSlots(ctx, snap, req.Node); err != nil {
+				return err
+			}
 		}
 		served = status.ServedBy(snap, req.Node)
 	}

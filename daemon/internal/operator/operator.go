@@ -27,6 +27,9 @@ type Loop interface {
 	// WantStandby asks the group's primary, with this node's beats, to make a member its synchronous
 	// standby. "" ends the request.
 	WantStandby(ctx context.Context, group, node string) error
+	// RequestCheck asks the group's members, with this node's beats, to check their servers at once.
+	// Their reports then quote the number that it returns, or a higher one.
+	RequestCheck(ctx context.Context, group string) (request uint64, err error)
 	// Go runs f as a task of the daemon, which outlives the request.
 	Go(f func(context.Context))
 }

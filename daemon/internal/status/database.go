@@ -75,7 +75,9 @@ func databaseStatus(cl *snapshot.Cluster, g *snapshot.Group, drift []database.Pr
 	known := DatabaseCase(cl, g)
 	primary := known.Side(in.Data.Writer)
 	s.NoWrites, s.Synchronous = dataDown(cl, g), primary.Open && primary.Waits
-	s.LostByMove = primary.LeavesBehind
+	if loss, pending := known.SlotLoss(in.Data.Partner); !pending {
+		s.LostByMove = loss.What
+	}
 	s.Spare = spare(primary, known.Side(primary.Spare))
 	s.Named = s.Unopened || s.Partner == "" && in.Data.GivenUp > 0 && in.Data.Epoch == in.Data.GivenUp+1
 	for _, name := range slices.Sorted(maps.Keys(g.Config.Priority)) {

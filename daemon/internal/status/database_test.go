@@ -215,7 +215,8 @@ func TestEveryNodeKnowsWhatAMoveLoses(t *testing.T) {
 	snap, g := paired(following)
 	cl := snap.Cluster
 	primary := cl.Record.Nodes["db1"]
-	primary.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {Life: "life", Facts: proof.Facts{Up: true, LeavesBehind: "a slot"}.String()}})
+	facts := proof.Facts{Up: true, Open: true, LeavesBehind: "a slot"}
+	primary.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {Life: "life", Facts: facts.String()}})
 	cl.Record.Nodes["db1"] = primary
 	if d := databaseStatus(cl, g, nil); d.LostByMove != "a slot" {
 		t.Errorf("%+v", d)

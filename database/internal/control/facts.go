@@ -49,6 +49,7 @@ func (m *Machine) facts(now time.Duration) proof.Facts {
 		Refusals: m.switchovers.refusals, Refused: m.switchovers.refused, Backup: arbiter.Brief(s.Backup),
 		LockedOut: s.LockedOut || s.Writable && m.heartbeat.last.Cause == LoginRefused,
 	}
+	f.Slots = s.slots
 	f.DeadEnd, f.ClaimsRebuild = string(m.deadEnd()), m.rebuild.claimed
 	f.Logins, f.Leaving = m.loginFacts(), m.In(Withdrawal)
 	if !s.Up {

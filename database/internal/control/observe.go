@@ -15,8 +15,9 @@ type observation struct {
 	stop          dbstate.Stop
 	killCommand   string
 	replication   proof.Replication
-	began, at     time.Duration // of that check
-	serial        uint64        // of the ledger's record when it began
+	slots         *proof.SlotReport // of the last check that read them
+	began, at     time.Duration     // of that check
+	serial        uint64            // of the ledger's record when it began
 
 	number   uint64 // of that check
 	begun    uint64 // of the last check that has begun
@@ -62,6 +63,9 @@ func (m *Machine) observe(now time.Duration, e Observed) {
 	o.State, o.stop, o.killCommand, o.replication = s, e.Stop, e.KillCommand, e.ledger.replication(s, e.Reading)
 	o.number, o.began, o.at, o.serial = e.number, e.began, now, e.ledger.Data.Serial
 	o.copyID = cmp.Or(s.Copy, o.copyID)
+	if s.Slots != nil && e.State.Unsure == "" { // a slow server's check may repeat an earlier answer
+		o.slots = proof.NewSlotReport(*s.Slots, e.ledger.CheckRequests)
+	}
 
 	m.replica.note(now, s, e.Reading)
 	m.refusal.note(now, s.Logins, m.ledger)

@@ -114,7 +114,9 @@ type Facts struct {
 
 	// Loses is what a move here would lose beside writes. It only keeps a switchover away.
 	Loses string `json:"loses,omitempty"`
-	// LeavesBehind is what any move away from this primary loses. It is only shown.
+	// Slots is nil for a kind of server without replication slots, and in release 0.5.0.
+	Slots *SlotReport `json:"slots,omitempty"`
+	// LeavesBehind is what any move away from this primary loses. Release 0.5.0 has it for Slots.
 	LeavesBehind string `json:"leaves_behind,omitempty"`
 	// For planned moves. Refusals counts those that this daemon has called off, and Refused is why it
 	// did so last. Backup names a session on a replica that a move to it would end.
@@ -153,7 +155,7 @@ func Parse(text string) (Facts, bool) {
 // every second, and the wording of a reason, can wait for the next beat.
 func (f Facts) Gist() string {
 	f.Applied, f.Received, f.Position, f.Replication = min(f.Applied, 1), 0, "", nil
-	f.Tables = dbstate.Tables{}
+	f.Tables, f.Slots = dbstate.Tables{}, f.Slots.withoutPositions()
 	if f.CheckAge = min(f.CheckAge, 1); f.CheckAge == 0 {
 		f.Check = 0
 	}

@@ -34,6 +34,7 @@ type Drain struct {
 	Daemon           Daemon
 	Operator, Reason string
 	Timeout, Yield   time.Duration
+	Force            bool // the switchovers may lose replication slots
 	// Exclusive reports whether no other run on this node is under way; see [LocalLock].
 	Exclusive func() (bool, error)
 	Command   func() Outcome
@@ -94,7 +95,7 @@ func (d *Drain) progress(text string) {
 }
 
 func (d *Drain) request(step api.DrainStep) api.DrainRequest {
-	return api.DrainRequest{Step: step, Operator: d.Operator, Reason: d.Reason}
+	return api.DrainRequest{Step: step, Operator: d.Operator, Reason: d.Reason, Force: d.Force}
 }
 
 // acquire waits until the node has the lock, and has handed over. The timeout interrupts no hand-over.

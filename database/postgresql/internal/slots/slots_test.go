@@ -38,7 +38,9 @@ func TestWhichSlotAStandbyGets(t *testing.T) {
 
 func TestAMemberThatIsAwayKeepsItsSlot(t *testing.T) {
 	standby := pgsql.Row{"name": standbys.PartnerPrefix + "A1", "state": "streaming", "address": "10.0.0.2"}
-	f := replstate.Facts{Replicas: []pgsql.Row{standby}, Slots: []pgsql.Row{{"name": Away}, {"name": NameFor("B")}, {"name": "barman"}}}
+	f := replstate.Facts{Replicas: []pgsql.Row{standby}, Slots: []pgsql.Row{
+		{"name": Away}, {"name": NameFor("B")}, {"name": "barman"},
+	}}
 	connected := standbys.Census{}.Classify(standbys.Senders(f.Replicas), []string{standby["name"]}, database.Expected{})
 	if got := Abandoned(f, connected, 2); got != nil {
 		t.Errorf("while B is away: %v", got)

@@ -18,7 +18,8 @@ const conflictSlot = "pg_conflict_detection"
 func ListUsers(f replstate.Facts, major int) *dbstate.Slots {
 	out := new(dbstate.Slots)
 	for _, r := range f.Slots {
-		if strings.HasPrefix(r["name"], Prefix) || r["name"] == conflictSlot || r["temporary"] == "t" || r["invalid"] == "t" {
+		own := strings.HasPrefix(r["name"], Prefix) || r["name"] == conflictSlot
+		if own || r["temporary"] == "t" || r["invalid"] == "t" {
 			continue
 		}
 		slot := dbstate.Slot{Name: r["name"], Decodes: r["decodes"], Copied: r["failover"] == "true"}
