@@ -158,10 +158,12 @@ func (m *Machine) chooseMinor(now time.Duration, own proof.Facts) (Step, string)
 		return Fix, upgrade
 	case now < m.steps.nextMinor || !s.Up || s.stop.Ordered || g.Data.Writer == "" || g.Data.IsDetached():
 		return nothing, ""
+	case s.Replay.Refused: // also during a maintenance, because solevip's own setting is the cause
+		return Fix, "replay was started by hand, and has stopped at the block of administrators' writes"
 	case m.copyIsUnregistered(own) && !g.CutOff:
 		return RegisterCopy, "this data directory is not registered in the ledger yet"
 	case m.seeksStandby() && m.waitsForFollower(now) > 0 && own.Breaks == "": // a fix would delay the standby
-	case fixable != "" && !g.Maintenance && g.Data.Trusts(g.Self, s.Copy):
+	case fixable != "" && !g.Maintenance && g.Data.Trusts(g.Self, s.Copy) && !m.leavesReplayPaused(now):
 		return Fix, fixable
 	}
 	return nothing, ""
