@@ -4,6 +4,8 @@ package db_test
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"sync"
 	"syscall"
 	"time"
@@ -42,12 +44,14 @@ type soakAction struct {
 	endsDaemon bool // a reload counts, because it replaces the process's memory
 	fault      bool
 	isJob      bool
+	opens      bool // a soak begins with it, and no job runs beside it
 }
 
 func soakActions() []soakAction {
 	var (
 		primary  = []soakTarget{thePrimary}
 		standby  = []soakTarget{theStandby}
+		third    = []soakTarget{theReplica}
 		replicas = []soakTarget{theStandby, theReplica}
 		others   = []soakTarget{theStandby, theReplica, theArbiter}
 		anyNode  = []soakTarget{thePrimary, theStandby, theReplica, theArbiter}
@@ -80,6 +84,10 @@ func soakActions() []soakAction {
 		{name: "power cut in a switchover", targets: []soakTarget{thePrimary, theStandby}, do: (*soak).cutPowerInSwitchover, outcome: mayFence, endsDaemon: true},
 		{name: "isolated", targets: primary, do: (*soak).isolate, outcome: mayFence, endsDaemon: true},
 		{name: "isolated", targets: others, do: (*soak).isolate},
+		{name: "cut off across a failover and a switchover back", targets: third, do: (*soak).missSwitchoverBack,
+			outcome: mayFence, endsDaemon: true, opens: true},
+		{name: "cut off across a failover and a failover back", targets: third, do: (*soak).missFailoverBack,
+			outcome: mayFence, endsDaemon: true, opens: true},
 		{name: "server killed", targets: primary, do: (*soak).killServer, outcome: mayFailOver},
 		{name: "server killed", targets: replicas, do: (*soak).killServer},
 		{name: "server frozen", targets: primary, do: (*soak).freezeServer, outcome: mayFailOver},
@@ -208,6 +216,48 @@ func (s *soak) isolate(node string) {
 	s.must(s.Cut(s.FromPeers(node)...))
 	s.goOnWithout(node)
 	s.must(s.Heal())
+}
+
+func (s *soak) missSwitchoverBack(node string) {
+	s.missMoves(node, func() { s.switchover(s.before.primary) })
+}
+
+func (s *soak) missFailoverBack(node string) {
+	s.missMoves(node, func() { s.signalServer(s.before.standby, syscall.SIGKILL) })
+}
+
+// missMoves cuts the third member off with commits that the standby lacks, until their primary has
+// lost the group and got it back. Its daemon is frozen twice: first so that it doesn't replace the
+// standby, and at the end so that its server reconnects before solevip can compare it.
+func (s *soak) missMoves(node string, moveBack func()) {
+	primary, standby := s.before.primary, s.before.standby
+	s.must(s.SignalDaemon(node, syscall.SIGSTOP))
+	s.awaitSpare(primary, "")
+	s.must(s.Cut(lab.Between(primary, standby)...))
+	time.Sleep(time.Second)
+	s.must(s.Cut(s.FromPeers(node)...))
+	s.signalServer(primary, syscall.SIGKILL)
+	s.must(s.Heal(lab.Between(primary, standby)...))
+	s.must(s.SignalDaemon(node, syscall.SIGCONT))
+	s.takenBy(standby)
+	ahead, kept := s.rows(node), s.rows(standby)
+	maps.DeleteFunc(ahead, func(id int64, _ int) bool { return kept[id] > 0 })
+	s.remark(fmt.Sprintf("%s had %d rows that were given up", node, len(ahead)))
+	s.await(primary+" may take over", func() bool { return mayTakeOver(s.standing(standby), primary) })
+	moveBack()
+	s.takenBy(primary)
+	s.await(standby+" may take over", func() bool { return mayTakeOver(s.standing(primary), standby) })
+
+	s.must(s.SignalDaemon(node, syscall.SIGSTOP))
+	s.must(s.Heal())
+	time.Sleep(s.step.lasts)
+	s.must(s.SignalDaemon(node, syscall.SIGCONT))
+	s.awaitHealthy()
+	for id := range s.rows(node) {
+		if ahead[id] > 0 {
+			s.t.Fatalf("the status is healthy, but %s still has the row %d that was given up", node, id)
+		}
+	}
 }
 
 func (s *soak) killServer(node string) {

@@ -31,14 +31,16 @@ func (s soakStep) String() string {
 
 // soakPlan never ends, and doesn't depend on the clock. Each round plays every action once, in a
 // random order. A restart would hide a leak, so a stretch follows in which no daemon ends. That
-// stretch is longer in each round, so a longer soak finds slower leaks.
+// stretch is longer in each round, so a longer soak finds slower leaks. The opening actions come
+// before the first round too, so that a short soak plays them.
 func soakPlan(seed uint64, threeMembers bool) iter.Seq[soakStep] {
 	every := possibleSteps(threeMembers)
 	sparing := slices.DeleteFunc(slices.Clone(every), func(s soakStep) bool { return s.endsDaemon })
 	return func(yield func(soakStep) bool) {
 		dice := rand.New(rand.NewPCG(seed, 0))
-		for round, number := 1, 0; ; round++ {
-			for _, steps := range [][]soakStep{every, slices.Repeat(sparing, 4*round)} {
+		opening := slices.DeleteFunc(slices.Clone(every), func(s soakStep) bool { return !s.opens })
+		for round, number := 1, 0; ; round, opening = round+1, nil {
+			for _, steps := range [][]soakStep{opening, every, slices.Repeat(sparing, 4*round)} {
 				for _, i := range dice.Perm(len(steps)) {
 					if number++; !yield(steps[i].drawn(dice, number)) {
 						return
@@ -70,7 +72,7 @@ func (s soakStep) drawn(dice *rand.Rand, number int) soakStep {
 	s.number = number
 	s.lasts = time.Duration(500+dice.IntN(7500)) * time.Millisecond
 	s.delay = time.Duration(dice.IntN(100)) * time.Millisecond
-	if !s.isJob && dice.IntN(3) == 0 {
+	if !s.isJob && !s.opens && dice.IntN(3) == 0 {
 		s.during = &soakJobs[dice.IntN(len(soakJobs))]
 	}
 	return s
@@ -109,6 +111,9 @@ func TestPlanOfASoakPlaysEverythingAndLetsDaemonsLive(t *testing.T) {
 		}
 		if !slices.ContainsFunc(steps, func(s soakStep) bool { return s.fault && s.during != nil }) {
 			t.Errorf("seed %d: no fault overlaps with a job", seed)
+		}
+		if steps[0].opens != three || steps[1].opens != three {
+			t.Errorf("seed %d, three members %v: the soak begins with %v", seed, three, steps[:2])
 		}
 		var stretch, longest int
 		for _, s := range steps {
