@@ -38,6 +38,9 @@ type Meter interface {
 	// Progress is called several times a second on a writable server, beside any step, and never
 	// beside itself.
 	Progress(ctx context.Context) (Progress, error)
+	// Sessions lists the TCP connections that have logged in. One is listed before its client can
+	// learn of that. It is called before some calls of Progress.
+	Sessions(ctx context.Context) ([]Session, error)
 }
 
 // Progress is how far the standby has confirmed the primary's commits.

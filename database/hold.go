@@ -12,10 +12,11 @@ import (
 	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/database/internal/hold"
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/network/screen"
 )
 
-// Guard holds back the server's answers to the clients of a group's addresses. A hold outlasts
-// this process.
+// Guard holds back the server's answers to its TCP clients, on all addresses. A hold outlasts this
+// process.
 type Guard interface {
 	// Hold lets no answer pass from now on.
 	Hold() error
@@ -26,6 +27,15 @@ type Guard interface {
 	Discard() error
 	// Holds reports whether answers are held back.
 	Holds() bool
+	// Screen says which connections a hold spares, and which requests wait for Pass. It is repeated
+	// at each poll, because the guard stops requests only while this process lives.
+	Screen(screen.Rules) error
+	// Requests delivers the requests that the guard has stopped. It may be nil.
+	Requests() <-chan screen.Request
+	// Pass lets such requests reach the server.
+	Pass([]screen.Request) error
+	// Connections lists the server's open TCP connections.
+	Connections() ([]screen.Connection, error)
 }
 
 // NarrowGuard is a [Guard] that can hold back the answers to single clients.
@@ -59,10 +69,15 @@ type replyHold struct {
 	record func(control.Event)
 	behind atomic.Bool // the next poll reads the backlog
 
+	heartbeat func()      // commits one now
+	hurries   atomic.Bool // the next poll comes at once
+
 	turn     chan struct{} // guards the rest, and is kept while the guard is called
 	watching bool          // from begin until end: also while the server is being demoted
 	term     uint64        // counts begin and end, so that a poll from before either is ignored
 	machine  hold.Machine
+	screen   hold.Screen
+	nudged   time.Duration   // when the screen last asked for a heartbeat
 	state    control.Replies // recorded at each unlock
 	since    time.Duration   // when the hold began
 	verdict  hold.Verdict    // that the guard follows
@@ -77,14 +92,16 @@ type replyHold struct {
 }
 
 // newReplyHold is nil unless the server is a [Meter] with a guard, or a [BacklogMeter].
-func newReplyHold(o Options, view func() *control.Machine, record func(control.Event), slow func()) *replyHold {
+func newReplyHold(k *Keeper) *replyHold {
+	o := k.o
 	meter, can := o.Server.(Meter)
 	if _, measures := meter.(BacklogMeter); !can || o.Guard == nil && !measures {
 		return nil
 	}
 	return &replyHold{
-		meter: meter, guard: o.Guard, view: view, clock: o.Clock, log: o.Log,
-		record: record, slow: slow, wake: newSignal(), turn: make(chan struct{}, 1),
+		meter: meter, guard: o.Guard, view: k.view, clock: o.Clock, log: o.Log,
+		record: k.record, slow: k.checkNow.send, heartbeat: k.heartbeatNow.send,
+		wake: newSignal(), turn: make(chan struct{}, 1),
 	}
 }
 
@@ -105,7 +122,7 @@ func (h *replyHold) begin() {
 	if h.watching {
 		return
 	}
-	h.watching, h.machine = true, hold.Machine{}
+	h.watching, h.machine, h.screen = true, hold.Machine{}, hold.Screen{}
 	_ = h.watchStandby(0, hold.Alone, nil) // ends the hold of an earlier term; each step retries
 	h.term++
 	h.wake.send()
@@ -129,15 +146,27 @@ func (h *replyHold) end() {
 		return
 	}
 	defer h.lock()()
+	watched := h.watching
 	h.watching = false
 	h.term++
 	h.state.Owed, h.state.ClientWaited, h.state.Transfer = 0, 0, hold.Transfer{}
-	if h.guard != nil && h.guard.Holds() {
+	if h.guard == nil {
+		return
+	}
+	holds := h.guard.Holds()
+	mayHold := holds || h.standby.IsValid() // the kernel may have started a hold since the last poll
+	if mayHold {
 		if err := h.guard.Discard(); err != nil {
 			h.log.Error("can't reset the client connections whose replies are held back for the standby; these clients keep waiting", "error", err)
 			return
 		}
-		h.log.Warn("reset the client connections that were waiting for the synchronous standby; those clients get an error, not a successful commit")
+		if holds {
+			h.log.Warn("reset the client connections that were waiting for the synchronous standby; " +
+				"those clients get an error, not a successful commit")
+		}
+	}
+	if watched || mayHold {
+		h.endScreen()
 	}
 	h.state.Held, h.verdict, h.logged = false, hold.Confirmed, hold.Confirmed
 }
@@ -173,10 +202,16 @@ func (h *replyHold) watch(ctx context.Context) {
 		}
 		cancel()
 	})
-	for failures := 0; ticks(ctx, tick.C); {
+	for failures, took := 0, time.Duration(0); ; {
+		stopped, due := h.awaitPoll(ctx, tick.C, took)
+		if !due {
+			return
+		}
+		began := h.clock()
 		late.Reset(hold.Every)
-		s := h.poll(ctx, failures >= quickRetries)
+		s := h.poll(ctx, stopped, failures >= quickRetries)
 		late.Stop()
+		took = h.clock() - began
 		if failures++; s != nil {
 			failures = 0
 		}
@@ -203,18 +238,23 @@ func (h *replyHold) adopt() (term uint64) {
 	if h.watching && h.guard != nil && h.guard.Holds() {
 		h.machine, h.since, h.verdict, h.logged = hold.Inherited(), now, hold.Held, hold.Held
 		h.state.Held, h.state.HeldAt = true, now
-		h.log.Warn("solevip has restarted, and keeps blocking replies to clients on the VIP until the standby confirms their commits")
+		h.log.Warn("solevip has restarted, and keeps blocking replies to clients " +
+			"until the standby confirms their commits")
 	}
 	return h.term
 }
 
 // poll is nil if the server gave no answer.
-func (h *replyHold) poll(ctx context.Context, pause bool) *hold.Sample {
+func (h *replyHold) poll(ctx context.Context, stopped []screen.Request, pause bool) *hold.Sample {
+	sessions, connections := h.planCensus(stopped)
 	if pause && !ticks(ctx, time.After(control.CheckEvery)) || h.view().HoldLedger() == hold.Detached {
 		return nil
 	}
 	s := hold.Sample{Began: h.clock()}
-	// The backlog comes first, so that the progress shows why a session has stopped waiting.
+	if sessions {
+		s.Census = h.takeCensus(ctx, connections)
+	}
+	// The backlog comes before the progress, so that this shows why a session has stopped waiting.
 	if meter, can := h.meter.(BacklogMeter); can && h.behind.Load() && h.view().HoldLedger() == hold.Paired {
 		ctx, cancel := context.WithTimeout(ctx, progressWithin)
 		defer cancel()
@@ -246,7 +286,11 @@ func (h *replyHold) step(term uint64, s *hold.Sample) bool {
 		h.slow()
 	}
 	h.answers = s != nil
-	err := h.apply(now, h.machine.Step(now, ledger, s))
+	if s != nil && s.Waiting && h.left && h.view().MayBeDeposed() {
+		s.Client = true // the kernel's own hold must not run out before the demotion
+	}
+	h.screen.Note(now, s)
+	left, err := h.left, h.follow(now, h.machine.Step(now, ledger, s))
 	h.behind.Store(h.machine.NeedsBacklog(now))
 	switch err = errors.Join(err, h.watchStandby(now, ledger, s)); {
 	case err == nil:
@@ -255,6 +299,7 @@ func (h *replyHold) step(term uint64, s *hold.Sample) bool {
 		h.failed = err.Error()
 		h.log.Error("the firewall rules can't hold or release replies to clients; retrying", "error", err)
 	}
+	h.hurries.Store(err == nil && (h.screen.Hurries() || h.left != left))
 	h.state.Transfer = h.machine.Transfer()
 	if s != nil || h.state.Held { // a poll without an answer doesn't show that anybody still waits
 		h.state.Owed, h.state.ClientWaited = h.machine.Waited(now)
@@ -292,9 +337,6 @@ func (h *replyHold) watchStandby(now time.Duration, ledger hold.Ledger, s *hold.
 
 // apply holds all clients if the guard can't single out the waiting ones.
 func (h *replyHold) apply(now time.Duration, v hold.Verdict) (notNarrowed error) {
-	if h.guard == nil {
-		return nil
-	}
 	guard, narrows := h.guard.(NarrowGuard)
 	if v == hold.Narrowed && narrows {
 		notNarrowed = guard.HoldOnly(h.machine.Waiting())
@@ -336,11 +378,11 @@ func (h *replyHold) report(now time.Duration, v hold.Verdict) {
 	case v == h.logged || v.Holds() && lasted < logAfter || v == hold.Held && lasted < hold.Pause && h.state.Transfer.Runs(now):
 		return
 	case v == hold.Held:
-		h.log.Warn("blocking replies to clients on the VIP until the standby confirms their commits", "reason", v.String())
+		h.log.Warn("blocking replies to clients until the standby confirms their commits", "reason", v.String())
 	case v == hold.Narrowed:
 		h.log.Info(v.String() + "; reads go on")
 	case h.logged.Holds():
-		h.log.Info("client traffic on the VIP flows again", "reason", v.String(), "after", (now - h.since).Round(time.Millisecond))
+		h.log.Info("client traffic flows again", "reason", v.String(), "after", (now - h.since).Round(time.Millisecond))
 	}
 	h.logged = v
 }

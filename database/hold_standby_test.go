@@ -2,8 +2,10 @@ package database
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -62,11 +64,14 @@ func TestTheGuardLearnsTheStandbysConnection(t *testing.T) {
 				t.Errorf("%s: the guard watches %v, want %v", step.name, s.watched, step.want)
 			}
 		}
+		s.take()
+		s.set(func() { s.refuses = errors.New("no buffer space") })
 		if k.hold.end(); s.watched != b {
-			t.Error("the demotion has released the replies")
+			t.Error("the demotion has released replies that it could not discard")
 		}
-		if k.hold.begin(); s.watched != none {
-			t.Error("the next promotion has kept the hold")
+		s.set(func() { s.refuses = nil })
+		if k.hold.end(); s.watched != none || !slices.Equal(s.take(), []string{"guard: discard", "guard: discard"}) {
+			t.Errorf("after the demotion the guard watches %v, or has discarded nothing", s.watched)
 		}
 	})
 }

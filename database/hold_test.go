@@ -12,6 +12,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/network/screen"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -24,6 +26,10 @@ type heldServer struct {
 	polls    int
 	held     bool
 	refuses  error // the guard does
+
+	sessions []dbstate.Session
+	rules    screen.Rules
+	requests chan screen.Request
 }
 
 func (s *heldServer) set(change func()) {
@@ -59,6 +65,24 @@ func (s *heldServer) Holds() (held bool) {
 	return held
 }
 
+func (s *heldServer) Sessions(context.Context) (all []dbstate.Session, _ error) {
+	s.set(func() { all = s.sessions })
+	return all, nil
+}
+
+func (s *heldServer) Screen(r screen.Rules) error {
+	s.set(func() { s.rules = r })
+	return nil
+}
+
+func (s *heldServer) Pass(all []screen.Request) error {
+	s.add("guard: pass %d", len(all))
+	return nil
+}
+
+func (s *heldServer) Requests() <-chan screen.Request           { return s.requests }
+func (s *heldServer) Connections() ([]screen.Connection, error) { return nil, nil }
+
 // holdStory is a writer with a partner, of which only the holder runs.
 type holdStory struct {
 	*testing.T
@@ -72,6 +96,7 @@ func playHold(t *testing.T, inherited bool, play func(s holdStory)) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now().Add(-time.Second)
 		server := &heldServer{server: &server{tape: &tape{}, state: State{Up: true, Writable: true}, fails: map[string]error{}}, held: inherited}
+		server.requests = make(chan screen.Request, 8)
 		server.progress = Progress{Waits: true, Written: 2, Confirmed: 1}
 		k := NewKeeper(Options{Server: server, Guard: server, Clock: func() time.Duration { return time.Since(start) }, Log: slog.New(slog.DiscardHandler)})
 		s := holdStory{t, server, k}
@@ -219,6 +244,29 @@ func TestASwitchoverWaitsBrieflyForHeldReplies(t *testing.T) {
 		s.reports(Progress{Waits: true, Written: 2, Confirmed: 2})
 		if d := wait(); d >= releaseWithin || s.Holds() {
 			s.Errorf("with a confirmed commit: waited %v, held: %v", d, s.Holds())
+		}
+	})
+}
+
+func TestACancelPassesOnlyAfterAConfirmationOrTheHold(t *testing.T) {
+	playHold(t, false, func(s holdStory) {
+		s.set(func() { s.sessions = []dbstate.Session{{Port: 1, Writes: true}} })
+		s.reports(Progress{Waits: true, Written: 2, Confirmed: 2})
+		s.within(time.Minute + time.Millisecond)
+		s.requests <- screen.Request{Cancel: true}
+		if s.within(10 * time.Millisecond); len(s.k.heartbeatNow) == 0 {
+			s.Error("the idle standby gets no heartbeat to confirm")
+		}
+		s.reports(Progress{Waits: true, Written: 3, Confirmed: 3})
+		s.within(5*time.Millisecond, "guard: pass 1")
+
+		s.reports(Progress{Waits: true, Waiting: true, Written: 4, Confirmed: 3})
+		s.requests <- screen.Request{Cancel: true}
+		s.within(200 * time.Millisecond)
+		s.within(50*time.Millisecond, "guard: hold", "guard: pass 1")
+
+		if s.k.hold.end(); s.rules.Active() {
+			s.Errorf("after the demotion: %+v", s.rules)
 		}
 	})
 }

@@ -97,7 +97,7 @@ func NewKeeper(o Options) *Keeper {
 		k.timers[i].Stop()
 	}
 	k.prover, _ = o.Server.(Prover)
-	k.hold = newReplyHold(o, k.view, k.record, k.checkNow.send)
+	k.hold = newReplyHold(k)
 	_, marksGaps := o.Server.(GapMarker)
 	_, rehearses := o.Server.(Rehearser)
 	k.machine.Config = control.Config{

@@ -18,6 +18,8 @@ type (
 	Waiter = dbstate.Waiter
 	// Stream is the TCP connection on which a member receives the log.
 	Stream = dbstate.Stream
+	// Session is a TCP connection that has logged in at a server.
+	Session = dbstate.Session
 	// Finding is a part of a takeover that has failed in a rehearsal.
 	Finding = dbstate.Finding
 	// FindingProblem is the problem of a [Finding]. A [Problem] converts to it.

@@ -55,11 +55,24 @@ func (s *stage) must(err error) {
 }
 
 // clients are those that a hold concerns: of both families, from afar and on the node itself.
-func (s *stage) clients() (all []pair) {
+func (s *stage) clients() []pair { return append(s.clientsOfVIPs(), s.directClients()...) }
+
+func (s *stage) clientsOfVIPs() (all []pair) {
 	for _, from := range []namespace{s.clientFile, s.nodeFile} {
 		all = append(all, s.connect(from, vip4, heldPort), s.connect(from, vip6, heldPort))
 	}
 	return all
+}
+
+var ownAddress4, ownAddress6 = netip.MustParseAddr("10.99.0.1"), netip.MustParseAddr("fd99::1")
+
+// directClients come by the node's own addresses, and by loopback.
+func (s *stage) directClients() []pair {
+	return []pair{
+		s.connect(s.clientFile, ownAddress4, heldPort), s.connect(s.clientFile, ownAddress6, heldPort),
+		s.connect(s.nodeFile, netip.MustParseAddr("127.0.0.1"), heldPort),
+		s.connect(s.nodeFile, netip.IPv6Loopback(), heldPort),
+	}
 }
 
 func (s *stage) answer(all ...pair) {
@@ -94,7 +107,7 @@ func (s *stage) arrives(limit time.Duration, all ...pair) {
 	}
 }
 
-func TestAHoldConcernsOnePortOfOneGroup(t *testing.T) {
+func TestAHoldConcernsOnePortOnEveryAddress(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	s := newStage(t)
@@ -107,10 +120,8 @@ func TestAHoldConcernsOnePortOfOneGroup(t *testing.T) {
 	held := s.clients()
 	s.must(k.Hold("db"))
 	held = append(held, s.clients()...) // they can still connect
-	others := []pair{
-		s.connect(s.clientFile, vip4, heldPort+1), s.connect(s.clientFile, spare4, heldPort),
-		s.connect(s.clientFile, netip.MustParseAddr("10.99.0.1"), heldPort),
-	}
+	held = append(held, s.connect(s.clientFile, spare4, heldPort))
+	others := []pair{s.connect(s.clientFile, vip4, heldPort+1), s.connect(s.clientFile, ownAddress4, heldPort+1)}
 	s.answer(append(others, held...)...)
 	s.arrives(patience, others...)
 	s.nothingArrives(held...)
@@ -159,6 +170,9 @@ func TestHeldAnswersNeverLeak(t *testing.T) {
 			for _, p := range dead {
 				p.server.Close() // the socket outlives a server that is killed
 			}
+			if name == "the address goes, and comes back" { // that ends only the connections to the VIPs
+				living, dead = living[:4], dead[:4]
+			}
 			k = end(s, k)
 			s.bind(k, "db", time.Minute)
 			if strings.Contains(s.onNode("nft", "list", "ruleset"), "hold_") {
@@ -200,7 +214,12 @@ func TestAHoldOutlastsItsProcessAndAFirewallReload(t *testing.T) {
 	s.must(k.Hold("db"))
 	s.answer(held...)
 	saved := filepath.Join(t.TempDir(), "ruleset")
-	s.must(os.WriteFile(saved, []byte("flush ruleset\n"+s.onNode("nft", "list", "chain", "inet", "solevip_test", "hold_5432")), 0o600))
+	rules := "flush ruleset\n"
+	for _, set := range []string{"exempt4_5432", "exempt6_5432", "login4_5432", "login6_5432"} {
+		rules += s.onNode("nft", "list", "set", "inet", "solevip_test", set)
+	}
+	rules += s.onNode("nft", "list", "chain", "inet", "solevip_test", "hold_5432")
+	s.must(os.WriteFile(saved, []byte(rules), 0o600))
 
 	s.must(k.Close())
 	k = s.kernel(withPort, shared)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/internal/network/screen"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -51,6 +52,24 @@ func (*Kernel) WatchStandby(string, netip.AddrPort, time.Duration) (bool, error)
 
 // HoldOnly fails: see Kernel.
 func (*Kernel) HoldOnly(string, []uint16, time.Duration) error { return errNotLinux }
+
+// PortScreen fails: see Kernel.
+type PortScreen struct{}
+
+// PortScreen returns a control that fails: see Kernel.
+func (*Kernel) PortScreen(string) PortScreen { return PortScreen{} }
+
+// Screen fails: see Kernel.
+func (PortScreen) Screen(screen.Rules) error { return errNotLinux }
+
+// Requests delivers nothing: see Kernel.
+func (PortScreen) Requests() <-chan screen.Request { return nil }
+
+// Pass fails: see Kernel.
+func (PortScreen) Pass([]screen.Request) error { return errNotLinux }
+
+// Connections fails: see Kernel.
+func (PortScreen) Connections() ([]screen.Connection, error) { return nil, errNotLinux }
 
 // Refuse fails: see Kernel.
 func (*Kernel) Refuse(string, uint16) error { return errNotLinux }

@@ -24,6 +24,10 @@ type portControl struct {
 	tickler *conns.Tickler
 	byGroup map[string]uint16 // the ports that may be held
 
+	requests   map[uint16]*conns.Requests
+	cannotStop map[uint16]error // why the kernel can't stop a port's requests
+	warned     bool             // of that
+
 	responders  map[*group]context.CancelFunc // each stops the ICMP replies of one refusal
 	suspensions map[*group]*suspension
 	running     sync.WaitGroup // the goroutines of both
@@ -36,7 +40,10 @@ func (p *portControl) holdOnly(g *group, port uint16, clients []uint16, timeout 
 		return p.hold(g, port)
 	}
 	err := p.rules.Narrow(port, ipsOf(g.addrs), clients, timeout)
-	_ = p.tickler.Tickle(ipsOf(g.addrs), port, clients) // the next call repeats it, and release logs a failure
+	exempt := p.rules.Exempt(port)
+	_ = p.tickler.Tickle(port, func(to netip.AddrPort) bool { // the next call repeats it, and release logs a failure
+		return !slices.Contains(clients, to.Port()) && !slices.Contains(exempt, to)
+	})
 	return err
 }
 
@@ -46,14 +53,13 @@ func (p *portControl) holds(group string) bool {
 }
 
 func (p *portControl) release(group string, port uint16) error {
-	addrs, held := p.rules.Held(port)
-	if !held {
+	if _, held := p.rules.Held(port); !held {
 		return nil
 	}
 	if err := p.rules.Release(port); err != nil {
 		return err
 	}
-	if err := p.tickler.Tickle(addrs, port, nil); err != nil {
+	if err := p.tickler.Tickle(port, everybody); err != nil {
 		p.log.Warn("replies that were held back wait for TCP retransmission, which may double their delay", "group", group, "error", err)
 	}
 	return nil
@@ -62,14 +68,20 @@ func (p *portControl) release(group string, port uint16) error {
 // discard destroys the sockets before it ends the hold, so that no held data can leave.
 func (p *portControl) discard(port uint16) error {
 	addrs, held := p.rules.Held(port)
-	if !held {
+	if !held && !p.rules.StandbyLeft(port) {
 		return nil
 	}
-	if err := p.sockets.DestroyAt(addrs, port); err != nil {
+	exempt := p.rules.Exempt(port)
+	_, err := p.sockets.DestroyIf(func(local, remote netip.AddrPort) bool {
+		return local.Port() == port && (slices.Contains(addrs, local.Addr()) || !slices.Contains(exempt, remote))
+	})
+	if err != nil || !held {
 		return err
 	}
 	return p.rules.Release(port)
 }
+
+func everybody(netip.AddrPort) bool { return true }
 
 // discardAll discards all holds. Call it before the guard is removed.
 func (p *portControl) discardAll() error {
@@ -81,11 +93,14 @@ func (p *portControl) discardAll() error {
 }
 
 // sweepHolds narrows each inherited hold to its group if that group may be up, and discards the
-// other holds.
+// other holds. Screens stay only for such groups too.
 func (p *portControl) sweepHolds(groups []*group, now time.Duration) error {
-	var errs []error
+	owner := func(port uint16) int {
+		return slices.IndexFunc(groups, func(g *group) bool { return p.byGroup[g.name] == port && g.mayBeUp(now) })
+	}
+	errs := []error{p.rules.RemoveScreens(func(port uint16) bool { return owner(port) >= 0 })}
 	for _, port := range p.rules.AllHeld() {
-		i := slices.IndexFunc(groups, func(g *group) bool { return p.byGroup[g.name] == port && g.mayBeUp(now) })
+		i := owner(port)
 		if i < 0 {
 			errs = append(errs, p.discard(port))
 			continue

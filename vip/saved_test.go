@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/internal/network/screen"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -58,8 +59,16 @@ func TestASavedRulesetLoads(t *testing.T) {
 				s.bindAll(k, 10*time.Minute, "db", "a", "b")
 			}
 			s.must(k.Hold("db"))
+			both := []netip.AddrPort{netip.MustParseAddrPort("10.99.0.2:1"), netip.MustParseAddrPort("[fd99::2]:2")}
+			all := screen.Rules{Cancels: true, NewConnections: true, Logins: true, Exempt: both, LoggingIn: both}
+			s.must(screenOf(k).Screen(all))
+			s.must(screenOf(k).Pass([]screen.Request{{From: both[0], Sequence: 4_000_000_000}}))
+			s.must(screenOf(k).Screen(all))
 			must(k.WatchStandby("db", netip.MustParseAddrPort("10.99.0.2:40000"), time.Minute))
 			s.inside(s.nodeFile, func() { _ = k.Refuse("db", 3306) })
+			if rules := s.onNode("nft", "list", "ruleset"); !strings.Contains(rules, "log group 5432") {
+				t.Fatalf("the ruleset has no screen:\n%s", rules)
+			}
 			for _, nft := range nfts() {
 				file, saved := filepath.Join(t.TempDir(), "nftables.conf"), s.onNode(nft, "list", "ruleset")
 				for _, part := range []string{"@livetargetlocal", "chain hold_", "chain balancedin", "chain redirectin", "chain translatedin", "dport 3306", "expires"} {

@@ -78,7 +78,7 @@ func TestAnswersBehindAnExpiredGuardNeverLeak(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel(withPort)
 	s.bind(k, "db", time.Minute)
-	living, dead := s.clients(), s.clients()
+	living, dead := s.clientsOfVIPs(), s.clientsOfVIPs()
 	s.bind(k, "db", 2*time.Second)
 	time.Sleep(2 * time.Second)
 	s.answer(append(living, dead...)...)

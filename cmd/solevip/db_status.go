@@ -139,7 +139,8 @@ func printServer(w io.Writer, self string, g api.Group, problems []api.Problem) 
 func openWords(s *api.DatabaseServer, endpoint string) string {
 	switch {
 	case s.Writable && s.AnswersHeld:
-		return "writable, but solevip stalls all clients on the " + endpoint + ", reads included, until a standby confirms the last commits or solevip switches to asynchronous commits"
+		return "writable, but solevip stalls all clients on the " + endpoint + " and the server's own addresses, " +
+			"reads included, until a standby confirms the last commits or solevip switches to asynchronous commits"
 	case s.Writable && s.Waiting > 0 && s.OldestWaitMS > 0: // shorter waits are normal
 		return fmt.Sprintf("writable, with %s waiting for the standby, the oldest for %d s", cli.Count(s.Waiting, "commit"), s.OldestWaitMS/1000)
 	case s.Writable:

@@ -7,7 +7,6 @@ import (
 	"database/sql"
 	"fmt"
 	"net"
-	"slices"
 	"testing"
 	"time"
 
@@ -48,8 +47,7 @@ func TestClientTimeOuts(t *testing.T) {
 			b.must(b.Cut(b.FromPeers(writer)...))
 			b.takenBy(partner)
 			b.load.end()
-			// Clients that bypass the address are not covered.
-			acks := slices.DeleteFunc(b.acked(), func(a ack) bool { return a.past })
+			acks := b.acked()
 			if lost := b.rows(partner).lost(acks); len(lost) > 0 {
 				t.Errorf("%d of %d acknowledged writes lost", len(lost), len(acks))
 			}
@@ -71,9 +69,13 @@ func (b *bed) hastyClients(o options, writer string) {
 	} else {
 		l.done.Go(func() { b.killWaiters(ctx, writer) })
 	}
+	n, _ := lab.NodeNamed(writer)
+	vip, own := way{"client", lab.VIP.String()}, n.Addr.String()
+	ways := []way{vip, vip, {"client", own}, {writer, own}}
 	for i := range 8 {
+		w := ways[i/2]
 		db := b.engine.open("app", func(ctx context.Context) (net.Conn, error) {
-			return b.Dial(ctx, "client", net.JoinHostPort(lab.VIP.String(), b.engine.port()))
+			return b.Dial(ctx, w.from, net.JoinHostPort(w.to, b.engine.port()))
 		})
 		first := l.last.Add(1) << 32
 		l.done.Go(func() {
@@ -83,7 +85,7 @@ func (b *bed) hastyClients(o options, writer string) {
 				sent, err := now(), writes[i%len(writes)](limited, db, id)
 				if cancel(); err == nil {
 					l.mu.Lock()
-					l.acks = append(l.acks, ack{id: id, sent: sent, got: now()})
+					l.acks = append(l.acks, ack{id: id, past: w != vip, sent: sent, got: now()})
 					l.mu.Unlock()
 				}
 				time.Sleep(pause)

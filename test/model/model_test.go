@@ -115,8 +115,9 @@ var standbyMistakes = []search{
 	onStandby("RewindChangesLife", noLoss, fence, byName, 2, 1),
 }
 
-// Without a power fence, a deposed primary stays writable. A client past the guard that cancels its
-// commit there is told that it succeeded.
+// Without a power fence, a deposed primary stays writable. The guard holds back the replies to all
+// TCP clients. But one on the Unix socket, or one whose cancel the guard can't recognise in time, is
+// told that its cancelled commit succeeded.
 var standbyLimits = []search{
 	onStandby("", oneWritable, lease, byName, 1, 0),
 	onStandby("", oneWritable, detached, byName, 1, 0),

@@ -8,7 +8,7 @@ var databaseArea = area{
 				"database/internal/control", "database/internal/runner", "internal/db/dbstate",
 				"database/internal/poll", "database/internal/gauge", "arbiter", "database/internal/hold",
 				"internal/private", "internal/db/proof",
-				"internal/db/lag", "proc",
+				"internal/db/lag", "proc", "internal/network/screen",
 			},
 			why: "it keeps the order between a server and the ledger, and knows neither which server nor who asks",
 		},
@@ -279,7 +279,7 @@ var databaseArea = area{
 		},
 		"internal/db/lag": {why: "it is pure: arithmetic on log positions"},
 		"database/internal/hold": {
-			may: []string{"internal/db/dbstate"},
+			may: []string{"internal/db/dbstate", "internal/network/screen"},
 			why: "it is pure: when answers to clients are held back",
 		},
 		"database/internal/syncset": {

@@ -54,6 +54,7 @@ var generalArea = area{
 		},
 		"internal/network/rawio":     {why: leaf},
 		"internal/network/limit":     {why: leaf},
+		"internal/network/screen":    {why: leaf},
 		"internal/text/printable":    {why: leaf},
 		"internal/private":           {why: leaf},
 		"internal/cluster/rafttrace": {why: leaf},

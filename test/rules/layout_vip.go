@@ -4,7 +4,9 @@ package rules
 var vipArea = area{
 	rows: map[string]row{
 		"vip": {
-			may: append(belowVIP("address", "conns", "events", "guard", "neighbour", "reach", "route", "rtnl", "subject", "sysctl", "unreachable", "vmac"), "claim", "internal/host/sockdiag", "internal/host/thread"),
+			may: append(belowVIP("address", "conns", "events", "guard", "neighbour", "reach", "route", "rtnl",
+				"subject", "sysctl", "unreachable", "vmac"),
+				"claim", "internal/host/sockdiag", "internal/host/thread", "internal/network/screen"),
 			why: adapter + "; of claim it wants the Permit",
 		},
 		"vip/internal/address": {
@@ -12,12 +14,12 @@ var vipArea = area{
 			why: "the core keeps the order between guard and address",
 		},
 		"vip/internal/conns": {
-			may: append(belowVIP("header", "subject"), "internal/host/sockdiag"),
+			may: append(belowVIP("header", "nlraw", "subject"), "internal/host/sockdiag", "internal/network/screen"),
 			why: "it ends connections, and drops no packets",
 		},
 		"vip/internal/events": {may: belowVIP("address"), why: "it signals changes, and repairs nothing"},
 		"vip/internal/guard": {
-			may: belowVIP("header", "nlraw", "subject"),
+			may: append(belowVIP("header", "nlraw", "subject"), "internal/network/screen"),
 			why: "it knows nftables, and neither permits nor links",
 		},
 		"vip/internal/header": {why: leaf},
@@ -52,7 +54,10 @@ var vipArea = area{
 		{"github.com/google/nftables", append(belowVIP("guard"), "tests"), "nftables' types stop at the guard"},
 		{"github.com/mdlayher/arp", append(belowVIP("neighbour"), "tests"), "one package speaks ARP"},
 		{"github.com/mdlayher/ndp", append(belowVIP("neighbour"), "tests"), "one package speaks neighbour discovery"},
-		{"github.com/mdlayher/netlink", belowVIP("events", "guard"), "netlink's types stop at the kernel's adapters"},
+		{
+			"github.com/mdlayher/netlink", belowVIP("conns", "events", "guard"),
+			"netlink's types stop at the kernel's adapters",
+		},
 		{
 			"github.com/mdlayher/socket",
 			belowVIP("neighbour", "unreachable"),

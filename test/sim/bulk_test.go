@@ -20,7 +20,7 @@ func (h holding) Backlog(ctx context.Context) (database.Backlog, error) {
 		}
 		for _, r := range s.replicas() {
 			b.Streams = append(b.Streams, database.Stream{
-				To: netip.AddrPortFrom(r.n.address, 40000), Delivered: uint64(min(s.n.w.now, s.data.bulk) / 100),
+				To: netip.AddrPortFrom(r.n.address, replicaPort), Delivered: uint64(min(s.n.w.now, s.data.bulk) / 100),
 			})
 		}
 		answer()
@@ -34,7 +34,7 @@ func (h holding) Backlog(ctx context.Context) (database.Backlog, error) {
 func (h holding) HoldOnly(ports []uint16, until time.Duration) error {
 	return h.guard("hold only", func(k *held) {
 		answers := k.answers
-		*k = held{on: true, only: ports, until: h.s.n.clock.When(until)}
+		k.on, k.answers, k.only, k.until = true, nil, ports, h.s.n.clock.When(until)
 		for _, a := range answers {
 			h.s.send(a)
 		}

@@ -2,11 +2,13 @@ package sim
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/network/screen"
 )
 
 // Clients with time-outs: after a second the server turns their waiting commit into a success. G7
@@ -23,20 +25,27 @@ type held struct {
 	answers []heldAnswer
 	only    []uint16      // the clients of a narrowed hold; a write's id is its port
 	until   time.Duration // the true instant at which it widens
+
+	screening
+	judged bool // the daemon and its server stay well, so a hold must soon spare the replicas
 }
 
 // heldAnswer is a success that waits in its socket.
 type heldAnswer struct {
-	id    int
-	epoch uint64 // of the address; its sockets are destroyed before it comes up for another one
+	id     int
+	epoch  uint64         // of the address; its sockets are destroyed before it comes up for another one
+	client netip.AddrPort // valid instead of the epoch if it came by the server's own address
 }
 
 // holding is a daemon's way to the meter of its server, and to the guard of its kernel.
-type holding struct{ *statements }
+type holding struct {
+	*statements
+	calls *screenCalls
+}
 
 // holdAnswers gives a database a meter and a guard.
 func holdAnswers(d *daemon.Database) {
-	h := holding{d.Server.(*statements)}
+	h := holding{d.Server.(*statements), &screenCalls{requests: make(chan screen.Request, 16)}}
 	d.Server, d.Guard = h, h
 }
 
@@ -65,8 +74,16 @@ func (h holding) guard(what string, do func(*held)) error {
 	return (&netlink{h.p}).call(what, func(k *Kernel) { do(&k.held) })
 }
 
-func (h holding) Hold() error    { return h.guard("hold", func(k *held) { k.on, k.until = true, 0 }) }
-func (h holding) Discard() error { return h.guard("discard", func(k *held) { *k = held{} }) }
+func (h holding) Hold() error {
+	return h.guard("hold", func(k *held) {
+		k.on, k.until = true, 0
+		h.sparesOnlyReplication(k)
+	})
+}
+
+func (h holding) Discard() error { return h.guard("discard", (*held).end) }
+
+func (k *held) end() { k.on, k.answers, k.only, k.until = false, nil, nil, 0 }
 
 func (h holding) Holds() (on bool) {
 	return h.guard("holds", func(k *held) { on = k.on }) == nil && on
@@ -75,7 +92,7 @@ func (h holding) Holds() (on bool) {
 func (h holding) Release() error {
 	return h.guard("release", func(k *held) {
 		answers := k.answers
-		*k = held{}
+		k.end()
 		for _, a := range answers {
 			h.s.send(a)
 		}
@@ -86,8 +103,8 @@ func (h holding) Release() error {
 func (s *Server) send(a heldAnswer) {
 	k, d := s.n.kernel, s.data
 	switch up := k.up[d.group]; {
-	case up == nil || up.epoch != a.epoch:
-	case k.held.all(d.w.now) || slices.Contains(k.held.only, uint16(a.id)):
+	case !a.client.IsValid() && (up == nil || up.epoch != a.epoch):
+	case k.held.stops(a, d.w.now):
 		k.held.answers = append(k.held.answers, a)
 	default:
 		d.acknowledged = append(d.acknowledged, a.id)
@@ -97,6 +114,10 @@ func (s *Server) send(a heldAnswer) {
 			}
 		}
 	}
+}
+
+func (k *held) stops(a heldAnswer, now time.Duration) bool {
+	return (k.all(now) || slices.Contains(k.only, uint16(a.id))) && !slices.Contains(k.rules.Exempt, a.client)
 }
 
 // hastyClient writes through the address, and begins its next write without waiting for an answer.
@@ -112,7 +133,7 @@ func (d *Data) hastyWrite() {
 		return
 	}
 	d.written++
-	a, waiting := heldAnswer{d.written, s.n.kernel.up[d.group].epoch}, len(s.commits)
+	a, waiting := heldAnswer{id: d.written, epoch: s.n.kernel.up[d.group].epoch}, len(s.commits)
 	s.write(a.id, func(ok bool) {
 		if ok {
 			s.send(a)

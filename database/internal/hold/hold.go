@@ -2,7 +2,8 @@
 // can turn a commit that waits for the standby into a success. No such answer may leave the node
 // while the standby may take over without that commit.
 //
-// While the standby receives a backlog, only the waiting clients are held (narrow.go).
+// While the standby receives a backlog, only the waiting clients are held (narrow.go). A
+// [Screen] stops cancels that a poll would miss, and exempts replication (screen.go).
 //
 // The package is pure. It doesn't ask the server, and it doesn't touch the guard.
 package hold
@@ -38,6 +39,7 @@ type Sample struct {
 	Began   time.Duration    // of the poll
 	Backlog *dbstate.Backlog // read before the fields above; nil if it wasn't
 	Stream  dbstate.Stream   // the standby's among those of the backlog, or zero
+	Census  *Census          // taken before the backlog; nil if it wasn't
 }
 
 // Ledger is what the ledger says of this node's server.
@@ -187,11 +189,16 @@ func (m *Machine) Waited(now time.Duration) (owed, client time.Duration) {
 // no reads by itself, but it shows since when the standby is silent.
 func (m *Machine) isOverdue(now time.Duration) bool {
 	i := slices.IndexFunc(m.marks, func(k mark) bool { return k.client })
-	return i >= 0 && (now-max(m.marks[0].at, m.progress) >= silence || now-m.marks[i].at >= longest)
+	return i >= 0 && (m.standbySilent(now) || now-m.marks[i].at >= longest)
 }
 
-// caughtUp reports whether the standby has everything written so far. Clients that bypass the
-// address may never pause: then it must have everything from well after it recovered.
+// standbySilent reports whether the standby has owed an answer for too long, if only for a heartbeat.
+func (m *Machine) standbySilent(now time.Duration) bool {
+	return len(m.marks) > 0 && now-max(m.marks[0].at, m.progress) >= silence
+}
+
+// caughtUp reports whether the standby has everything written so far. Clients of the Unix
+// socket may never pause: then it must have everything from well after it recovered.
 func (m *Machine) caughtUp() bool {
 	return len(m.marks) == 0 || m.marks[0].at >= m.recovered+silence
 }

@@ -48,6 +48,9 @@ type Probe interface {
 	// Progress reports cheaply whether commits wait for the synchronous standby. It is called
 	// several times a second on the primary, and never beside itself.
 	Progress(ctx context.Context) (database.Progress, error)
+	// Sessions lists the TCP connections that have logged in, each before its client can learn of
+	// that. It is called just before some calls of Progress.
+	Sessions(ctx context.Context) ([]database.Session, error)
 	// Backlog lists the sessions that wait for the standby, and the members' replication
 	// connections. It is called just before Progress while the standby is behind.
 	Backlog(ctx context.Context) (database.Backlog, error)

@@ -5,13 +5,16 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/internal/host/sockdiag"
+	"github.com/solevip/solevip/internal/network/screen"
 )
 
 // Sockets finds and destroys connected sockets, of any process.
@@ -55,6 +58,40 @@ func (s *Sockets) DestroyIf(matches func(local, remote netip.AddrPort) bool) (in
 		return 0, err
 	}
 	return s.conn.Destroy(all)
+}
+
+// Accepted lists the connections to a port that a process has open.
+func (s *Sockets) Accepted(port uint16) (open []screen.Connection, err error) {
+	all, err := s.conn.List(unix.IPPROTO_TCP, func(c sockdiag.Socket) bool {
+		return c.Inode != 0 && (c.Local.Port() == port || c.Remote.Port() == port)
+	})
+	own, ours := map[netip.AddrPort]bool{}, sync.OnceValue(ownSockets)
+	for _, c := range all {
+		if c.Local.Port() != port && ours()[c.Inode] {
+			own[c.Local] = true
+		}
+	}
+	for _, c := range all {
+		if c.Local.Port() == port {
+			open = append(open, screen.Connection{From: c.Remote, Own: own[c.Remote]})
+		}
+	}
+	return open, err
+}
+
+// ownSockets returns the inodes of this process's sockets, as far as it can read them.
+func ownSockets() map[uint32]bool {
+	const dir = "/proc/self/fd/"
+	inodes := map[uint32]bool{}
+	files, _ := os.ReadDir(dir)
+	for _, f := range files {
+		var inode uint32
+		target, _ := os.Readlink(dir + f.Name())
+		if _, err := fmt.Sscanf(target, "socket:[%d]", &inode); err == nil {
+			inodes[inode] = true
+		}
+	}
+	return inodes
 }
 
 // handshakeTime is how long Reset waits for half-open connections, which can't be reset yet.

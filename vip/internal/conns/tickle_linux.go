@@ -46,11 +46,11 @@ func DialTickler(sockets *Sockets) (*Tickler, error) {
 	return t, nil
 }
 
-// Tickle sends a tickle on each connection at a port that has data queued, unless its client's port is held.
-func (t *Tickler) Tickle(addrs []netip.Addr, port uint16, held []uint16) error {
-	all, err := t.sockets.at(addrs, port)
+// Tickle sends a tickle on each connection at a port that has data queued, if its remote end is free.
+func (t *Tickler) Tickle(port uint16, free func(remote netip.AddrPort) bool) error {
+	all, err := t.sockets.conn.At(port)
 	for _, c := range all {
-		if c.Queued == 0 || slices.Contains(held, c.Remote.Port()) {
+		if c.Queued == 0 || !free(c.Remote) {
 			continue
 		}
 		if failed := t.send(c); err == nil {
@@ -94,7 +94,7 @@ func (t *Tickler) write(from, to netip.Addr, link int, segment, control []byte) 
 		packet := slices.Concat(ip, from.AsSlice(), to.AsSlice(), segment)
 		return unix.Sendmsg(t.four, packet, control, &unix.SockaddrInet4{Addr: to.As4()}, 0)
 	}
-	ip := []byte{6 << 4, 0, 0, 0, 0, header.TCPLength, unix.IPPROTO_TCP, hops}
+	ip := []byte{6 << 4, 0, 0, 0, byte(len(segment) >> 8), byte(len(segment)), unix.IPPROTO_TCP, hops}
 	packet := slices.Concat(ip, from.AsSlice(), to.AsSlice(), segment)
 	return unix.Sendmsg(t.six, packet, control, &unix.SockaddrInet6{Addr: to.As16(), ZoneId: uint32(link)}, 0)
 }
@@ -106,9 +106,15 @@ func tickleSegment(from, to netip.AddrPort, flags byte, ack uint32) []byte {
 	binary.BigEndian.PutUint16(segment[header.TCPTargetPort:], to.Port())
 	binary.BigEndian.PutUint32(segment[header.TCPAcknowledgement:], ack)
 	segment[header.TCPDataOffset], segment[header.TCPFlags] = header.TCPLength/4<<4, flags
-	pseudoHeader := slices.Concat(from.Addr().AsSlice(), to.Addr().AsSlice(), []byte{0, unix.IPPROTO_TCP, 0, header.TCPLength})
-	binary.BigEndian.PutUint16(segment[header.TCPChecksum:], header.Checksum(append(pseudoHeader, segment...)))
+	setChecksum(from.Addr(), to.Addr(), segment)
 	return segment
+}
+
+func setChecksum(from, to netip.Addr, segment []byte) {
+	binary.BigEndian.PutUint16(segment[header.TCPChecksum:], 0)
+	rest := binary.BigEndian.AppendUint16([]byte{0, unix.IPPROTO_TCP}, uint16(len(segment)))
+	covered := slices.Concat(from.AsSlice(), to.AsSlice(), rest, segment, make([]byte, len(segment)%2))
+	binary.BigEndian.PutUint16(segment[header.TCPChecksum:], header.Checksum(covered))
 }
 
 // Close closes the raw sockets. It may be called again.

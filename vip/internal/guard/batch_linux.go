@@ -140,6 +140,8 @@ func typeOf(key nftables.SetDatatype) []byte {
 	description := expression(payloadExpression, numbered(0, 0, rawTransportHeader, 8*header.NDTarget, 8*lengthOf6))
 	switch key {
 	case anyTarget:
+	case sequence:
+		description = expression(payloadExpression, numbered(0, 0, rawTransportHeader, 8*header.TCPSequence, 32))
 	case targetOnLink:
 		link := expression(metaExpression, numbered(unix.NFT_META_IIFNAME))
 		description = expression(concatList, userdata.Append(userdata.Append(nil, 0, link), 1, description))
@@ -200,11 +202,21 @@ func text(s string) func([]byte) []byte {
 }
 
 func (b *batch) alterPorts(kind uint16, set *nftables.Set, ports []uint16, timeout time.Duration) {
-	for chunk := range slices.Chunk(ports, elementsPerMessage) {
+	keys := make([][]byte, len(ports))
+	for i, port := range ports {
+		keys[i] = binary.BigEndian.AppendUint16(nil, port)
+	}
+	b.alterKeys(kind, set, keys, timeout)
+}
+
+// alterKeys adds or deletes elements. A deletion takes no timeout.
+func (b *batch) alterKeys(kind uint16, set *nftables.Set, keys [][]byte, timeout time.Duration) {
+	for chunk := range slices.Chunk(keys, elementsPerMessage) {
 		var list []byte
-		for _, port := range chunk {
-			key := nlraw.AppendAttr(nil, unix.NFTA_DATA_VALUE, func(b []byte) []byte { return binary.BigEndian.AppendUint16(b, port) })
-			list = append(list, nested(unix.NFTA_LIST_ELEM, appendTimeout(nested(unix.NFTA_SET_ELEM_KEY, key), set.HasTimeout, timeout))...)
+		for _, value := range chunk {
+			key := nlraw.AppendAttr(nil, unix.NFTA_DATA_VALUE, func(b []byte) []byte { return append(b, value...) })
+			element := appendTimeout(nested(unix.NFTA_SET_ELEM_KEY, key), set.HasTimeout && timeout > 0, timeout)
+			list = append(list, nested(unix.NFTA_LIST_ELEM, element)...)
 		}
 		b.add(kind, netlink.Create, set.Table, append(setName(set), nested(unix.NFTA_SET_ELEM_LIST_ELEMENTS, list)...))
 	}

@@ -18,7 +18,7 @@
 //   - layout says which sets and chains the tables consist of.
 //   - ruleWriter turns a layout into rules, and batch encodes a transaction.
 //   - liveSets opens and closes subjects, and pools those that are renewed together.
-//   - Ports adds the temporary rules for one TCP port.
+//   - Ports adds the temporary rules for one TCP port: holds, screens and refusals.
 //   - baseline detects changes by other programs.
 //   - conn talks to the kernel.
 package guard

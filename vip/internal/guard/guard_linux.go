@@ -76,8 +76,12 @@ func Dial(o Options) (*Guard, error) {
 	b := &baseline{conn: c, layout: l}
 	return &Guard{
 		log: o.Log, clock: o.Clock, onFormer: o.OnFormer, conn: c, layout: l, baseline: b,
-		live:  &liveSets{conn: c, layout: l, baseline: b, clock: o.Clock},
-		ports: &Ports{conn: c, layout: l, baseline: b, narrowed: map[uint16][]uint16{}, holds: map[uint16][]netip.Addr{}, refusals: map[string][]uint64{}, standbys: map[uint16]netip.AddrPort{}},
+		live: &liveSets{conn: c, layout: l, baseline: b, clock: o.Clock},
+		ports: &Ports{
+			conn: c, layout: l, baseline: b, narrowed: map[uint16][]uint16{}, holds: map[uint16][]netip.Addr{},
+			refusals: map[string][]uint64{}, standbys: map[uint16]netip.AddrPort{},
+			screens: map[uint16]screened{}, unwatched: map[uint16]bool{},
+		},
 	}, nil
 }
 

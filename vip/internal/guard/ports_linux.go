@@ -16,12 +16,15 @@ import (
 	"github.com/solevip/solevip/vip/internal/subject"
 )
 
-// Ports manages the temporary rules for single TCP ports: holds and refusals.
+// Ports manages the temporary rules for single TCP ports: holds, screens and refusals.
 //
-// A hold drops the data that a port sends from some addresses. TCP keeps that data in the socket,
+// A hold drops the data that a port sends from any address. TCP keeps that data in the socket,
 // and sends it when the hold ends. Segments without data pass, so clients stay connected and learn
 // of a reset. Each hold is a chain that exists only while the hold lasts, so packets pay nothing at
 // other times. The chain has no timeout, and the next process adopts it.
+//
+// A screen names the connections that a hold spares, and stops requests until the daemon lets them
+// pass (screen_linux.go). It outlasts an installation, but stops nothing unless it is renewed.
 //
 // A refusal drops connection attempts. Its rules are in a chain that each installation rewrites, so
 // the next process removes them.
@@ -30,10 +33,13 @@ type Ports struct {
 	layout   *layout
 	baseline *baseline
 
-	holds    map[uint16][]netip.Addr   // the source addresses of each held port
+	holds    map[uint16][]netip.Addr   // the addresses of each held port that spare nobody
 	narrowed map[uint16][]uint16       // the clients' ports of each narrowed hold
 	refusals map[string][]uint64       // the handles of each refusal's rules
 	standbys map[uint16]netip.AddrPort // see WatchStandby
+
+	screens   map[uint16]screened
+	unwatched map[uint16]bool // logins are exempt, and no rule stops their requests
 }
 
 // Held returns the addresses of a port's hold, if it has one.
@@ -166,7 +172,7 @@ func (p *Ports) PassSYNs(name string) {
 	}
 }
 
-func (p *Ports) forgetTemporary() { clear(p.refusals); clear(p.standbys) }
+func (p *Ports) forgetTemporary() { clear(p.refusals); clear(p.standbys); clear(p.screens) }
 
 func (p *Ports) commit(c *nftables.Chain, b *batch) error {
 	if err := p.conn.commit(b); err != nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/solevip/solevip/vip/internal/subject"
 )
 
-// ruleWriter queues the rules for a layout. Every rule of the guard is in this file. nft must be
-// able to list each one, and to load that listing again.
+// ruleWriter queues the rules for a layout. Every rule of the guard is in this file, or in
+// screenrules_linux.go. nft must be able to list each one, and to load that listing again.
 type ruleWriter struct {
 	layout *layout
 	batch  *batch
@@ -230,23 +230,41 @@ func (w ruleWriter) natRules() [][]expr.Any {
 	return rules
 }
 
-// addHoldRules queues a hold's rules. Older kernels can't test whether a segment has data. So the
-// usual empty segments are recognised by their length, and all others are dropped.
+// addHoldRules queues a hold's rules. They apply to all addresses. At the given ones, no connection
+// is exempt.
 func (w ruleWriter) addHoldRules(c *nftables.Chain, port uint16, addrs []netip.Addr) {
-	from := tcpPort(header.TCPSourcePort, port)
-	add := func(verdict expr.VerdictKind, matches ...[]expr.Any) {
-		w.batch.addRule(c, append(slices.Concat(matches...), &expr.Counter{}, &expr.Verdict{Kind: verdict}))
-	}
-	add(expr.VerdictAccept, from, tcpBits(header.TCPFlags, header.SYN|header.RST, expr.CmpOpNeq, 0))
-	for _, length := range []uint32{header.TCPLength, header.TCPLengthWithTimestamps} {
-		offset := tcpBits(header.TCPDataOffset, 0xf0, expr.CmpOpEq, byte(length/4<<4))
-		add(expr.VerdictAccept, ip4(), from, offset, packetLength(header.IP4Length+length))
-		add(expr.VerdictAccept, ip6(), from, offset, packetLength(header.IP6Length+length))
-	}
+	from, s := tcpPort(header.TCPSourcePort, port), w.layout.screen(port)
+	drop := []expr.Any{&expr.Counter{}, &expr.Verdict{Kind: expr.VerdictDrop}}
+	w.acceptEmpty(c, from)
 	for _, a := range addrs {
 		family, _, source := w.sourceField(a)
-		add(expr.VerdictDrop, family, []expr.Any{source, equal(a.AsSlice())}, from)
+		w.batch.addRule(c, slices.Concat(family, []expr.Any{source, equal(a.AsSlice())}, from, drop))
 	}
+	for _, spared := range []remotes{s.exempt, s.login} {
+		for family, set := range spared {
+			w.batch.addSet(set)
+			w.batch.addRule(c, slices.Concat(from, receiver(family), lookup(set), accepted()))
+		}
+	}
+	w.batch.addRule(c, slices.Concat(from, drop))
+}
+
+// usualHeaders are the lengths of a TCP header on a connection that has lost nothing.
+var usualHeaders = []uint32{header.TCPLength, header.TCPLengthWithTimestamps}
+
+// acceptEmpty queues the rules that accept matching segments without data. Older kernels can't test
+// whether a segment has data, so the usual empty segments are recognised by their length.
+func (w ruleWriter) acceptEmpty(c *nftables.Chain, match []expr.Any) {
+	accept := func(matches ...[]expr.Any) { w.batch.addRule(c, append(slices.Concat(matches...), accepted()...)) }
+	accept(match, tcpBits(header.TCPFlags, header.SYN|header.RST, expr.CmpOpNeq, 0))
+	for _, length := range usualHeaders {
+		accept(ip4(), match, headerLength(length), packetLength(header.IP4Length+length))
+		accept(ip6(), match, headerLength(length), packetLength(header.IP6Length+length))
+	}
+}
+
+func headerLength(bytes uint32) []expr.Any {
+	return tcpBits(header.TCPDataOffset, 0xf0, expr.CmpOpEq, byte(bytes/4<<4))
 }
 
 // replaceStandbyRules queues a hold that applies while a set has the port. A FIN or RST puts it there.

@@ -30,6 +30,9 @@ const (
 // These are flags of TCP.
 const FIN, SYN, RST, ACK = 0x01, 0x02, 0x04, 0x10
 
+// CancelRequest is the code of PostgreSQL's cancel request, which follows the message's length.
+const CancelRequest = 80877102
+
 // These are the ICMPv6 types of neighbour discovery.
 const NeighbourSolicit, NeighbourAdvertise = 135, 136
 

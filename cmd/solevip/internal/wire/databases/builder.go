@@ -70,10 +70,11 @@ func (b *Builder) ForGroup(g config.Group, kernel *vip.Kernel) (*daemon.Database
 	if r := c.RebuildCommand; r.Path != "" {
 		s.options.Rebuild = &database.RestoreCommand{Path: r.Path, Args: r.Args, User: r.User}
 	}
+	guard := answerGuard{kernel.PortScreen(g.Name), kernel, g.Name}
 	if g.FailsOverUnfenced() {
-		s.options.Guard = unfencedGuard{answerGuard{kernel: kernel, group: g.Name}, b.env.Conf.Timing.TTL}
+		s.options.Guard = unfencedGuard{guard, b.env.Conf.Timing.TTL}
 	} else if c.HoldAnswers {
-		s.options.Guard = answerGuard{kernel: kernel, group: g.Name}
+		s.options.Guard = guard
 	}
 	err := s.err
 	if err == nil || s.inherited {
@@ -104,6 +105,7 @@ func (b *Builder) Follow(reload func(context.Context)) {
 
 // answerGuard is the kernel's guard for one group.
 type answerGuard struct {
+	vip.PortScreen
 	kernel *vip.Kernel
 	group  string
 }

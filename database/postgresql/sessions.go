@@ -1,0 +1,41 @@
+package postgresql
+
+import (
+	"context"
+	"net/netip"
+	"strconv"
+
+	"github.com/solevip/solevip/database/postgresql/internal/hba"
+	"github.com/solevip/solevip/internal/db/dbstate"
+)
+
+// sessionsQuery lists the TCP sessions that have logged in. A backend is listed before its client
+// learns of that. A WAL sender with a database can run SQL until it begins to stream.
+const sessionsQuery = `SELECT host(client_addr) AS address, client_port AS port,
+	pg_get_userbyid(usesysid) = '` + hba.Account + `' OR backend_type = 'walsender'
+		AND (datid IS NULL OR pid IN (SELECT pid FROM pg_stat_get_wal_senders() WHERE state <> 'startup')) AS exempt,
+	wait_event = 'SyncRep' OR state NOT LIKE 'idle%'
+		AND (state <> 'active' OR backend_xid IS NOT NULL OR query !~* '^\s*(select|show)\M[^;]*;?\s*$') AS writes
+	FROM pg_stat_get_activity(NULL) WHERE client_addr IS NOT NULL AND usesysid IS NOT NULL`
+
+// Sessions implements [database.Meter].
+func (s *Server) Sessions(ctx context.Context) ([]dbstate.Session, error) {
+	return s.probe.sessions(ctx)
+}
+
+func (p *probe) sessions(ctx context.Context) (all []dbstate.Session, err error) {
+	c, err := p.conns.takeIdle(ctx, p.conns.polls)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	rows, err := c.Rows(ctx, sessionsQuery)
+	for _, r := range rows {
+		addr, _ := netip.ParseAddr(r["address"])
+		port, _ := strconv.ParseUint(r["port"], 10, 16)
+		all = append(all, dbstate.Session{
+			Addr: addr.Unmap(), Port: uint16(port), Exempt: r["exempt"] == "t", Writes: r["writes"] == "t",
+		})
+	}
+	return all, err
+}
