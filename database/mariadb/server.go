@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/locate"
 	"github.com/solevip/solevip/internal/db/logincheck"
@@ -217,6 +218,14 @@ func (s *Server) Replace(ctx context.Context, from io.Reader) error {
 // CheckReplace implements [database.ReplaceChecker].
 func (s *Server) CheckReplace(ctx context.Context) (string, error) {
 	return s.host.Rebuilder.CheckReplace(ctx)
+}
+
+// ReadNote implements [database.Server].
+func (s *Server) ReadNote(context.Context) ([]byte, error) { return local.ReadFindings(s.o.Data) }
+
+// WriteNote implements [database.Server].
+func (s *Server) WriteNote(_ context.Context, text []byte) error {
+	return local.WriteFindings(s.o.Data, text)
 }
 
 // Received implements [database.Inspector].

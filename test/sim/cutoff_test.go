@@ -138,7 +138,7 @@ func TestOnlyCopy(t *testing.T) {
 const compareFile = "database/internal/control/compare.go"
 
 var cutOffMistakes = []mistake{
-	{name: "a connected replica is not compared", in: cannotRewind, play: cutOffAcrossFailovers, edits: []edit{
+	{name: "a connected replica is not compared", in: cannotRewind, play: cutOffAndRestarted, edits: []edit{
 		{compareFile, "{ return m.awaitsComparison() &&", "{ return !planted && m.awaitsComparison() &&"},
 	}},
 	{name: "a replica is healthy before its comparison", in: cannotRewind, play: cutOffAndRestarted, edits: []edit{
