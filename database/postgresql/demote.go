@@ -54,6 +54,9 @@ func (r *role) shutDown(ctx context.Context, patient bool) error {
 	if patient && !standby {
 		life := postmaster.Life{First: stop.Postmaster, Checkpointer: r.pg.kernel().Child(all[0][0]["checkpointer"])}
 		stop.Done = func() bool { return r.pg.kernel().Emptied(life) }
+		// The server lists a setting that needs a restart as an error, also one that was removed.
+		changed, err := c.Rows(ctx, "SELECT name FROM pg_file_settings WHERE error IS NOT NULL")
+		r.lifecycle.sameLimits.Store(err == nil && len(changed) == 0)
 		if err := c.handOver(ctx); err != nil {
 			return err
 		}

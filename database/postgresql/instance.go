@@ -107,6 +107,7 @@ type lifecycle struct {
 	pg          *instance
 	endsAtCrash atomic.Pointer[postmaster.Life] // as last seen; nil without restart_after_crash off
 	handedOver  atomic.Pointer[local.Process]   // stopped by a switchover; nil after a start
+	sameLimits  atomic.Bool                     // that server ran with the limits that its files set
 	rewinds     atomic.Bool                     // pg_rewind is running, and was not interrupted
 	restarting  atomic.Bool                     // a step restarts the server, which counts as up
 	spaces      tablespace.Watch

@@ -313,6 +313,10 @@ func (p *process) overrideLimits(ctx context.Context) error {
 	if err := p.pg.limits().Write(nil); err != nil { // a start that failed may have left some
 		return err
 	}
+	// Commits wait for this start after a switchover, and to read the limits takes six programs.
+	if p.lifecycle.sameLimits.Swap(false) && p.lifecycle.handedOver.Load() != nil {
+		return nil
+	}
 	short, err := p.pg.limits().Shortfalls(ctx)
 	if err != nil {
 		p.pg.o.Log.Warn("could not read the primary's max_connections and similar limits from pg_control; starting with the configured values", "err", err)
