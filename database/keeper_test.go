@@ -419,7 +419,7 @@ func TestAServerThatIsDownComesBackInItsRole(t *testing.T) {
 	}{
 		"a replica":                            {follows, []string{"server: start as 2", "server: follow db2 partner=true"}},
 		"a writer whose partner may take over": {lost, nil},
-		"the writer":                           {serving, []string{"server: start as 1", "server: complete", "ledger: open", "server: open wait=true", "server: unpair"}},
+		"the writer":                           {serving, []string{"server: start as 1", "server: complete", "ledger: open", "server: open wait=true"}},
 		"of an unknown group":                  {Standing{}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {

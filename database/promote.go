@@ -188,6 +188,9 @@ func (k *Keeper) promoteOrRestoreStandby(
 	}
 	failpoint.Reach("keeper.promote.writable-again")
 	switch {
+	case err == nil && len(followers) > 0:
+		k.awaitFollowers(followers)
+		return nil
 	case err == nil && k.o.Never:
 		return nil
 	case err == nil:

@@ -131,6 +131,7 @@ func (d *Data) acknowledge(by *Server, id int) {
 	}
 	if !by.waits {
 		d.single++
+		by.judgeSingleCopy()
 	}
 	by.well = d.w.now
 	by.excuse(id, logOff, logOffUnseen, waitOff, stranger, timidStranger)
@@ -151,6 +152,7 @@ func (d *Data) look() {
 	deposed := 0 // of them, whose commits wait
 	for _, s := range d.servers {
 		s.observe()
+		s.observeHealth()
 		if !s.up || !s.writable || !s.n.running {
 			continue
 		}

@@ -284,6 +284,9 @@ func (d *statements) Open(ctx context.Context, wait bool) error {
 		}
 		s.well, s.stalled, s.closing = s.n.w.now, false, false
 		s.note("accepts writes, waits: %v", wait)
+		if before := s.data.promoted; !s.writable && before != nil { // not the first primary
+			s.promotedAt, s.previous = s.n.w.now, before.n.name
+		}
 		s.writable, s.waits = true, wait
 		if !wait {
 			s.unwait()

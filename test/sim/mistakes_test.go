@@ -38,7 +38,7 @@ func simulatedMistakes() []mistake {
 		ailmentMistakes, refusalMistakes, ackMistakes, replacementMistakes, moveMistakes, handOverMistakes,
 		admissionMistakes, rehearsalMistakes, rejoinMistakes, rebuildMistakes, restartMistakes, speedMistakes,
 		verdictMistakes, greenMistakes, forecastMistakes, serviceMistakes, failsafeMistakes, asyncMistakes,
-		unfencedMistakes, failbackMistakes, drainMistakes, powerOnMistakes, cutOffMistakes,
+		unfencedMistakes, failbackMistakes, drainMistakes, powerOnMistakes, followerMistakes, cutOffMistakes,
 	)
 }
 

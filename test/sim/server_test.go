@@ -60,6 +60,7 @@ type Server struct {
 	ailing
 	refusing
 	rivalry
+	following
 	deposal
 	deadEnds
 }

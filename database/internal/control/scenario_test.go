@@ -39,6 +39,7 @@ import (
 //	replay                begin a promotion, which stays in the replay of the received log
 //	restart               restart the daemon, which keeps only the note in the data directory
 //	report                from now on, also show what db1 reports as a replica
+//	promoted NAME...      end a promotion, after which commits wait for these followers
 //	restarting            the running restart stops the primary
 //	demote [planned]      begin a demotion, which "done demotion" ends
 //
@@ -133,6 +134,11 @@ func (p *player) play(line string) {
 		p.m, p.roleLane = Machine{Config: p.m.Config}, ""
 	case "proved":
 		p.step(StandbyProved{})
+	case "promoted":
+		p.play(`ledger Data: {Partner: "", Life: ""}`)
+		p.play(`server Answering: []`)
+		p.step(PromotionRecorded{})
+		p.step(AwaitsFollowers{strings.Fields(rest)})
 	case "restarting":
 		p.step(Began{Restarting})
 	case "rehearsed":
