@@ -136,6 +136,10 @@ type Replication interface {
 	// With any other errant transaction it keeps the data, and returns a [*database.Extra].
 	// Only if none is left, or all are saved, does it return [database.LogMissing].
 	// A crash of the server during Follow must not make it skip a commit that the primary has.
+	//
+	// Follow also compares a replica that is connected already, and leaves a healthy one as it is.
+	// With an Extra it stops the receiver, unless that is acknowledging to this primary and partner
+	// is set.
 	Follow(ctx context.Context, writer database.Peer, partner bool) error
 	// Pair makes replication to one standby synchronous, without a timeout. It returns when that
 	// standby has all earlier commits. While the standby is far behind, Pair fails and no commit
@@ -211,7 +215,7 @@ type (
 	// by a rewind, or report them as errant.
 	Trimmer interface {
 		// Trim discards the log after fork, the position at which the standby took over, as far as
-		// it safely can.
+		// it safely can. The server must never give the discarded positions to other commits.
 		Trim(ctx context.Context, fork string) error
 	}
 
