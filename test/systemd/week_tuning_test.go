@@ -50,6 +50,7 @@ func tuningOf(e engine) tuning {
 	if e.kind == nspawn.MariaDB {
 		t.tune = strings.ReplaceAll(t.tune, "persist", "global") + `
 			printf '[mariadbd]\ninit_connect = ` + connect + `\ntmp_table_size = 32M\n' >/etc/mysql/mariadb.conf.d/60-tuning.cnf`
+		t.query = `select concat(@@tmp_table_size, substring_index(@@init_connect, "/* solevip */; ", -1))`
 		t.harden = `printf '\nn\nn\ny\ny\ny\ny\n' | mariadb-secure-installation`
 	}
 	return t
