@@ -164,7 +164,11 @@ func (r recentRelease) playUpgrades(t *testing.T) {
 	t.Parallel()
 	fenced := options{protection: underFence}
 	whole := func(b *bed, primary, standby string) {
-		b.undisturbed(primary, standby, func() { b.reloadUpgraded(primary, standby, "arb", standby, primary) })
+		expectSafeSettings := b.useUnsafeDefaults(primary, standby)
+		b.undisturbed(primary, standby, func() {
+			b.reloadUpgraded(primary, standby, "arb", standby, primary)
+			expectSafeSettings()
+		})
 		b.await("the ledger has the newest version", func() bool {
 			s, err := b.Status(b.t.Context(), "arb")
 			return err == nil && s.Quorum && s.Upgrade == nil
@@ -177,6 +181,26 @@ func (r recentRelease) playUpgrades(t *testing.T) {
 	}
 	playOn(t, onAll, 0, r, scenario{name: "upgrade from " + r.version + ", then a failover", o: fenced, befall: whole})
 	playOn(t, onAll, 0, r, scenario{name: "failover halfway from " + r.version, o: fenced, befall: halfway})
+}
+
+// useUnsafeDefaults sets up what releases before 0.6.0 left unsafe. The result checks that an
+// upgrade has corrected it.
+func (b *bed) useUnsafeDefaults(primary, standby string) (expectSafeSettings func()) {
+	switch b.engine.(type) {
+	case postgreSQL:
+		const level = "SELECT subsynccommit FROM pg_subscription"
+		b.mustDo(primary, "CREATE SUBSCRIPTION feed CONNECTION '' PUBLICATION feed WITH (connect = false)")
+		b.answers(standby, level, "off")
+		return func() { b.answers(standby, level, "on") }
+	case mariaDB:
+		const settings = "SELECT CONCAT(@@global.binlog_format, ' ', @@global.tx_read_only + 0)"
+		b.answers(standby, settings, "MIXED 0")
+		return func() {
+			b.answers(primary, settings, "ROW 0")
+			b.answers(standby, settings, "ROW 1")
+		}
+	}
+	return func() {}
 }
 
 func TestUpgradeFrom040(t *testing.T) {

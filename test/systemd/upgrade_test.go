@@ -117,14 +117,26 @@ func (s *site) upgradeAndOperate() {
 		name string
 		do   func()
 	}{
-		{"upgrade", func() { w.unnoticed("the upgrade", s.upgradeWithoutNewProblems) }},
-		{"failover", func() { s.cutWriter(); s.switchOver() }}, // db1 is the primary again
+		{"upgrade", func() { w.unnoticed("the upgrade", s.upgradeWithoutNewProblems); s.expectSafeSettings() }},
+		{"failover", func() { s.cutWriter(); s.switchOver(); s.expectSafeSettings() }}, // db1 is the primary again
 		{"certificates", func() { withAddressUp((*site).renewCertificates)(s) }},
 		{"new machine", func() { s.replaceByPlaybook(); s.switchOver() }},
 	} {
 		if !t.Run(step.name, func(t *testing.T) { s.play(t, func(*site) { w.do(step.do) }) }) {
 			return
 		}
+	}
+}
+
+// expectSafeSettings checks what solevip sets on running MariaDB servers, without db init.
+func (s *site) expectSafeSettings() {
+	if s.engine.kind != nspawn.MariaDB {
+		return
+	}
+	p := s.awaitPair()
+	query := s.engine.sql("select concat(@@global.binlog_format, @@global.tx_read_only + 0)")
+	for node, want := range map[string]string{p.writer: "ROW0", p.partner: "ROW1"} {
+		s.await(node+" has "+want, func() error { return s.onAll([]string{node}, query+" | grep -x "+want) })
 	}
 }
 
