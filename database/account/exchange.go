@@ -145,6 +145,14 @@ func (s *Store) AskForRoom(ctx context.Context, server netip.AddrPort) error {
 	return err
 }
 
+// Ping fails if a member's daemon doesn't answer. It succeeds where the members have no channel.
+func (s *Store) Ping(ctx context.Context, node string) (err error) {
+	if s.Shared() {
+		_, err = s.ask(ctx, node, Message{})
+	}
+	return err
+}
+
 // sourceFor is the address that the kernel chooses for a connection. No packet is sent.
 func sourceFor(to netip.AddrPort) netip.Addr {
 	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(to))

@@ -2,6 +2,9 @@ package account
 
 import (
 	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/solevip/solevip/database"
@@ -17,6 +20,7 @@ type Standing struct {
 	InTable bool   // the password is still in the table of an earlier release
 	Differs bool   // the server, or its replica's login, isn't as the file says
 	Lockout string // a rule of the operator's that members can't meet
+	Crowded string // from [Store.DescribeSharing]
 }
 
 type finding struct {
@@ -28,9 +32,6 @@ type finding struct {
 // Problems are those that a look reports. A check that fails, as on a server without the account,
 // finds none.
 func (s *Store) Problems(check func() (Standing, error)) []database.Problem {
-	if !s.Shared() {
-		return nil
-	}
 	r, _ := s.read()
 	about := fmt.Sprint(r.Made, r.Sources, r.Given)
 	s.mu.Lock()
@@ -42,6 +43,11 @@ func (s *Store) Problems(check func() (Standing, error)) []database.Problem {
 	now := finding{about: about, at: time.Now()}
 	if standing, err := check(); err == nil {
 		now.problems = s.problems(standing, r.Secret)
+		if standing.Crowded != "" {
+			now.problems = append(now.problems, database.Problem{
+				Code: problem.ReplicationAccount, Text: standing.Crowded, Remedy: OwnAddressRemedy, Warns: true,
+			})
+		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -52,8 +58,12 @@ func (s *Store) Problems(check func() (Standing, error)) []database.Problem {
 func (s *Store) problems(is Standing, secret Secret) []database.Problem {
 	p := database.Problem{Code: problem.ReplicationAccount}
 	switch {
-	case is.Lockout != "":
+	case is.Lockout != "" && s.Shared():
 		p.Text, p.Remedy, p.Warns, p.Mendable = is.Lockout, CertificateRemedy, true, is.Differs
+	case is.InTable && is.Differs:
+		p.Text, p.Mendable = "the replication account is gone, as after a dump was loaded; solevip creates it", true
+	case !s.Shared():
+		return nil
 	case is.InTable && is.Writer:
 		p.Text = "the replication password is in the table solevip.account, and is valid from every address"
 		p.Remedy, p.Verb = "to replace it, when all members run this release", "init"
@@ -71,6 +81,25 @@ func (s *Store) problems(is Standing, secret Secret) []database.Problem {
 	}
 	return []database.Problem{p}
 }
+
+// DescribeSharing names the members that have connected from an address, or is "" unless there are
+// several.
+func (s *Store) DescribeSharing(at netip.Addr) string {
+	var nodes []string
+	for _, m := range s.o.Members {
+		if m.Node != s.o.Self && slices.Contains(s.AddressesOf(m), bare(at)) {
+			nodes = append(nodes, m.Node)
+		}
+	}
+	if len(nodes) < 2 {
+		return ""
+	}
+	return fmt.Sprintf("%s all connect from %s, so one can't replace another that has failed as the standby",
+		strings.Join(nodes, ", "), at)
+}
+
+// OwnAddressRemedy is what to do about members that connect from one address.
+const OwnAddressRemedy = "let each member connect from an address of its own, without NAT"
 
 // CertificateRemedy is what to do about a rule that asks members for a certificate.
 const CertificateRemedy = "write cert_file and key_file under database.replication_tls, and reload"

@@ -25,6 +25,7 @@ func (re *replication) enableSync(ctx context.Context, c *session, standby datab
 	}
 	defer there.Close()
 	members := append(slices.DeleteFunc(re.replicas.members(), func(p database.Peer) bool { return p == standby }), standby)
+	formerHost := re.replicas.hostOf(standby)
 	err = mysqlbase.Until(ctx, func() (bool, error) {
 		alone, err := c.acknowledgesAlone(ctx, there, standby)
 		if _, rivals := re.host.Rivals(); len(rivals) > 0 && (err == nil || errors.Is(err, errOthersAcknowledge)) {
@@ -44,7 +45,13 @@ func (re *replication) enableSync(ctx context.Context, c *session, standby datab
 		}
 		return alone, err
 	})
+	if _, rivals := re.host.Rivals(); err == nil && len(rivals) > 0 && re.replicas.hostOf(standby) != formerHost {
+		err = re.shutOut(c, ctx) // a rival may have the address that was spared for the standby
+	}
 	if err != nil {
+		return err
+	}
+	if err := re.host.RefuseSharedAddress(ctx, re.replicas.hostOf); err != nil {
 		return err
 	}
 	if err := c.awaitNear(ctx, there, standby); err != nil {

@@ -84,7 +84,7 @@ func (r *replication) shutOut(ctx context.Context, c session) (interrupted []str
 	if _, rivals := r.host.Rivals(); len(rivals) == 0 {
 		return nil, nil
 	}
-	readers, unlocked := r.host.ShutOut(ctx, c.Session, func(m database.Peer) string { return r.replicas.identityOf(m).host })
+	readers, unlocked := r.host.ShutOut(ctx, c.Session, r.replicas.hostOf)
 	acks, err := c.acknowledgers(ctx)
 	for _, a := range acks {
 		if err == nil && slices.Contains(readers, a.session) {

@@ -104,6 +104,9 @@ func (r *replicas) identityOf(member database.Peer) identity {
 	return r.known[member]
 }
 
+// hostOf returns the host from which a member last acknowledged, or "".
+func (r *replicas) hostOf(member database.Peer) string { return r.identityOf(member).host }
+
 // entitled returns the members that may acknowledge: the standby, or all while the ledger names
 // none. It is empty until [Server.Expect] is called.
 func (r *replicas) entitled() []database.Peer {

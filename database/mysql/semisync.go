@@ -25,7 +25,7 @@ func (r *replication) enableSync(ctx context.Context, standby database.Peer) err
 		if err := r.synchronize(ctx, c, there, f, standby); err != nil {
 			return fmt.Errorf("standby %s: %w", standby.Node, err)
 		}
-		return nil
+		return r.host.RefuseSharedAddress(ctx, r.replicas.hostOf)
 	})
 }
 

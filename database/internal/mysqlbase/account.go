@@ -111,6 +111,11 @@ func (h *Host) createOpenAccount(ctx context.Context, c *Session) error {
 	if err != nil {
 		return err
 	}
+	return h.grantOpenAccount(ctx, c, password)
+}
+
+// grantOpenAccount creates the account that is valid from every address.
+func (h *Host) grantOpenAccount(ctx context.Context, c *Session, password string) error {
 	open := who(Account, "%")
 	return c.Do(ctx, "DROP USER IF EXISTS "+open, "CREATE USER "+open+" IDENTIFIED BY "+Quote(password)+" PASSWORD EXPIRE NEVER",
 		"GRANT "+h.kind.Privileges+" ON *.* TO "+open)

@@ -47,7 +47,12 @@ type mismatch struct {
 
 func (h *Host) compareAccounts(ctx context.Context, c *Session) (m mismatch, err error) {
 	tabled, err := c.Password(ctx)
-	if m.secret, m.InTable = h.accounts.Secret(), tabled != ""; err != nil || m.InTable || m.secret.Password == "" {
+	if m.secret, m.InTable = h.accounts.Secret(), tabled != ""; m.InTable { // an operator may have narrowed its host
+		open, err := c.Row(ctx, "SELECT 1 FROM mysql.user WHERE user = ? AND repl_slave_priv = 'Y'", Account)
+		m.secret, m.Differs = account.Secret{Password: tabled}, open == nil && err == nil
+		return m, err
+	}
+	if err != nil || m.secret.Password == "" {
 		return m, err
 	}
 	column, mark := h.kind.mark(m.secret)
@@ -114,6 +119,9 @@ func (h *Host) changeUnlogged(ctx context.Context, c *Session, inStep bool, chan
 }
 
 func (h *Host) changeAccounts(ctx context.Context, c *Session, m mismatch) error {
+	if m.InTable {
+		return h.grantOpenAccount(ctx, c, m.secret.Password)
+	}
 	for _, host := range m.missing {
 		if err := h.createMember(ctx, c, who(h.kind.Member, host), m.locks[host], m); err != nil {
 			return err
@@ -171,15 +179,37 @@ func (h *Host) AccountProblems(ctx context.Context, s database.State) []database
 		}
 		defer c.Close()
 		m, err := h.compareAccounts(ctx, c)
-		m.Writer, m.Differs = s.Writable, m.Differs || s.Connected && h.accounts.Outdated()
+		m.Writer, m.Differs = s.Writable, m.Differs || !m.InTable && s.Connected && h.accounts.Outdated()
+		if s.Writable && len(h.Expected().Members) > 1 {
+			m.Crowded = h.findSharedAddress(ctx, c)
+		}
 		return m.Standing, err
 	})
 }
 
+// findSharedAddress describes the members that read the log from one address, or is "". Two readers
+// may also be one member that has reconnected, and the file alone also has former addresses.
+func (h *Host) findSharedAddress(ctx context.Context, c *Session) string {
+	readers, _ := c.Rows(ctx, "SELECT host FROM information_schema.processlist "+
+		"WHERE user = ? AND command LIKE 'Binlog Dump%'", h.kind.Member) // the next check asks again
+	seen := map[string]bool{}
+	for _, r := range readers {
+		host := HostOf(r)
+		if at := Resolve(ctx, host); seen[host] && len(at) > 0 {
+			return h.accounts.DescribeSharing(at[0])
+		}
+		seen[host] = true
+	}
+	return ""
+}
+
 // MendAccount corrects them. It reports whether a replica must be given its login anew.
 func (h *Host) MendAccount(ctx context.Context, c *Session) (outdated bool, err error) {
-	if tabled, err := c.Password(ctx); err != nil || tabled != "" {
+	switch tabled, err := c.Password(ctx); {
+	case err != nil:
 		return false, nil // the look reports a server that doesn't answer, or isn't set up
+	case tabled != "":
+		return false, h.Accept(ctx, c, true)
 	}
 	h.accounts.Fetch(ctx)
 	return h.accounts.Outdated(), h.Accept(ctx, c, true)

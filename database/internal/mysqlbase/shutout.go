@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/internal/db/dbstate"
 )
@@ -77,6 +78,43 @@ func (r *roster) Pair(nominee database.Peer, prove func() error) error {
 	return nil
 }
 
+// RefuseSharedAddress fails if a rival connects from the nominee's address, and doesn't respond. No
+// lock can keep it out, so it could come back at any time and acknowledge what the nominee lacks. A
+// rival that responds stops acknowledging when the ledger names the nominee. Refusing beside that one
+// too would leave no member to be the standby.
+//
+// Call it once the proof has identified the nominee's connection. Seen is as in [Host.ShutOut].
+func (h *Host) RefuseSharedAddress(ctx context.Context, seen func(database.Peer) string) error {
+	nominee, rivals := h.Rivals()
+	for _, m := range rivals {
+		theirs := h.accounts.AddressesOf(m)
+		if host := seen(m); host != "" { // the file also has former addresses
+			theirs = Resolve(ctx, host)
+		}
+		for _, at := range Resolve(ctx, seen(nominee)) {
+			if slices.Contains(theirs, at) && !h.responds(ctx, m) {
+				return fmt.Errorf("%s can't become the standby: it connects from %s like %s, which is not "+
+					"responding and could come back to acknowledge in its place; %s",
+					nominee.Node, at, m.Node, account.OwnAddressRemedy)
+			}
+		}
+	}
+	return nil
+}
+
+// responds reports whether a member's server and its daemon both answer.
+func (h *Host) responds(ctx context.Context, member database.Peer) bool {
+	ctx, cancel := Soon(ctx, time.Second)
+	defer cancel()
+	there, err := h.Dial(ctx, member)
+	if err != nil {
+		return false
+	}
+	defer there.Close()
+	_, err = there.Row(ctx, "SELECT 1")
+	return err == nil && h.accounts.Ping(ctx, member.Node) == nil
+}
+
 // ShutOut locks the rivals' accounts, except at an address that the standby uses too, and ends their
 // sessions that could still request the log. It returns those that read it: the caller ends the ones
 // that acknowledge. Seen returns the host from which a member last acknowledged, or "".
@@ -92,6 +130,9 @@ func (h *Host) ShutOut(ctx context.Context, c *Session, seen func(database.Peer)
 	standby, rivals := h.Rivals()
 	var statements []string
 	locked, spared := map[netip.Addr]bool{}, addresses(standby)
+	if host := seen(standby); host != "" { // a rival may have one of its former addresses
+		spared = append(Resolve(ctx, host), standby.Address.Addr().Unmap())
+	}
 	for _, m := range rivals {
 		for _, at := range slices.DeleteFunc(slices.Compact(addresses(m)), func(at netip.Addr) bool { return slices.Contains(spared, at) }) {
 			locked[at] = true
