@@ -176,7 +176,7 @@ inline complete() {
   my.phase = PROPOSED; my.opening = true; my.openLife = standby == me && sameLife
 }
 
-/* Server.Open. Commits wait with alone_after: never, and in a switchover. */
+/* Server.Open. Commits wait with alone_after: never, and while a member can follow. */
 inline openServer(wait) {
   log("makes its server writable");
   my.writable = true; my.waits = wait; my.accepts = (kind == AnyReplica -> others(me) : 0); my.phase = SERVING;
@@ -199,6 +199,9 @@ inline unpair() {
   my.waits = false; my.phase = SERVING;
   when(kind == ByName, my.accepts = 0)
 }
+
+/* Machine.mayStopWaitingWithoutQuorum: a primary that has proposed no standby needs no drop. */
+#define mayEndFirstWait (serves && my.waits && my.seenStandby == NONE && !my.proposed)
 
 /* Keeper.addStandby, for a nominee or for the standby after its restart. Server.Pair first sets the
  * wait (replication.nameStandby, Host.ShutOut). Its proof may then fail. */
@@ -319,6 +322,7 @@ active [3] proctype member() {
     :: step(mayLetIn(right(me)), letIn(right(me)))
     :: step(mayDrop, drop(SERVING))
     :: step(mayDrop, drop(DROPPED))
+    :: step(mayEndFirstWait, unpair())
     :: step(my.phase == DROPPED || serves && !keeps(LedgerDropsFirst), unpair())
     :: step(holder == me && writes, log("has a late Alone or Open agreed"); setStandby(NONE, false))
     :: step(standby == me, log("withdraws as the standby"); setStandby(NONE, false)) /* Trust.apply */
