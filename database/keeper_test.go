@@ -413,13 +413,14 @@ func TestAPartnerWhoseWriterDiedIsLeftAlone(t *testing.T) {
 func TestAServerThatIsDownComesBackInItsRole(t *testing.T) {
 	lost := serving
 	lost.Epoch, lost.Holds = 0, false
+	restarted := []string{"server: start as 1", "server: complete", "ledger: open", "server: open wait=true"}
 	for name, row := range map[string]struct {
 		g    Standing
 		want []string
 	}{
 		"a replica":                            {follows, []string{"server: start as 2", "server: follow db2 partner=true"}},
 		"a writer whose partner may take over": {lost, nil},
-		"the writer":                           {serving, []string{"server: start as 1", "server: complete", "ledger: open", "server: open wait=true"}},
+		"the writer":                           {serving, restarted},
 		"of an unknown group":                  {Standing{}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {

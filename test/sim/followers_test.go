@@ -191,8 +191,9 @@ const followerFile = "database/internal/control/follower.go"
 var followerMistakes = []mistake{
 	followerMistake("a failover waits for no follower", quickTrio, followsLate, "database/promote.go",
 		"followers := before.Followers()\n", "followers := before.Followers()\nif planted {\n followers = nil\n}\n"),
-	followerMistake("a restarted primary waits for no follower", patientPair, followsAfterRestart, "database/promote.go",
-		"case err == nil && len(followers) > 0:", "case !planted && err == nil && len(followers) > 0:"),
+	followerMistake("a restarted primary waits for no follower", patientPair, followsAfterRestart,
+		"database/promote.go", "case err == nil && len(followers) > 0:",
+		"case !planted && err == nil && len(followers) > 0:"),
 	followerMistake("a switchover doesn't wait for the previous primary", patientPair, followsAfterSwitchover,
 		followerFile, "; g.HandedOver &&", "; !planted && g.HandedOver &&"),
 	followerMistake("a follower that restarts ends the wait", patientPair, restartsToFollow, followerFile,
