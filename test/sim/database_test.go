@@ -146,6 +146,7 @@ func (s *Server) state() database.State {
 	s.showAilments(&out)
 	s.showBlunders(&out)
 	s.showAcks(&out)
+	out.Slots = s.slots
 	return out
 }
 

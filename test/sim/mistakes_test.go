@@ -38,7 +38,8 @@ func simulatedMistakes() []mistake {
 		ailmentMistakes, refusalMistakes, ackMistakes, replacementMistakes, moveMistakes, handOverMistakes,
 		admissionMistakes, rehearsalMistakes, rejoinMistakes, rebuildMistakes, restartMistakes, speedMistakes,
 		verdictMistakes, greenMistakes, forecastMistakes, serviceMistakes, failsafeMistakes, asyncMistakes,
-		unfencedMistakes, failbackMistakes, drainMistakes, powerOnMistakes, followerMistakes, cutOffMistakes,
+		unfencedMistakes, failbackMistakes, drainMistakes, slotMistakes,
+		powerOnMistakes, followerMistakes, cutOffMistakes,
 	)
 }
 

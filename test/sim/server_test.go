@@ -63,6 +63,7 @@ type Server struct {
 	following
 	deposal
 	deadEnds
+	slotted
 }
 
 // commit is a write that a client waits for.
