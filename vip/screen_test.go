@@ -134,6 +134,41 @@ func TestAPassedRequestNeedsNoRetransmission(t *testing.T) {
 	}
 }
 
+// The daemon's copy of a request arrives on the loopback interface, which most firewalls trust.
+func TestARequestThatTheFirewallDropsIsNotPassed(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	s := newStage(t)
+	k := s.kernel(withPort)
+	s.bind(k, "db", time.Hour)
+	s.must(screenOf(k).Screen(screen.Rules{Cancels: true}))
+	all := s.directClients()
+	remote, local := all[:2], all[2]
+	s.onNode("nft", `table inet wall { chain in { type filter hook input priority filter + 10;
+		iif lo accept; tcp dport 5432 drop; }; }`)
+	for _, p := range remote {
+		must(p.client.Write(message(cancelCode, 8)))
+	}
+	must(local.client.Write(message(cancelCode, 8)))
+	var stopped []screen.Request
+	for len(stopped) == 0 || stopped[len(stopped)-1].From != local.remote() {
+		select {
+		case r := <-screenOf(k).Requests():
+			stopped = append(stopped, r)
+		case <-time.After(patience):
+			t.Fatal("the local request was not reported")
+		}
+	}
+	s.must(screenOf(k).Pass(stopped))
+	s.reaches(local, message(cancelCode, 8))
+	for _, p := range remote {
+		p.server.SetReadDeadline(time.Now().Add(25 * time.Millisecond))
+		if n, _ := p.server.Read(make([]byte, 1)); n > 0 {
+			t.Errorf("%s: the request has bypassed the firewall", p.name)
+		}
+	}
+}
+
 func TestAScreenEndsWithItsCause(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()

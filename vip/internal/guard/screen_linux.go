@@ -66,6 +66,8 @@ func (l *layout) screen(port uint16) screenLayout {
 	}
 	in, out := *l.input, *l.output
 	in.Name, out.Name = screenPrefix+n, screenPrefix+n+"_out"
+	// The node's firewall must judge a request first, because it would trust the daemon's copy.
+	in.Priority = nftables.ChainPriorityRef(afterNAT)
 	return screenLayout{
 		port: port, exempt: both("exempt", false), login: both("login", true), new: both("new", true),
 		passed: timed("passed_", sequence), timer: timed("screened_", nftables.TypeInetService), in: &in, out: &out,
