@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -69,6 +70,19 @@ func (b *bed) signalServer(node string, sig syscall.Signal) {
 			_ = syscall.Kill(child, sig) // it may have ended
 		}
 	}
+	if sig == syscall.SIGSTOP {
+		b.await("the server on "+node+" is frozen", func() bool { return isFrozen(pid) })
+	}
+}
+
+// isFrozen reports whether all threads of a process have stopped. They run on until the one that
+// takes the signal gets a processor.
+func isFrozen(pid int) bool {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid))
+	return !slices.ContainsFunc(threads, func(path string) bool {
+		status, err := os.ReadFile(path)
+		return err == nil && !strings.Contains(string(status), "State:\tT")
+	})
 }
 
 // stopServer ends it as its machine's service manager would. The arguments are the command that
