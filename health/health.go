@@ -38,6 +38,9 @@ type Options struct {
 	// Stale is called with the reason when the check can't find anything out and begins to keep its
 	// last result, and with nil when it has an answer again. May be nil.
 	Stale func(why error)
+	// Blocked reports whether solevip itself blocks what the probe may ask. A bad answer is ignored
+	// if that was so when the question began or ended. May be nil.
+	Blocked func() bool
 }
 
 // Check is a probe at work.
@@ -63,6 +66,8 @@ func New(o Options, p Probe) (*Check, error) {
 // Options are those that it was made with.
 func (c *Check) Options() Options { return c.o }
 
+func (c *Check) isBlocked() bool { return c.o.Blocked != nil && c.o.Blocked() }
+
 // Run asks at once and then at every interval, until ctx ends, and tells the standing after each answer that changed
 // something. Questions never overlap: an answer that takes longer than the interval delays the next.
 func (c *Check) Run(ctx context.Context, tell func(Standing)) {
@@ -72,7 +77,7 @@ func (c *Check) Run(ctx context.Context, tell func(Standing)) {
 	defer every.Stop()
 	defer c.markStale(nil)
 	for {
-		began := time.Now()
+		began, blocked := time.Now(), c.isBlocked()
 		a := c.ask(ctx)
 		if ctx.Err() != nil {
 			return
@@ -83,7 +88,7 @@ func (c *Check) Run(ctx context.Context, tell func(Standing)) {
 		if c.o.Observe != nil && !isUnanswered(a.err) {
 			c.o.Observe(a.err, time.Since(began))
 		}
-		if !c.skips(a.err) {
+		if excused := a.err != nil && (blocked || c.isBlocked()); !c.skips(a.err) && !excused {
 			if s, changed := t.Answer(a.n, a.err); changed {
 				tell(s)
 			}

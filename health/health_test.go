@@ -114,3 +114,14 @@ func TestACheckThatNeverAsksIsRefused(t *testing.T) {
 		t.Error("fall 0 was taken")
 	}
 }
+
+func TestAFailureDoesNotCountWhileSolevipBlocksTheProbe(t *testing.T) {
+	a := &answers{takes: 800 * time.Millisecond, list: []error{nil, errors.New("no reply")}}
+	o := Options{Interval: time.Second, Timeout: time.Second, Rise: 1, Fall: 1, Blocked: func() bool {
+		since := time.Since(a.began) // from within the second question until within the fifth
+		return since > 1500*time.Millisecond && since < 4500*time.Millisecond
+	}}
+	if diff := cmp.Diff([]string{"800ms good ", "5.8s bad no reply"}, play(t, a, o, time.Minute)); diff != "" {
+		t.Error(diff)
+	}
+}

@@ -68,6 +68,9 @@ func (PortScreen) Requests() <-chan screen.Request { return nil }
 // Pass fails: see Kernel.
 func (PortScreen) Pass([]screen.Request) error { return errNotLinux }
 
+// Blocks is false: see Kernel.
+func (PortScreen) Blocks() bool { return false }
+
 // Connections fails: see Kernel.
 func (PortScreen) Connections() ([]screen.Connection, error) { return nil, errNotLinux }
 

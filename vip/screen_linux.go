@@ -82,6 +82,15 @@ func (s PortScreen) Pass(requests []screen.Request) error {
 	})
 }
 
+// Blocks reports whether replies are held back, also by [Kernel.WatchStandby].
+func (s PortScreen) Blocks() (blocks bool) {
+	_ = s.k.withPort(s.group, func(port uint16) error { // a group without a port has no hold
+		blocks = s.k.ports.holds(s.group) || s.k.ports.rules.StandbyLeft(port)
+		return nil
+	})
+	return blocks
+}
+
 // Connections lists the open connections to the port, on all addresses.
 func (s PortScreen) Connections() (all []screen.Connection, err error) {
 	k, group := s.k, s.group

@@ -314,7 +314,11 @@ func TestTheHoldOfAStandbyThatLeftIsDiscarded(t *testing.T) {
 	s.must(standby.client.Close())
 	standby.server.Read(make([]byte, 1)) // until the kernel has seen it
 	s.answer(clients...)
+	blocked := screenOf(k).Blocks()
 	s.must(k.Discard("db"))
 	must(k.WatchStandby("db", netip.AddrPort{}, time.Hour))
+	if blocks := screenOf(k).Blocks(); !blocked || blocks {
+		t.Errorf("Blocks is %v during the hold, and %v after it", blocked, blocks)
+	}
 	portStage{stage: s}.wereReset(clients)
 }

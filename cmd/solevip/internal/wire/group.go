@@ -54,7 +54,11 @@ func (b groupBuilder) build(g config.Group, arbiterNode bool) (daemon.Group, err
 			}
 		}
 		var err error
-		if out.Checks, err = b.checks.ForGroup(g); err != nil && out.Fault == "" {
+		var blocked func() bool
+		if g.Database != nil && b.kernel.Kernel != nil {
+			blocked = b.kernel.PortScreen(g.Name).Blocks
+		}
+		if out.Checks, err = b.checks.ForGroup(g, blocked); err != nil && out.Fault == "" {
 			return out, err
 		}
 		if out.Database, err = b.databases.ForGroup(g, b.kernel.Kernel); err != nil {

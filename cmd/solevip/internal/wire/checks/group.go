@@ -31,15 +31,16 @@ func NewBuilder(env *startup.Env, counters *metrics.Counters) *Builder {
 	return &Builder{env: env, counters: counters, links: map[linkKey]*linkCheck{}}
 }
 
-// ForGroup makes a group's health checks.
-func (b *Builder) ForGroup(g config.Group) ([]daemon.Check, error) {
+// ForGroup makes a group's health checks. Blocked reports whether the replies of the group's database
+// are held back, and may be nil.
+func (b *Builder) ForGroup(g config.Group, blocked func() bool) ([]daemon.Check, error) {
 	var out []daemon.Check
 	for _, c := range g.Checks {
 		if !c.On(b.env.Node) {
 			continue
 		}
 		made, err := newHealthCheck(b.env.Node, g.Name, c, func(err error, took time.Duration) { b.counters.Check(g.Name, c.Name, err, took) },
-			b.stale.of(c.Name+" of "+g.Name))
+			b.stale.of(c.Name+" of "+g.Name), blocked)
 		if b.env.Skip("check "+c.Name+" of "+g.Name, err) {
 			continue
 		}
@@ -54,7 +55,9 @@ func (b *Builder) ForGroup(g config.Group) ([]daemon.Check, error) {
 }
 
 // newHealthCheck builds a check without running it.
-func newHealthCheck(node, group string, c config.Check, observe func(error, time.Duration), stale func(error)) (daemon.Check, error) {
+func newHealthCheck(
+	node, group string, c config.Check, observe func(error, time.Duration), stale func(error), blocked func() bool,
+) (daemon.Check, error) {
 	p, err := groupProbe(node, group, c)
 	if err != nil {
 		return nil, err
@@ -67,6 +70,9 @@ func newHealthCheck(node, group string, c config.Check, observe func(error, time
 		Initial: map[string]health.State{"good": health.Good, "bad": health.Bad}[c.Initial],
 		Observe: observe, Stale: stale,
 	}
+	if c.Script != nil || c.HTTP != nil || c.MySQL != nil || c.PostgreSQL != nil {
+		o.Blocked = blocked // these may reach the database through another process, which a hold doesn't spare
+	}
 	if c.HolderOnly {
 		return health.NewHolderOnly(o, p)
 	}
@@ -76,7 +82,7 @@ func newHealthCheck(node, group string, c config.Check, observe func(error, time
 // Validator returns a function that says why a group's check can't be built.
 func Validator(node string) func(string, config.Check) error {
 	return func(group string, c config.Check) error {
-		_, err := newHealthCheck(node, group, c, nil, nil)
+		_, err := newHealthCheck(node, group, c, nil, nil, nil)
 		return err
 	}
 }

@@ -26,7 +26,7 @@ groups:
 		t.Fatal(err)
 	}
 	w := NewBuilder(startup.Offline(conf, "a", app.Paths{}), metrics.NewCounters(nil))
-	checks, err := w.ForGroup(conf.Groups[0])
+	checks, err := w.ForGroup(conf.Groups[0], nil)
 	var names []string
 	for _, c := range checks {
 		names = append(names, c.Options().Name)
