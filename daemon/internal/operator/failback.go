@@ -34,6 +34,8 @@ type Failback struct {
 	moves *Moves
 	group string
 	move  move
+	// urgent says that the group leaves failing checks. That is no planned move.
+	urgent bool
 }
 
 // Plan makes the checks of an operator's switchover. Nobody reads a warning here, so whatever would
@@ -58,7 +60,8 @@ func (fb *Failbacks) Plan(group string, f failback.Facts) (Failback, failback.Ob
 		return Failback{}, failback.Obstacle{Why: "a switchover is in progress", Passing: true}
 	case !doubt.IsZero(): // its code leads to the warning, which has the remedy
 		return Failback{}, failback.Obstacle{Why: doubt.What + doubt.Code.Tag()}
-	case !loss.IsZero():
+	case !loss.IsZero() && (!f.Healthier(self) || p.writer.LeavesBehind != ""):
+		// A failing check outweighs a physical slot, but not the changes that a logical one still owes.
 		return Failback{}, failback.Obstacle{Why: loss.What + loss.Code.Tag(), Passing: lossMayPass}
 	case !f.Healthier(self) && !confdiff.SamePriorities(nodes[self].Shared, nodes[f.Holder].Shared, group):
 		// By its own file, the holder might take the group back.
@@ -68,7 +71,7 @@ func (fb *Failbacks) Plan(group string, f failback.Facts) (Failback, failback.Ob
 		return Failback{}, failback.Obstacle{Why: why, Passing: !missed}
 	}
 	p.failback = f.Request(self)
-	return Failback{moves: fb.moves, group: group, move: p}, failback.Obstacle{}
+	return Failback{moves: fb.moves, group: group, move: p, urgent: f.Healthier(self)}, failback.Obstacle{}
 }
 
 // ownDoubt is why this node may fail to start a group. The forecast for a replica that is not the
@@ -86,8 +89,10 @@ func ownDoubt(snap *snapshot.Snapshot, group string) api.Problem {
 // Run requests the switchover, and waits for its end.
 func (f Failback) Run(ctx context.Context) (err error) {
 	q, p := f.moves, f.move
-	if err := q.refuseSlotLoss(ctx, f.group, p.to); err != nil { // one may be newer than the plan
-		return err
+	if !f.urgent {
+		if err := q.refuseSlotLoss(ctx, f.group, p.to); err != nil { // one may be newer than the plan
+			return err
+		}
 	}
 	if p.replaces {
 		if p, err = q.replaceStandby(ctx, api.SwitchoverRequest{Group: f.group, NoPin: true}, p); err != nil {

@@ -1,0 +1,47 @@
+package operator
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/failback"
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/proof"
+)
+
+func TestOnlyALogicalSlotKeepsAGroupOnFailingChecks(t *testing.T) {
+	physical := dbstate.Slot{Name: "barman"}
+	logical := dbstate.Slot{Name: "debezium", Decodes: "5 pgoutput"}
+	for _, row := range []struct {
+		slot    dbstate.Slot
+		failing int
+		waits   bool
+	}{{physical, 0, true}, {physical, 1, false}, {logical, 0, true}, {logical, 1, true}} {
+		synctest.Test(t, func(t *testing.T) {
+			snap := threeMembers(func(*proof.Facts, *arbiter.Node) {})
+			own := proof.Facts{KnowsNominees: true, Up: true, Open: true}
+			own.Slots = proof.NewSlotReport(dbstate.Slots{List: []dbstate.Slot{row.slot}}, nil)
+			if row.slot == logical {
+				own.LeavesBehind = "a move loses debezium"
+			}
+			primary := snap.Cluster.Record.Nodes["db1"]
+			primary.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {Life: "1", Facts: own.String()}})
+			snap.Cluster.Record.Nodes["db1"] = primary
+
+			loop := &deafLoop{fixedLoop: fixedLoop{snap: snap}}
+			facts := failback.Facts{Config: snap.Group("db").Config, Holder: "db1"}
+			facts.Ranks = map[string]arbiter.Rank{"db1": {Failing: row.failing}, "db3": {}}
+			move, obstacle := NewFailbacks(&Moves{Self: "db3", Loop: loop}, snap).Plan("db", facts)
+			if row.waits != strings.Contains(obstacle.Why, row.slot.Name) || !row.waits && obstacle.Why != "" {
+				t.Fatalf("%+v: the obstacle is %q", row, obstacle.Why)
+			}
+			if !row.waits {
+				if err := move.Run(t.Context()); len(loop.wanted) == 0 {
+					t.Errorf("%+v: the move did not begin: %v", row, err)
+				}
+			}
+		})
+	}
+}
