@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -54,8 +55,12 @@ func decodeNote(node, copyID string, text []byte) (f control.Findings, err error
 	if text == nil {
 		return f, nil
 	}
-	if err := json.Unmarshal(text, &n); err != nil || n.Node != node || n.Copy != copyID {
-		return f, err
+	if err := json.Unmarshal(text, &n); err != nil {
+		return f, fmt.Errorf("solevip.findings in the data directory is damaged; delete it if the primary has "+
+			"all of this server's data: %w", err)
+	}
+	if n.Node != node || n.Copy != copyID {
+		return f, nil
 	}
 	f.OnlyCopy, f.Surplus, f.Matched, f.Missed, f.Breach = n.OnlyCopy, n.Surplus, n.Matched, n.Missed, n.Breach
 	if e := n.Errant; e != (errantNote{}) {

@@ -65,6 +65,26 @@ func TestANoteCountsOnlyForItsOwnCopy(t *testing.T) {
 	}
 }
 
+func TestADamagedNoteIsNamedAndKeptUntilItIsDeleted(t *testing.T) {
+	damaged := errantNoteOfDB1[:30]
+	_, err := decodeNote("db1", "c1", []byte(damaged))
+	if err == nil || !strings.Contains(err.Error(), "solevip.findings") {
+		t.Errorf("the error is %v", err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		b := stoppedReplica(t, damaged, &Extra{Positions: "0-1-7", Detail: "1 transaction"})
+		if note := b.noteAfter(t, 5*time.Second); note != damaged {
+			t.Errorf("the damaged note was replaced by %s", note)
+		}
+		if err := b.server.WriteNote(t.Context(), nil); err != nil {
+			t.Fatal(err)
+		}
+		if note := b.noteAfter(t, 5*time.Second); note != errantNoteOfDB1 {
+			t.Errorf("after the damaged note was deleted, the note is %s", note)
+		}
+	})
+}
+
 func TestAGapThatAnOlderReleaseHasSeenIsNoted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := stoppedReplica(t, "", nil)
