@@ -30,10 +30,12 @@ const (
 	// doesn't show another session's variables. A reset of the connection ends both.
 	writableLock = "solevip.writable."
 
-	// exemptClient leaves out an account that runs init_connect, and may still ignore read_only. No limit
-	// of the operator's may make it fail, because that would refuse the login.
+	// exemptClient leaves out an account that runs init_connect, and may still ignore read_only. It
+	// does so only while the default is read-only, because the sessions that a promotion disconnects may
+	// be back before this statement is removed. No limit of the operator's may make it fail, because
+	// that would refuse the login.
 	exemptClient = "SET STATEMENT sql_big_selects = 1, max_statement_time = 0 FOR " +
-		"SET SESSION %s = EXISTS (SELECT 1 FROM information_schema.user_privileges " +
+		"SET SESSION %[1]s = @@global.%[1]s AND EXISTS (SELECT 1 FROM information_schema.user_privileges " +
 		"WHERE privilege_type LIKE 'READ_ONLY ADMIN' AND REPLACE(grantee, '''', '') = CURRENT_USER()) " +
 		"OR GET_LOCK(CONCAT('" + writableLock + "', CONNECTION_ID()), 0) IS NULL" + mysqlbase.OwnStatement
 

@@ -127,6 +127,16 @@ func TestADemotionThatIsUndoneLeavesNoBlock(t *testing.T) {
 	a.awaitSound()
 }
 
+func TestASessionThatConnectsWhileTheBlockIsLiftedCanWrite(t *testing.T) {
+	tier.Lab(t)
+	a, b := newPair(t)
+	a.do("CREATE USER loader@localhost", "GRANT ALL ON shop.* TO loader@localhost",
+		"GRANT READ_ONLY ADMIN ON *.* TO loader@localhost")
+	a.replicatesTo(b)
+	b.do("SET GLOBAL TRANSACTION READ WRITE") // a promotion begins with that, and changes init_connect last
+	must(t, run(b.login("loader"), reportQueries...))
+}
+
 // The first changes put the servers into the state in which release 0.5.0 leaves them.
 func TestTheWriteBlockIsRestored(t *testing.T) {
 	tier.Lab(t)
