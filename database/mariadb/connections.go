@@ -8,6 +8,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/local"
 )
 
 // connections hands out sessions on this server and on the other members' servers.
@@ -16,6 +17,7 @@ type connections struct {
 	host      *mysqlbase.Host
 	variables atomic.Pointer[variableList]
 	choices   choices
+	blocked   atomic.Pointer[local.Process] // see [connections.recallWriteBlock]
 }
 
 // session is one connection, with the statements that only MariaDB has.

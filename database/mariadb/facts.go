@@ -24,6 +24,7 @@ type facts struct {
 	replica replica
 	others  []replica // connections with a name; solevip makes none
 	process local.Process
+	blocked bool // see [connections.recallWriteBlock]
 }
 
 // readFacts reads the most important facts first: another session's statement may block the last
@@ -172,6 +173,7 @@ func (l *variableList) read(ctx context.Context, c *session) (map[string]string,
 // variables lists them once for each process, and again when the server doesn't know a name.
 func (c *session) variables(ctx context.Context) (f facts, err error) {
 	f.process = c.db.host.Find()
+	defer func() { f.blocked = err == nil && c.db.recallWriteBlock(f) }()
 	if list := c.db.variables.Load(); list != nil && list.process == f.process {
 		if f.set, err = list.read(ctx, c); !mysqlbase.Is(err, errUnknownVariable) {
 			return f, err

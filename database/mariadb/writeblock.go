@@ -64,7 +64,19 @@ func (f facts) exemptClient() string { return fmt.Sprintf(exemptClient, f.access
 func (f facts) writeBlock() (partly, fully bool) {
 	clients := strings.Contains(f.set["init_connect"], f.exemptClient())
 	applier := strings.Contains(f.set["init_slave"], exemptApplier)
-	return clients || applier, clients && applier && f.set[f.accessVariable()] == "ON"
+	return clients || applier || f.blocked, clients && applier && f.set[f.accessVariable()] == "ON"
+}
+
+// recallWriteBlock reports whether the default has been read-only ever since it was seen with the
+// block. An operator who replaces both variables would otherwise make it outlast a promotion.
+func (db *connections) recallWriteBlock(f facts) bool {
+	if marked, _ := f.writeBlock(); f.set[f.accessVariable()] != "ON" {
+		db.blocked.Store(nil)
+	} else if marked {
+		db.blocked.Store(&f.process)
+	}
+	p := db.blocked.Load()
+	return p != nil && *p == f.process
 }
 
 // awaitsUpgrade reports whether mariadb-upgrade has work to do, or is doing it. It writes as root,

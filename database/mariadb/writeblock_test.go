@@ -175,6 +175,17 @@ func TestTheWriteBlockIsRestored(t *testing.T) {
 	must(t, run(b.login("root"), "SET sql_log_bin = 0", newOrder()))
 }
 
+func TestAPromotionLiftsABlockWhoseStatementsWereReplaced(t *testing.T) {
+	tier.Lab(t)
+	a, b := newPair(t)
+	b.awaitSound()
+	b.do("SET GLOBAL init_connect = 'DO 1', init_slave = 'DO 2'")
+	must(t, a.Close(a.ctx(), true))
+	b.takeOver()
+	must(t, run(b.login("app"), newOrder()))
+	must(t, run(b.login("root"), newOrder()))
+}
+
 func TestTheOperatorMayDoWithoutTheWriteBlock(t *testing.T) {
 	tier.Lab(t)
 	_, b := newPair(t, "--transaction-read-only=OFF")
