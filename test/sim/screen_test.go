@@ -216,7 +216,7 @@ var screenMistakes = []mistake{
 	screenMistake("a silent standby stops no new connection", killedAtOnce,
 		screenFile, "NewConnections: sc.silent", "NewConnections: !planted && sc.silent"),
 	screenMistake("a hold spares the members' addresses", cancelledAtOnce,
-		screenFile, "case exempts &&", "case planted && member || exempts &&"),
+		screenFile, "from.Addr()); {", "from.Addr()); {\ncase planted && member:\n return exempted"),
 	screenMistake("a hold stops replication", cancelledWhileLagging,
 		screenFile, "case exempts &&", "case !planted && exempts &&"),
 	screenMistake("a demoted primary keeps its screen", cancelledWhileLagging,
