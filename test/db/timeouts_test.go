@@ -71,8 +71,8 @@ func (b *bed) hastyClients(o options, writer string) {
 	}
 	n, _ := lab.NodeNamed(writer)
 	vip, own := way{"client", lab.VIP.String()}, n.Addr.String()
-	ways := []way{vip, vip, {"client", own}, {writer, own}}
-	for i := range 8 {
+	ways := []way{vip, vip, vip, vip, {"client", own}, {writer, own}}
+	for i := range 2 * len(ways) {
 		w := ways[i/2]
 		db := b.engine.open("app", func(ctx context.Context) (net.Conn, error) {
 			return b.Dial(ctx, w.from, net.JoinHostPort(w.to, b.engine.port()))
