@@ -144,6 +144,11 @@ func (s *Server) Progress(ctx context.Context) (database.Progress, error) {
 	return s.probe.progress(ctx)
 }
 
+// Sessions implements [database.Meter].
+func (s *Server) Sessions(ctx context.Context) ([]dbstate.Session, error) {
+	return s.probe.sessions(ctx)
+}
+
 // Backlog implements [database.BacklogMeter].
 func (s *Server) Backlog(ctx context.Context) (dbstate.Backlog, error) { return s.probe.backlog(ctx) }
 

@@ -18,11 +18,6 @@ const sessionsQuery = `SELECT host(client_addr) AS address, client_port AS port,
 		AND (state <> 'active' OR backend_xid IS NOT NULL OR query !~* '^\s*(select|show)\M[^;]*;?\s*$') AS writes
 	FROM pg_stat_get_activity(NULL) WHERE client_addr IS NOT NULL AND usesysid IS NOT NULL`
 
-// Sessions implements [database.Meter].
-func (s *Server) Sessions(ctx context.Context) ([]dbstate.Session, error) {
-	return s.probe.sessions(ctx)
-}
-
 func (p *probe) sessions(ctx context.Context) (all []dbstate.Session, err error) {
 	c, err := p.conns.takeIdle(ctx, p.conns.polls)
 	if err != nil {

@@ -19,6 +19,7 @@ type Data struct {
 	partings     int
 	bulk         time.Duration // until this true instant the replicas receive one large write
 	slow         time.Duration // until this true instant their network is slow
+	quiet        time.Duration // until this true instant the usual clients write nothing
 	written      int
 	acknowledged []int
 	unpaired     int                        // how many of them did not wait, or came while the address was up without a partner
@@ -80,7 +81,7 @@ func (d *Data) client(i int) {
 	again := func() {
 		w.after(d.ease()*(20*time.Millisecond+time.Duration(w.writes.Int64N(int64(100*time.Millisecond)))), func() { d.client(i) })
 	}
-	if to == nil {
+	if to == nil || w.now < d.quiet {
 		again()
 		return
 	}

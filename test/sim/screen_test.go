@@ -154,6 +154,7 @@ func cancelledWhileCutOff(hidden bool, after time.Duration) func(*World) {
 		if !ok {
 			return
 		}
+		w.data[0].quiet = w.now + 5*time.Second // or another commit would start the hold
 		w.runTo(w.now + w.between(time.Second, 2*time.Second))
 		s, standby := w.pairOf(primary)
 		k := &primary.kernel.held

@@ -49,8 +49,9 @@ type Screen struct {
 	listed     time.Duration    // the last complete census's time; 0 if another is needed at once
 	blocks     bool             // all replies are held
 	blocksFrom time.Duration
-	silent     bool // any request of a new connection may be a cancel
-	off        bool // no hold can begin
+	followed   Verdict // by the guard, after the last step
+	silent     bool    // any request of a new connection may be a cancel
+	off        bool    // no hold can begin
 }
 
 type stopped struct {
@@ -185,7 +186,8 @@ func (sc *Screen) Rules(now time.Duration, m *Machine, v Verdict, kernelHolds bo
 		sc.exempt, sc.listed = nil, 0
 		return screen.Rules{}
 	}
-	r := screen.Rules{Cancels: true, NewConnections: sc.silent && !v.Holds(), Logins: sc.blocks, Exempt: sc.exempt}
+	holds := v.Holds() && sc.followed.Holds() // these rules come first, so the hold must be an earlier step's
+	r := screen.Rules{Cancels: true, NewConnections: sc.silent && !holds, Logins: sc.blocks, Exempt: sc.exempt}
 	if sc.blocks {
 		r.LoggingIn = sc.loggingIn
 	}
@@ -194,6 +196,7 @@ func (sc *Screen) Rules(now time.Duration, m *Machine, v Verdict, kernelHolds bo
 
 // Due removes and returns the requests that may pass, given the verdict that the guard now follows.
 func (sc *Screen) Due(now time.Duration, v Verdict) (due []screen.Request) {
+	sc.followed = v
 	roles := func(netip.AddrPort) role { return client }
 	if sc.census != nil && len(sc.stopped) > 0 {
 		roles = sc.census.roles()
