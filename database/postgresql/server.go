@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/database"
 	accounts "github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/runner"
+	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/install"
 	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/dbstate"
@@ -258,6 +259,14 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error { return s.seeder
 
 // CheckReplace implements [database.ReplaceChecker].
 func (s *Server) CheckReplace(ctx context.Context) (string, error) { return s.seeder.checkReplace(ctx) }
+
+// ReadNote implements [database.Server].
+func (s *Server) ReadNote(context.Context) ([]byte, error) { return local.ReadFindings(s.pg.o.Data) }
+
+// WriteNote implements [database.Server].
+func (s *Server) WriteNote(_ context.Context, text []byte) error {
+	return local.WriteFindings(s.pg.o.Data, text)
+}
 
 // Received implements [database.Inspector].
 func (s *Server) Received() uint64 { return s.seeder.received() }
