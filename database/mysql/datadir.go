@@ -2,7 +2,6 @@ package mysql
 
 import (
 	"bufio"
-	"cmp"
 	"encoding/hex"
 	"errors"
 	"io"
@@ -168,31 +167,31 @@ var uuidLine = regexp.MustCompile(`(?m)^server-uuid=([0-9a-f]{8}(?:-[0-9a-f]{4})
 const (
 	// uuidFile has the server's UUID. A server that starts without it makes a new one.
 	uuidFile = "auto.cnf"
-	// retiredNote is a file of the same form, with the UUID that the server had before its log was
-	// last truncated.
+	// retiredNote is a file with the UUID that the server had before its log was last truncated.
 	retiredNote = "solevip-retired-uuid"
 )
 
 // uuid is the one with which the server ran last, as text and in binary. The text is empty where it
 // isn't known.
 func (d dataDir) uuid() (text string, raw [16]byte) {
-	text = cmp.Or(d.uuidIn(uuidFile), d.uuidIn(retiredNote))
-	hex.Decode(raw[:], []byte(strings.ReplaceAll(text, "-", "")))
+	file, _ := local.OwnerOf(d.o.Data).ReadFile(filepath.Join(d.o.Data, uuidFile))
+	if text = d.retiredUUID(); uuidLine.Match(file) {
+		text = string(uuidLine.FindSubmatch(file)[1])
+	}
+	decoded, _ := hex.DecodeString(strings.ReplaceAll(text, "-", ""))
+	copy(raw[:], decoded)
 	return text, raw
 }
 
-func (d dataDir) uuidIn(name string) string {
-	file, _ := local.OwnerOf(d.o.Data).ReadFile(filepath.Join(d.o.Data, name))
-	if m := uuidLine.FindSubmatch(file); m != nil {
-		return string(m[1])
-	}
-	return ""
+func (d dataDir) retiredUUID() string {
+	text, _ := local.ReadNote(filepath.Join(d.o.Data, retiredNote))
+	return string(text)
 }
 
 // retireUUID makes the server's next start choose a new UUID. The note comes first, so that a trim
 // that was interrupted still finds its transactions.
 func (d dataDir) retireUUID(uuid string) error {
-	if err := confine.WriteNote(filepath.Join(d.o.Data, retiredNote), []byte("server-uuid="+uuid+"\n")); err != nil {
+	if err := confine.WriteNote(filepath.Join(d.o.Data, retiredNote), []byte(uuid)); err != nil {
 		return err
 	}
 	return confine.RemoveNote(filepath.Join(d.o.Data, uuidFile))

@@ -203,9 +203,9 @@ var oneRange = regexp.MustCompile(`^([0-9a-f-]{36}):(\d+)(?:-\d+)?$`)
 
 // isTail allows a gap after the fork: the primary may have accepted its predecessor's last heartbeat.
 func (s *seeder) isTail(errant database.Extra, fork string) bool {
-	own := []string{s.files.uuidIn(uuidFile), s.files.uuidIn(retiredNote)}
+	own, _ := s.files.uuid()
 	m := oneRange.FindStringSubmatch(errant.Positions)
-	return m != nil && !slices.Contains(own, m[1]) &&
+	return m != nil && m[1] != own && m[1] != s.files.retiredUUID() &&
 		lastOf(fork, m[1]) > 0 && lastOf(m[1]+":"+m[2], m[1]) > lastOf(fork, m[1])
 }
 

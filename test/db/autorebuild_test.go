@@ -119,8 +119,7 @@ func onlyCopyMissesLog(b *bed, primary, standby string) {
 }
 
 // thirdMissesFailover has commits reach only the third member, which is then off until the previous
-// primary is the standby again. With back, that one has even become the primary again, and has used the
-// numbers of those commits for others.
+// primary is the standby again. With back, that one has even become the primary again.
 func thirdMissesFailover(back bool) befall {
 	return func(b *bed, primary, standby string) {
 		b.hasAll(third)
