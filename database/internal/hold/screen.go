@@ -52,6 +52,10 @@ type Screen struct {
 	followed   Verdict // by the guard, after the last step
 	silent     bool    // any request of a new connection may be a cancel
 	off        bool    // no hold can begin
+
+	// clients are the open connections that have been a client's during this hold. PostgreSQL stops
+	// listing a session well before it closes the socket, which may still have a held reply.
+	clients map[netip.AddrPort]bool
 }
 
 type stopped struct {
@@ -111,15 +115,19 @@ func (sc *Screen) noteCensus(now, began time.Duration) {
 	}
 	roles := c.roles()
 	var own []netip.AddrPort
+	wasClient, clients := sc.clients, map[netip.AddrPort]bool{}
 	if c.Complete {
-		sc.listed, candidates = now, candidates[len(sc.exempt):]
+		sc.listed, sc.clients, candidates = now, clients, candidates[len(sc.exempt):]
 	}
 	for _, conn := range c.Connections {
 		switch candidates = append(candidates, conn.From); {
 		case conn.Own:
 			own = append(own, conn.From)
+		case !sc.blocks:
+		case wasClient[conn.From] || roles(conn.From) == client:
+			clients[conn.From] = true
 		// Before the hold, a login could have ended and sent a statement since the list was made.
-		case sc.blocks && began >= sc.blocksFrom && roles(conn.From) == loggingIn:
+		case began >= sc.blocksFrom && roles(conn.From) == loggingIn:
 			sc.loggingIn = append(sc.loggingIn, conn.From)
 		}
 	}
@@ -179,7 +187,7 @@ func (sc *Screen) NeedsCommit() bool {
 func (sc *Screen) Rules(now time.Duration, m *Machine, v Verdict, kernelHolds bool) screen.Rules {
 	blocked := sc.blocks
 	if sc.blocks = v == Held || kernelHolds; sc.blocks && !blocked {
-		sc.blocksFrom = now
+		sc.blocksFrom, sc.clients = now, nil
 	}
 	sc.silent = m.standbySilent(now) && now-sc.answered < answerLasts
 	if sc.off = v == NoStandby && !kernelHolds; sc.off {
