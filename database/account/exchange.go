@@ -145,6 +145,15 @@ func (s *Store) AskForRoom(ctx context.Context, server netip.AddrPort) error {
 	return err
 }
 
+// NoteSources records addresses from which a member has connected. It doesn't ask to be admitted at
+// one that is open for another member already.
+func (s *Store) NoteSources(node string, sources ...netip.Addr) error {
+	if !s.Shared() {
+		return nil
+	}
+	return s.update(func(r *record) { r.addSources(s.member(node), sources...) })
+}
+
 // Ping fails if a member's daemon doesn't answer. It succeeds where the members have no channel.
 func (s *Store) Ping(ctx context.Context, node string) (err error) {
 	if s.Shared() {

@@ -3,8 +3,6 @@ package account
 import (
 	"fmt"
 	"net/netip"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/solevip/solevip/database"
@@ -17,10 +15,10 @@ const checkEvery = 5 * time.Second
 // Standing is how a server's account stands.
 type Standing struct {
 	Writer  bool
-	InTable bool   // the password is still in the table of an earlier release
-	Differs bool   // the server, or its replica's login, isn't as the file says
-	Lockout string // a rule of the operator's that members can't meet
-	Crowded string // from [Store.DescribeSharing]
+	InTable bool       // the password is still in the table of an earlier release
+	Differs bool       // the server, or its replica's login, isn't as the file says
+	Lockout string     // a rule of the operator's that members can't meet
+	Crowded netip.Addr // from which several members connect
 }
 
 type finding struct {
@@ -43,9 +41,11 @@ func (s *Store) Problems(check func() (Standing, error)) []database.Problem {
 	now := finding{about: about, at: time.Now()}
 	if standing, err := check(); err == nil {
 		now.problems = s.problems(standing, r.Secret)
-		if standing.Crowded != "" {
+		if standing.Crowded.IsValid() {
 			now.problems = append(now.problems, database.Problem{
-				Code: problem.ReplicationAccount, Text: standing.Crowded, Remedy: OwnAddressRemedy, Warns: true,
+				Code: problem.ReplicationAccount, Remedy: OwnAddressRemedy, Warns: true,
+				Text: "several members connect from " + standing.Crowded.String() +
+					", so none of them can replace another that has failed as the standby",
 			})
 		}
 	}
@@ -80,22 +80,6 @@ func (s *Store) problems(is Standing, secret Secret) []database.Problem {
 		return nil
 	}
 	return []database.Problem{p}
-}
-
-// DescribeSharing names the members that have connected from an address, or is "" unless there are
-// several.
-func (s *Store) DescribeSharing(at netip.Addr) string {
-	var nodes []string
-	for _, m := range s.o.Members {
-		if m.Node != s.o.Self && slices.Contains(s.AddressesOf(m), bare(at)) {
-			nodes = append(nodes, m.Node)
-		}
-	}
-	if len(nodes) < 2 {
-		return ""
-	}
-	return fmt.Sprintf("%s all connect from %s, so one can't replace another that has failed as the standby",
-		strings.Join(nodes, ", "), at)
 }
 
 // OwnAddressRemedy is what to do about members that connect from one address.

@@ -234,9 +234,9 @@ var databaseArea = area{
 				"database", "database/internal/poll", "database/local",
 				"database/postgresql/internal/datadir", "database/postgresql/internal/pgsql",
 				"database/postgresql/internal/settings", "database/postgresql/internal/standbys",
-				"database/postgresql/internal/replstate",
+				"database/postgresql/internal/replstate", "database/postgresql/internal/wal", "internal/db/dbstate",
 			},
-			why: "it manages physical slots, and decides no step",
+			why: "it manages physical slots, lists the users' slots, and decides no step",
 		},
 		"database/postgresql/internal/sqltest": {
 			may: []string{"database/postgresql/internal/pgsql"},

@@ -129,7 +129,7 @@ func (q *Drains) acquire(ctx context.Context, own arbiter.Drain, req api.DrainRe
 		return a, nil
 	}
 	if !req.Force {
-		if a.Refusal, a.Why, err = q.checkSlots(ctx, snap); a.Refusal != nil || a.Why != "" || err != nil {
+		if a.Refusal, a.Why, err = checkSlots(ctx, q.Moves, snap); a.Refusal != nil || a.Why != "" || err != nil {
 			return a, err
 		}
 	}

@@ -73,6 +73,15 @@ func (q *Moves) switchover(
 	return q.carryOut(ctx, req.Group, p)
 }
 
+// refuseSlotLoss refuses a switchover that would lose a replication slot.
+func (q *Moves) refuseSlotLoss(ctx context.Context, group, to string) error {
+	why, err := findSlotLoss(ctx, q, group, to)
+	if err != nil || why.IsZero() {
+		return err
+	}
+	return &api.Error{What: fmt.Sprintf("%s can't take over %s: %s", to, group, why.What), Hint: why.Remedy + orForce}
+}
+
 // replaceStandby makes the target of a move the synchronous standby, and plans the move again.
 func (q *Moves) replaceStandby(ctx context.Context, req api.SwitchoverRequest, p move) (move, error) {
 	if err := makeStandby(ctx, q.Loop, req.Group, p); err != nil {
@@ -484,7 +493,7 @@ func (q *Moves) Standby(ctx context.Context, req api.StandbyRequest) error {
 			return err
 		}
 		if !req.Force {
-			if err := q.refuseLeavingSlots(ctx, snap, req.Node); err != nil {
+			if err := refuseLeavingSlots(ctx, q, snap, req.Node); err != nil {
 				return err
 			}
 		}

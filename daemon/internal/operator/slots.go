@@ -3,7 +3,6 @@ package operator
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"iter"
 
 	"github.com/solevip/solevip/api"
@@ -15,7 +14,7 @@ import (
 
 // findSlotLoss says why a planned move to a node needs --force, or is zero. It has the members read
 // their replication slots first, so that one counts which was created or dropped a moment ago.
-func (q *Moves) findSlotLoss(ctx context.Context, group, to string) (verdict.Cause, error) {
+func findSlotLoss(ctx context.Context, q *Moves, group, to string) (verdict.Cause, error) {
 	cl, g, err := q.Loop.Group(ctx, group)
 	if err != nil || g == nil {
 		return verdict.Cause{}, err
@@ -38,15 +37,6 @@ func (q *Moves) findSlotLoss(ctx context.Context, group, to string) (verdict.Cau
 	})
 }
 
-// refuseSlotLoss refuses a switchover that would lose a replication slot.
-func (q *Moves) refuseSlotLoss(ctx context.Context, group, to string) error {
-	why, err := q.findSlotLoss(ctx, group, to)
-	if err != nil || why.IsZero() {
-		return err
-	}
-	return &api.Error{What: fmt.Sprintf("%s can't take over %s: %s", to, group, why.What), Hint: why.Remedy + orForce}
-}
-
 // listSuccessors returns the member that each of a node's primaries would hand over to, by group.
 // Without a standby nothing moves, unless the primary is just changing it.
 func listSuccessors(snap *snapshot.Snapshot, node string) iter.Seq2[string, string] {
@@ -65,7 +55,7 @@ func listSuccessors(snap *snapshot.Snapshot, node string) iter.Seq2[string, stri
 }
 
 // refuseLeavingSlots refuses to take a node out of service if that would lose a replication slot.
-func (q *Moves) refuseLeavingSlots(ctx context.Context, snap *snapshot.Snapshot, node string) error {
+func refuseLeavingSlots(ctx context.Context, q *Moves, snap *snapshot.Snapshot, node string) error {
 	for group, to := range listSuccessors(snap, node) {
 		if err := q.refuseSlotLoss(ctx, group, to); err != nil {
 			return err
@@ -75,9 +65,9 @@ func (q *Moves) refuseLeavingSlots(ctx context.Context, snap *snapshot.Snapshot,
 }
 
 // checkSlots refuses a drain that would lose a replication slot, or says why it waits for one.
-func (q *Drains) checkSlots(ctx context.Context, snap *snapshot.Snapshot) (_ *api.Error, waitsFor string, _ error) {
+func checkSlots(ctx context.Context, q *Moves, snap *snapshot.Snapshot) (_ *api.Error, waitsFor string, _ error) {
 	for group, to := range listSuccessors(snap, q.Self) {
-		switch loss, err := q.findSlotLoss(ctx, group, to); {
+		switch loss, err := findSlotLoss(ctx, q, group, to); {
 		case err != nil:
 			return nil, "", err
 		case loss.Passing:

@@ -187,20 +187,25 @@ func (h *Host) AccountProblems(ctx context.Context, s database.State) []database
 	})
 }
 
-// findSharedAddress describes the members that read the log from one address, or is "". Two readers
-// may also be one member that has reconnected, and the file alone also has former addresses.
-func (h *Host) findSharedAddress(ctx context.Context, c *Session) string {
+// findSharedAddress returns an address from which several members read the log, if there is one. A
+// member's old connection can stay for a while, so configured addresses and surplus readers don't count.
+func (h *Host) findSharedAddress(ctx context.Context, c *Session) (shared netip.Addr) {
+	members := h.Expected().Members
 	readers, _ := c.Rows(ctx, "SELECT host FROM information_schema.processlist "+
 		"WHERE user = ? AND command LIKE 'Binlog Dump%'", h.kind.Member) // the next check asks again
 	seen := map[string]bool{}
 	for _, r := range readers {
-		host := HostOf(r)
-		if at := Resolve(ctx, host); seen[host] && len(at) > 0 {
-			return h.accounts.DescribeSharing(at[0])
+		if host := HostOf(r); !seen[host] {
+			seen[host] = true
+		} else if all := Resolve(ctx, host); len(all) > 0 {
+			shared = all[0]
 		}
-		seen[host] = true
 	}
-	return ""
+	configured := func(m database.Peer) bool { return m.Address.Addr().Unmap() == shared }
+	if len(readers) > len(members) || slices.ContainsFunc(members, configured) {
+		return netip.Addr{}
+	}
+	return shared
 }
 
 // MendAccount corrects them. It reports whether a replica must be given its login anew.

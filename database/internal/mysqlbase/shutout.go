@@ -86,12 +86,16 @@ func (r *roster) Pair(nominee database.Peer, prove func() error) error {
 // Call it once the proof has identified the nominee's connection. Seen is as in [Host.ShutOut].
 func (h *Host) RefuseSharedAddress(ctx context.Context, seen func(database.Peer) string) error {
 	nominee, rivals := h.Rivals()
+	own := Resolve(ctx, seen(nominee))
+	if err := h.accounts.NoteSources(nominee.Node, own...); err != nil { // for a later daemon
+		h.o.Log.Debug("the standby's address is not recorded", "err", err)
+	}
 	for _, m := range rivals {
 		theirs := h.accounts.AddressesOf(m)
 		if host := seen(m); host != "" { // the file also has former addresses
 			theirs = Resolve(ctx, host)
 		}
-		for _, at := range Resolve(ctx, seen(nominee)) {
+		for _, at := range own {
 			if slices.Contains(theirs, at) && !h.responds(ctx, m) {
 				return fmt.Errorf("%s can't become the standby: it connects from %s like %s, which is not "+
 					"responding and could come back to acknowledge in its place; %s",
