@@ -25,7 +25,7 @@ func (re *replication) enableSync(ctx context.Context, c *session, standby datab
 	}
 	defer there.Close()
 	members := append(slices.DeleteFunc(re.replicas.members(), func(p database.Peer) bool { return p == standby }), standby)
-	formerHost := re.replicas.hostOf(standby)
+	formerHost, paused := re.replicas.hostOf(standby), false
 	err = mysqlbase.Until(ctx, func() (bool, error) {
 		alone, err := c.acknowledgesAlone(ctx, there, standby)
 		if _, rivals := re.host.Rivals(); len(rivals) > 0 && (err == nil || errors.Is(err, errOthersAcknowledge)) {
@@ -41,6 +41,12 @@ func (re *replication) enableSync(ctx context.Context, c *session, standby datab
 		if err == nil || errors.Is(err, errOthersAcknowledge) {
 			if failed := re.replicas.turn.Do(ctx, func() error { return re.identifyAndEvict(ctx, members) }); failed != nil {
 				return false, errors.Join(err, failed)
+			}
+		}
+		if errors.Is(err, errOthersAcknowledge) && !paused {
+			var failed error
+			if paused, failed = re.host.PauseSharedAddress(ctx, c.Session, re.replicas.hostOf); failed != nil {
+				return true, failed
 			}
 		}
 		return alone, err

@@ -123,6 +123,34 @@ func (h *Host) responds(ctx context.Context, member database.Peer) bool {
 // sessions that could still request the log. It returns those that read it: the caller ends the ones
 // that acknowledge. Seen returns the host from which a member last acknowledged, or "".
 func (h *Host) ShutOut(ctx context.Context, c *Session, seen func(database.Peer) string) (readers []string, err error) {
+	return h.lockRivals(ctx, c, seen, true)
+}
+
+// sharedPause lets a rival's daemon see, in two checks, that its server is disconnected.
+const sharedPause = 2500 * time.Millisecond
+
+// PauseSharedAddress briefly shuts out the nominee together with a rival at its address. A rival keeps
+// acknowledging for as long as it stays connected, so otherwise neither could ever be proved alone.
+// It reports whether there was such a rival. Only a step may call it.
+func (h *Host) PauseSharedAddress(ctx context.Context, c *Session, seen func(database.Peer) string) (bool, error) {
+	nominee, rivals := h.Rivals()
+	shares := func(m database.Peer) bool { return seen(m) != "" && seen(m) == seen(nominee) }
+	if !h.Replacing() || !slices.ContainsFunc(rivals, shares) {
+		return false, nil
+	}
+	readers, err := h.lockRivals(ctx, c, seen, false)
+	for _, id := range readers {
+		err = cmp.Or(err, c.End(ctx, id))
+	}
+	if err == nil {
+		poll.Sleep(ctx, sharedPause)
+	}
+	return true, cmp.Or(err, h.LetIn(ctx, c, true)) // after a failure the upkeep unlocks them
+}
+
+func (h *Host) lockRivals(
+	ctx context.Context, c *Session, seen func(database.Peer) string, spareStandby bool,
+) (readers []string, err error) {
 	h.accepting.Lock()
 	defer h.accepting.Unlock()
 	h.settled.Store("")
@@ -134,7 +162,9 @@ func (h *Host) ShutOut(ctx context.Context, c *Session, seen func(database.Peer)
 	standby, rivals := h.Rivals()
 	var statements []string
 	locked, spared := map[netip.Addr]bool{}, addresses(standby)
-	if host := seen(standby); host != "" { // a rival may have one of its former addresses
+	if host := seen(standby); !spareStandby {
+		spared = nil
+	} else if host != "" { // a rival may have one of its former addresses
 		spared = append(Resolve(ctx, host), standby.Address.Addr().Unmap())
 	}
 	for _, m := range rivals {
