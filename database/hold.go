@@ -72,6 +72,8 @@ type replyHold struct {
 	heartbeat func()      // commits one now
 	hurries   atomic.Bool // the next poll comes at once
 
+	discardFailed signal // a hold has outlasted its term
+
 	turn     chan struct{} // guards the rest, and is kept while the guard is called
 	watching bool          // from begin until end: also while the server is being demoted
 	term     uint64        // counts begin and end, so that a poll from before either is ignored
@@ -101,7 +103,7 @@ func newReplyHold(k *Keeper) *replyHold {
 	return &replyHold{
 		meter: meter, guard: o.Guard, view: k.view, clock: o.Clock, log: o.Log,
 		record: k.record, slow: k.checkNow.send, heartbeat: k.heartbeatNow.send,
-		wake: newSignal(), turn: make(chan struct{}, 1),
+		wake: newSignal(), discardFailed: newSignal(), turn: make(chan struct{}, 1),
 	}
 }
 
@@ -153,12 +155,26 @@ func (h *replyHold) end() {
 	if h.guard == nil {
 		return
 	}
+	if err := h.discard(watched); err != nil {
+		h.log.Error("can't reset the client connections whose replies are held back for the standby; "+
+			"all clients of this server keep waiting, and solevip keeps trying", "error", err)
+		h.discardFailed.send()
+	}
+}
+
+// retryDiscard reports whether nothing is left to discard. A new term deals with the hold by itself.
+func (h *replyHold) retryDiscard() bool {
+	defer h.lock()()
+	return h.watching || h.discard(true) == nil
+}
+
+// discard resets the held connections, and ends the hold and the screen. Call it under the lock.
+func (h *replyHold) discard(watched bool) error {
 	holds := h.guard.Holds()
 	mayHold := holds || h.standby.IsValid() // the kernel may have started a hold since the last poll
 	if mayHold {
 		if err := h.guard.Discard(); err != nil {
-			h.log.Error("can't reset the client connections whose replies are held back for the standby; these clients keep waiting", "error", err)
-			return
+			return err
 		}
 		if holds {
 			h.log.Warn("reset the client connections that were waiting for the synchronous standby; " +
@@ -169,6 +185,7 @@ func (h *replyHold) end() {
 		h.endScreen()
 	}
 	h.state.Held, h.verdict, h.logged = false, hold.Confirmed, hold.Confirmed
+	return nil
 }
 
 // run polls while the server is writable, until ctx ends. A hold stays in place then.
@@ -176,10 +193,17 @@ func (h *replyHold) run(ctx context.Context) {
 	if h == nil {
 		return
 	}
+	var retry <-chan time.Time
 	for {
 		select {
 		case <-h.wake:
 			h.watch(ctx)
+		case <-h.discardFailed:
+			retry = time.After(control.CheckEvery)
+		case <-retry:
+			if !h.retryDiscard() {
+				h.discardFailed.send()
+			}
 		case <-ctx.Done():
 			return
 		}

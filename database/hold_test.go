@@ -270,3 +270,17 @@ func TestACancelPassesOnlyAfterAConfirmationOrTheHold(t *testing.T) {
 		}
 	})
 }
+
+func TestAFailedDiscardIsRepeated(t *testing.T) {
+	playHold(t, true, func(s holdStory) {
+		s.reports(stuckCommit)
+		s.within(time.Second)
+		s.set(func() { s.refuses = errors.New("no buffer space") })
+		s.k.hold.end()
+		s.within(1500*time.Millisecond, "guard: discard", "guard: discard")
+		s.set(func() { s.refuses = nil })
+		if s.within(time.Minute, "guard: discard"); s.Holds() {
+			s.Error("the demoted server's replies are still held")
+		}
+	})
+}
