@@ -10,12 +10,13 @@ import (
 )
 
 // sessionsQuery lists the TCP sessions that have logged in. A backend is listed before its client
-// learns of that. A WAL sender with a database can run SQL until it begins to stream.
+// learns of that. A WAL sender with a database can run SQL until it begins to stream. An idle
+// transaction that has written counts as writing, because its COMMIT can overtake a cancel.
 const sessionsQuery = `SELECT host(client_addr) AS address, client_port AS port,
 	pg_get_userbyid(usesysid) = '` + hba.Account + `' OR backend_type = 'walsender'
 		AND (datid IS NULL OR pid IN (SELECT pid FROM pg_stat_get_wal_senders() WHERE state <> 'startup')) AS exempt,
-	wait_event = 'SyncRep' OR state NOT LIKE 'idle%'
-		AND (state <> 'active' OR backend_xid IS NOT NULL OR query !~* '^\s*(select|show)\M[^;]*;?\s*$') AS writes
+	wait_event = 'SyncRep' OR backend_xid IS NOT NULL OR state NOT LIKE 'idle%'
+		AND (state <> 'active' OR query !~* '^\s*(select|show)\M[^;]*;?\s*$') AS writes
 	FROM pg_stat_get_activity(NULL) WHERE client_addr IS NOT NULL AND usesysid IS NOT NULL`
 
 func (p *probe) sessions(ctx context.Context) (all []dbstate.Session, err error) {
