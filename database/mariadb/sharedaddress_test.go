@@ -31,6 +31,22 @@ func TestAMemberAtItsRivalsAddressIsRefusedAsStandby(t *testing.T) {
 		a.Expect(database.Expected{Members: both, MayAcknowledge: both})
 	}
 
+	t.Log("a proof can disconnect both for long enough that a daemon sees it")
+	paused := make(chan error, 1)
+	go func() {
+		paused <- a.probe.db.withSession(ctx, func(s *session) error {
+			return a.host.Pair(b.peer, func() error {
+				_, err := a.host.PauseSharedAddress(ctx, s.Session, a.probe.replicas.hostOf)
+				return err
+			})
+		})
+	}()
+	c.await("it is disconnected", func() bool { return !c.look().Connected })
+	must(t, <-paused)
+	for _, n := range []*node{b, c} {
+		n.await("it reconnects by itself", func() bool { return n.look().Connected })
+	}
+
 	must(t, b.Kill(ctx)) // it may come back at any moment, and would acknowledge then
 	must(t, c.Follow(ctx, behindNAT, true))
 	if err := a.Pair(ctx, c.peer); err == nil || !strings.Contains(err.Error(), "connects from 127.0.0.2 like") {
