@@ -53,7 +53,7 @@ func TestRefusedClientsWaitForNoTimer(t *testing.T) {
 	k := s.kernel()
 	for range 2 { // the group comes back
 		s.bind(k, "db", time.Minute)
-		clients := s.clients()
+		clients := s.clientsOfVIPs()
 		s.refuse(k)
 		s.isRefused("while the addresses are up")
 		s.must(k.Unbind("db"))
