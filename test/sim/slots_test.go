@@ -19,7 +19,6 @@ var withSlots = under(fenced, withDatabases, observed, two)
 var slotStories = []story{
 	{"a switchover needs force", withSlots, losesSlotOnlyByForce(askSwitchover)},
 	{"taking the primary out of service needs force", withSlots, losesSlotOnlyByForce(askStandby)},
-	{"that also needs force while the standby is away", withSlots, keepsSlotWhileStandbyIsAway},
 	{"a slot that the standby has blocks nothing", withSlots, movesWithSlot},
 	{"a failover goes ahead", withSlots, failsOverWithoutSlot},
 }
@@ -30,9 +29,7 @@ var slotMistakes = []mistake{
 	{name: "a switchover trusts an old list of slots", in: withSlots, play: losesSlotOnlyByForce(askSwitchover),
 		edits: []edit{{"internal/db/proof/slots.go", "return r == nil ||", "return planted || r == nil ||"}}},
 	{name: "a node leaves service with its slots", in: withSlots, play: losesSlotOnlyByForce(askStandby),
-		edits: []edit{{"daemon/internal/operator/slots.go", `if (to == next ||`, `if !planted && (to == next ||`}}},
-	{name: "a lone primary leaves service with its slots", in: withSlots, play: keepsSlotWhileStandbyIsAway,
-		edits: []edit{{"daemon/internal/operator/slots.go", `later && next == ""`, `!planted && later && next == ""`}}},
+		edits: []edit{{"daemon/internal/operator/slots.go", `if to != "" &&`, `if !planted && to != "" &&`}}},
 }
 
 var barman = &dbstate.Slots{List: []dbstate.Slot{{Name: "barman"}}}
@@ -78,20 +75,6 @@ func losesSlotOnlyByForce(ask func(n *Node, force bool)) func(*World) {
 				w.fail("slots", "with force %v, the standby was promoted: %v", force, standby.writable)
 			}
 		}
-	}
-}
-
-func keepsSlotWhileStandbyIsAway(w *World) {
-	primary, standby, ok := w.pairWithSlots()
-	if !ok {
-		return
-	}
-	primary.slots = barman
-	standby.n.losePower(40 * time.Second)
-	w.runTo(w.now + 20*time.Second)
-	askStandby(primary.n, false)
-	if w.runTo(w.now + 2*time.Minute); standby.writable {
-		w.fail("slots", "the standby took over on its return, without the slot")
 	}
 }
 

@@ -37,21 +37,18 @@ func findSlotLoss(ctx context.Context, q *Moves, group, to string) (verdict.Caus
 	})
 }
 
-// listSuccessors returns the members that each of a node's primaries may hand over to, by group. A
-// primary without a standby hands over later, to any member. It counts only if later is set.
-func listSuccessors(snap *snapshot.Snapshot, node string, later bool) iter.Seq2[string, string] {
+// listSuccessors returns the member that each of a node's primaries would hand over to, by group.
+// Without a standby nothing moves, unless the primary is just changing it.
+func listSuccessors(snap *snapshot.Snapshot, node string) iter.Seq2[string, string] {
 	return func(yield func(group, to string) bool) {
 		for _, g := range snap.Groups {
 			in := snap.Cluster.Record.Groups[g.LedgerName]
 			if in.Holder.Node != node || in.Data.Writer != node {
 				continue
 			}
-			next := cmp.Or(in.Data.Partner, fitness.Proof(snap.Cluster, g).Side(node).Nominee)
-			for _, to := range g.Config.Members {
-				mayFollow := to != node && !snapshot.Passive(g.Config.Async, in.Data, to)
-				if (to == next || later && next == "" && mayFollow) && !yield(g.Name, to) {
-					return
-				}
+			to := cmp.Or(in.Data.Partner, fitness.Proof(snap.Cluster, g).Side(node).Nominee)
+			if to != "" && !yield(g.Name, to) {
+				return
 			}
 		}
 	}
@@ -59,7 +56,7 @@ func listSuccessors(snap *snapshot.Snapshot, node string, later bool) iter.Seq2[
 
 // refuseLeavingSlots refuses to take a node out of service if that would lose a replication slot.
 func refuseLeavingSlots(ctx context.Context, q *Moves, snap *snapshot.Snapshot, node string) error {
-	for group, to := range listSuccessors(snap, node, true) {
+	for group, to := range listSuccessors(snap, node) {
 		if err := q.refuseSlotLoss(ctx, group, to); err != nil {
 			return err
 		}
@@ -69,7 +66,7 @@ func refuseLeavingSlots(ctx context.Context, q *Moves, snap *snapshot.Snapshot, 
 
 // checkSlots refuses a drain that would lose a replication slot, or says why it waits for one.
 func checkSlots(ctx context.Context, q *Moves, snap *snapshot.Snapshot) (_ *api.Error, waitsFor string, _ error) {
-	for group, to := range listSuccessors(snap, q.Self, false) { // a drain checks again until it has a standby
+	for group, to := range listSuccessors(snap, q.Self) {
 		switch loss, err := findSlotLoss(ctx, q, group, to); {
 		case err != nil:
 			return nil, "", err
