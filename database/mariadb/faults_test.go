@@ -128,14 +128,16 @@ func TestWhatALogLeavesOut(t *testing.T) {
 		}
 	}
 	isGap("binlog_ignore_db is scratch")
+	// The pool's sessions keep the GTIDs of these writes. After the reset, a write could get the
+	// GTID that its session already has, and count as not logged.
+	for range 3 {
+		_, err := a.replication.commitMarker(a.ctx(), func() error { return nil })
+		must(t, err)
+	}
 	a.do("RESET MASTER")
 	isGap("was reset")
 	isGap("was reset")
 
-	for range 3 { // the pool's sessions keep the GTIDs of these writes
-		_, err := a.replication.commitMarker(a.ctx(), func() error { return nil })
-		must(t, err)
-	}
 	must(t, os.Mkdir(a.o.Data+"/binlog.~rec~", 0o700)) // the server needs that name for each new log
 	a.client("root").Exec("FLUSH BINARY LOGS")
 	isGap("turned its binary log off")

@@ -38,6 +38,10 @@ func TestLife(t *testing.T) {
 		if after := life(); (after != before) != row.ends {
 			t.Errorf("%s: %s becomes %s", row.name, before, after)
 		}
+		// MariaDB locks a replica out until semi-sync is turned off, if the replica disconnects
+		// before the thread that reads acknowledgements has noticed it. The daemon turns it off
+		// after alone_after. Here, an acknowledged commit shows that the thread has noticed.
+		a.do("INSERT INTO shop.orders VALUES (" + fmt.Sprint(lastOrder.Add(1)) + ", 'a')")
 	}
 	before := life()
 	must(t, b.Kill(b.ctx()))
