@@ -41,8 +41,7 @@ type Database struct {
 	RebuildOnMissingLog bool `mapstructure:"rebuild_on_missing_log" default:"false" json:",omitempty"`
 	// Addresses has, for each member, the address at which the others reach its server.
 	Addresses map[string]netip.Addr `mapstructure:"addresses" computed:"cluster.nodes.NODE.address" entry:"NODE" hint:"write addresses: {db1: 10.1.0.5, db2: 10.1.0.6}"`
-	// ReplicationTLS may be nil. Members then use TLS if the other server offers it, and verify
-	// nothing.
+	// ReplicationTLS may be nil, which means the same as an empty one.
 	ReplicationTLS *ReplicationTLS `mapstructure:"replication_tls" short:"mode" hint:"write replication_tls: {mode: verify-full, ca_file: /etc/ssl/db-ca.crt}"`
 	Port           uint16          `mapstructure:"port" computed:"detected (with control: 3306 or 5432)" range:"1-65535"`
 	PortOmitted    bool            `mapstructure:"-"`                                                                  // Port is only the default of the kind
@@ -76,7 +75,9 @@ type RebuildCommand struct {
 // ReplicationTLS says how a member verifies another member's server, and which certificate it
 // presents.
 type ReplicationTLS struct {
-	Mode     string `mapstructure:"mode" required:"true" oneof:"prefer require verify-ca verify-full"`
+	// Mode is empty for the automatic mode: TLS is required, and solevip verifies the other server by
+	// its own means. With a CAFile it is never empty.
+	Mode     string `mapstructure:"mode" computed:"automatic" oneof:"prefer require verify-ca verify-full"`
 	CAFile   string `mapstructure:"ca_file"`
 	CertFile string `mapstructure:"cert_file"`
 	KeyFile  string `mapstructure:"key_file"`
@@ -180,6 +181,9 @@ func validateReplicationTLS(rep *report.Report, b *Database, path string) {
 		if validate.AbsolutePath(rep, path+"."+key, file); strings.ContainsAny(file, " \t\n'\\") {
 			rep.Error(path+"."+key, "the server can't be given this path", "use one without spaces, quotes and backslashes")
 		}
+	}
+	if t.Mode == "" && t.CAFile != "" {
+		t.Mode = "verify-full"
 	}
 	kind, err := dbkind.Lookup(b.Kind)
 	verifies := strings.HasPrefix(t.Mode, "verify-")

@@ -16,10 +16,12 @@ import (
 // Mode is how much a member demands of another's server, in the words of libpq's sslmode.
 type Mode string
 
-// The modes. The zero value is Prefer.
+// The modes. All but Automatic are an operator's explicit choice.
 const (
-	Prefer     Mode = "prefer"
-	Require    Mode = "require"
+	// Automatic requires TLS, and each driver verifies the other server without a configured CA.
+	Automatic  Mode = ""
+	Prefer     Mode = "prefer"  // TLS if it is offered, with any certificate
+	Require    Mode = "require" // TLS with any certificate
 	VerifyCA   Mode = "verify-ca"
 	VerifyFull Mode = "verify-full" // the certificate must name the member's address
 )
@@ -27,11 +29,12 @@ const (
 // TLS is how members connect to each other's servers. The server's user reads the files, too.
 type TLS struct {
 	Mode          Mode
-	CA, Cert, Key string
+	CA, Cert, Key string // CA is set only with VerifyCA and VerifyFull
 }
 
-// Required reports whether a connection without TLS is refused.
-func (t TLS) Required() bool { return t.Mode != "" && t.Mode != Prefer }
+// Required reports whether the operator has chosen a mode that refuses a connection without TLS.
+// With Automatic the driver decides, because an upgraded server may have no certificate yet.
+func (t TLS) Required() bool { return t.Mode != Automatic && t.Mode != Prefer }
 
 // Config is the client's side for the server at an address. It reads the files, which may be renewed.
 func (t TLS) Config(at netip.Addr) (*tls.Config, error) {
