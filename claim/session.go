@@ -22,6 +22,8 @@ type Session struct {
 	Machine string
 	// UUID is for [arbiter.Node.UUID].
 	UUID string
+	// Platform is for [arbiter.Node.Platform].
+	Platform arbiter.Platform
 	// Anew says that no earlier process of this boot left anything here, so that this may be a copy of the node.
 	Anew bool
 	// Unreleased are the results of [Machine.Unreleased] that an earlier daemon of this node saved.
@@ -283,6 +285,9 @@ func (s *Session) beat() arbiter.Beat {
 		b.Unfit, b.Servers, b.Probes = s.unfit, s.servers, s.probesFor(false)
 	}
 	b.Heirs, b.Ranks = s.toldHeirs(), s.toldRanks()
+	if s.rec.KnowsPlatforms() && s.former().Platform != s.Platform {
+		b.Platform = s.Platform
+	}
 	return b
 }
 
