@@ -21,6 +21,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/internal/db/logincheck"
 )
 
 // Options say who the members are, and how they reach each other.
@@ -31,6 +32,10 @@ type Options struct {
 	// Exchange sends a message to the [Admitter] of a member, and returns its answer. Where it is nil
 	// the password stays in a table of the database, with which it reaches the others.
 	Exchange func(ctx context.Context, node string, m Message) (Message, error)
+	// Logins asks a member which certificate its server has. It uses the channel of Exchange.
+	Logins func(ctx context.Context, node string) (logincheck.Facts, error)
+	// VIPs are the further addresses that belong into a certificate for the server.
+	VIPs []netip.Addr
 }
 
 // Secret is a password with its age.

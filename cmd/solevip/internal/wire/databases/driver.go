@@ -16,6 +16,7 @@ import (
 	"github.com/solevip/solevip/database/transfer"
 	"github.com/solevip/solevip/internal/db/dbdriver"
 	"github.com/solevip/solevip/internal/db/locate"
+	"github.com/solevip/solevip/internal/db/logincheck"
 )
 
 // LocalDriver returns the driver of a group's server, for a command that asks no other daemon.
@@ -56,7 +57,7 @@ func AccountOf(conf config.Config, self string, g config.Group) *account.Options
 }
 
 func accountOf(conf config.Config, self string, g config.Group, peers func() (*transfer.Service, error)) *account.Options {
-	o := &account.Options{Self: self, Members: serversOf(g)}
+	o := &account.Options{Self: self, Members: serversOf(g), VIPs: vipsOf(conf, g.Name)}
 	if t := g.Database.ReplicationTLS; t != nil {
 		o.TLS = account.TLS{Mode: account.Mode(t.Mode), CA: t.CAFile, Cert: t.CertFile, Key: t.KeyFile}
 	}
@@ -69,6 +70,13 @@ func accountOf(conf config.Config, self string, g config.Group, peers func() (*t
 			return account.Message{}, err
 		}
 		return s.Exchange(ctx, node, g.Name, m)
+	}
+	o.Logins = func(ctx context.Context, node string) (facts logincheck.Facts, err error) {
+		s, err := peers()
+		if err == nil {
+			err = s.GetLogins(ctx, node, g.Name, &facts)
+		}
+		return facts, err
 	}
 	return o
 }
