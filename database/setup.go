@@ -49,6 +49,9 @@ type Plan struct {
 	// Kept says that this replica is to keep its data. The setup refuses one that lacks the
 	// replication account, and can't receive it.
 	Kept bool
+	// Widen says that the server must listen on all addresses, behind solevip's filter. That also
+	// applies to a server that listens only on loopback.
+	Widen bool
 	// ID is the server_id: another one on each node. Zero: the server keeps its own, or gets one made from its machine's id.
 	ID uint32
 }

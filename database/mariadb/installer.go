@@ -165,7 +165,7 @@ func wanted(p Plan, f facts, file settingsText) []setting {
 		}
 		out = append(out, setting{name: expiry, value: cmp.Or(seconds, defaultExpiry)})
 	}
-	if now := f.set["bind_address"]; mysqlbase.Loopback(now) {
+	if now := f.set["bind_address"]; p.Widen || mysqlbase.Loopback(now) {
 		out = append(out, setting{name: "bind_address", value: "*", restart: true})
 	} else if written := file.values["bind_address"]; written != "" {
 		out = append(out, setting{name: "bind_address", value: cmp.Or(now, written), once: true})

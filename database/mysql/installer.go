@@ -218,7 +218,7 @@ func (i *installer) accountSteps(ctx context.Context, c session, p database.Plan
 // and bind_address can't be persisted. Files are read in the order of their names.
 func (i *installer) listenSteps(server database.Server, p database.Plan, f facts) ([]database.Step, error) {
 	addresses := strings.Split(f.set["bind_address"], ",")
-	if len(slices.DeleteFunc(addresses, mysqlbase.Loopback)) > 0 {
+	if len(slices.DeleteFunc(addresses, mysqlbase.Loopback)) > 0 && !p.Widen {
 		return nil, nil
 	}
 	path := optionFile(i.o)
@@ -226,6 +226,9 @@ func (i *installer) listenSteps(server database.Server, p database.Plan, f facts
 		return nil, fmt.Errorf("the server only listens on %s; set bind_address = * in its option file, and restart the server", f.set["bind_address"])
 	}
 	write := setup.Write(path, "# Written by solevip db init.\n[mysqld]\nbind_address = *\n")
+	if f.set["bind_address"] == "*" { // it has not restarted since db detach
+		return setup.Lasting(write), nil
+	}
 	return i.host.Restart(server, p, []string{"bind_address"}, i.restoreWritable(server, p, f)).After(p, write), nil
 }
 

@@ -20,7 +20,7 @@ import (
 // settingSteps applies the settings that a lossless failover needs, with a restart only if
 // necessary.
 func (in *installer) settingSteps(ctx context.Context, p database.Plan, f replstate.Facts) []database.Step {
-	change, restart := settings.Required(f, func() uint64 { return slots.Limit(in.pg.data()) })
+	change, restart := settings.Required(f, p.Widen, func() uint64 { return slots.Limit(in.pg.data()) })
 	if len(change) == 0 {
 		return nil
 	}

@@ -87,8 +87,8 @@ func Problems(f replstate.Facts) []database.Problem {
 
 // Required returns the statements with which db init prepares a server, and the names of the
 // changed settings that need a restart. It calls slotLimit, for a size in MB, if slots have no
-// limit yet.
-func Required(f replstate.Facts, slotLimit func() uint64) (change, restart []string) {
+// limit yet. See [database.Plan] for widen.
+func Required(f replstate.Facts, widen bool, slotLimit func() uint64) (change, restart []string) {
 	want := func(name, value string, again bool) {
 		change = append(change, "ALTER SYSTEM SET "+name+" = "+pgsql.Quote(value))
 		if again {
@@ -103,8 +103,8 @@ func Required(f replstate.Facts, slotLimit func() uint64) (change, restart []str
 	if !f.Rewindable() {
 		want("wal_log_hints", "on", true)
 	}
-	if loopback(f.Settings["listen_addresses"]) {
-		want("listen_addresses", "*", true)
+	if now := f.Settings["listen_addresses"]; widen || loopback(now) {
+		want("listen_addresses", "*", now != "*")
 	}
 	if n, _ := strconv.Atoi(f.Settings["max_wal_senders"]); n < 5 {
 		want("max_wal_senders", "10", true)

@@ -33,7 +33,7 @@ func TestWhatAWrongValueCosts(t *testing.T) {
 		}
 		f.Settings[row.name] = row.value
 		problems := Problems(f)
-		change, restart := Required(f, func() uint64 { return 100 })
+		change, restart := Required(f, false, func() uint64 { return 100 })
 		if got := (cost{len(problems), len(change), len(restart), len(problems) > 0 && problems[0].Breaks}); got != row.want {
 			t.Errorf("%+v: got %+v", row, got)
 		}
