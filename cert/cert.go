@@ -4,6 +4,7 @@
 // It owns the files' names, their contents and the rule that a certificate's name is the node's. A
 // node of another cluster that has its ledger with this one's nodes gets a certificate as a guest
 // (guest.go), which says its cluster too and makes it no node of this one.
+// The certificates of solevip's own authority have no end, and their dates are ignored (own.go).
 // It doesn't decide what a node may do once it is known (raftnode), and it keeps no revocation list:
 // a lost key is answered by a new authority.
 package cert
@@ -36,11 +37,11 @@ const (
 	AuthorityKey  = "ca.key"
 )
 
-// Lifetimes. The start is set back a little, so that a node whose clock is behind accepts a new one.
+// nodeLife is the lifetime of a certificate that is signed with the key of a company's authority.
+// Its start is set back a little, so that a node whose clock is behind accepts it.
 const (
-	authorityLife = 10 * 365 * 24 * time.Hour
-	nodeLife      = 2 * 365 * 24 * time.Hour
-	backdate      = time.Hour
+	nodeLife = 2 * 365 * 24 * time.Hour
+	backdate = time.Hour
 )
 
 // nodeName is what a node may be called: a DNS label or a dotted name.
@@ -81,12 +82,12 @@ func Init(dir, cluster string) (Files, error) {
 
 // signItself makes an authority's certificate.
 func signItself(name pkix.Name, key crypto.Signer) ([]byte, error) {
-	tmpl, err := template(name, authorityLife)
+	tmpl, err := template(name)
 	if err != nil {
 		return nil, err
 	}
 	tmpl.IsCA, tmpl.BasicConstraintsValid, tmpl.MaxPathLenZero = true, true, true
-	tmpl.KeyUsage = x509.KeyUsageCertSign | x509.KeyUsageCRLSign
+	tmpl.KeyUsage = authorityUsage
 	return x509.CreateCertificate(rand.Reader, tmpl, tmpl, key.Public(), key)
 }
 
@@ -109,7 +110,7 @@ func Issue(dir, node string, addresses ...string) (Files, error) {
 	if err := absent(f.Cert, f.Key); err != nil {
 		return Files{}, fmt.Errorf("%s: %w", what, err)
 	}
-	tmpl, err := template(pkix.Name{CommonName: node, Organization: ca.Subject.Organization}, nodeLife)
+	tmpl, err := template(pkix.Name{CommonName: node, Organization: ca.Subject.Organization})
 	if err != nil {
 		return Files{}, err
 	}
@@ -148,29 +149,29 @@ func reachedAt(c *x509.Certificate, addresses []string) error {
 	return nil
 }
 
-// sign makes a key and a certificate for it, which ends with the authority's at the latest.
+// sign makes a key and a certificate for it. Only a company's authority gives it an end, which is
+// that authority's own at the latest.
 func sign(tmpl, ca *x509.Certificate, caKey crypto.Signer) (der []byte, key *ecdsa.PrivateKey, err error) {
-	if end := endOf(ca, ""); !time.Now().Before(end.At) {
-		return nil, nil, end.over()
+	if now := time.Now(); !isOwnAuthority(ca) {
+		if !now.Before(ca.NotAfter) {
+			return nil, nil, endOf(ca, "", false).over()
+		}
+		tmpl.NotBefore, tmpl.NotAfter = now.Add(-backdate), now.Add(min(nodeLife, ca.NotAfter.Sub(now)))
 	}
 	if key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
 		return nil, nil, fmt.Errorf("key: %w", err)
-	}
-	if tmpl.NotAfter.After(ca.NotAfter) {
-		tmpl.NotAfter = ca.NotAfter
 	}
 	der, err = x509.CreateCertificate(rand.Reader, tmpl, ca, key.Public(), caKey)
 	return der, key, err
 }
 
 // template holds what every certificate here has in common.
-func template(subject pkix.Name, life time.Duration) (*x509.Certificate, error) {
+func template(subject pkix.Name) (*x509.Certificate, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {
 		return nil, fmt.Errorf("certificate serial: %w", err)
 	}
-	now := time.Now()
-	return &x509.Certificate{SerialNumber: serial, Subject: subject, NotBefore: now.Add(-backdate), NotAfter: now.Add(life)}, nil
+	return &x509.Certificate{SerialNumber: serial, Subject: subject, NotBefore: noStart, NotAfter: NoEnd}, nil
 }
 
 // findAuthority doesn't suggest a new authority, because the existing nodes would reject its

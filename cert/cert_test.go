@@ -39,10 +39,11 @@ func TestNodesAreKnownByNamesWithDots(t *testing.T) {
 	long := strings.Repeat("a", 63) + ".example.com"
 	for _, name := range []string{"DB1.example.com", "db1", "10.0.0.5"} {
 		node := issued(t, dir, name, long)
-		if got, errC, errS := handshake(t, node.Client, node.Server, name); got != name || errC != nil || errS != nil {
+		got, errC, errS := handshake(t, node.ClientFor(name), node.Server, name)
+		if got != name || errC != nil || errS != nil {
 			t.Errorf("%s is known as %q: %v, %v", name, got, errC, errS)
 		}
-		if _, err, _ := handshake(t, node.Client, node.Server, "db1.example.net"); err == nil {
+		if _, err, _ := handshake(t, node.ClientFor("db1.example.net"), node.Server, "db1.example.net"); err == nil {
 			t.Errorf("%s passes for db1.example.net", name)
 		}
 	}
@@ -85,7 +86,7 @@ func handshake(t *testing.T, client, server *tls.Config, name string) (atServer 
 func TestNodesKnowEachOtherByName(t *testing.T) {
 	dir := authorityIn(t)
 	a, b := issued(t, dir, "db1", "10.0.0.5", "db1.example.net"), issued(t, dir, "db2")
-	name, cErr, sErr := handshake(t, a.Client, b.Server, "db2")
+	name, cErr, sErr := handshake(t, a.ClientFor("db2"), b.Server, "db2")
 	if cErr != nil || sErr != nil || name != "db1" {
 		t.Errorf("db2 sees %q; %v; %v", name, cErr, sErr)
 	}
@@ -97,11 +98,11 @@ func TestNodesKnowEachOtherByName(t *testing.T) {
 func TestWhoIsNotTrusted(t *testing.T) {
 	dir := authorityIn(t)
 	a, b, foreign := issued(t, dir, "db1"), issued(t, dir, "db2"), issued(t, authorityIn(t), "db1")
-	gullible := foreign.Client.Clone()
-	gullible.InsecureSkipVerify = true
-	anonymous := a.Client.Clone()
+	gullible := foreign.ClientFor("db2")
+	gullible.VerifyConnection = nil
+	anonymous := a.ClientFor("db2")
 	anonymous.GetClientCertificate = nil
-	old := a.Client.Clone()
+	old := a.ClientFor("db2")
 	old.MinVersion, old.MaxVersion = tls.VersionTLS12, tls.VersionTLS12
 	for _, row := range []struct {
 		name   string
@@ -110,8 +111,8 @@ func TestWhoIsNotTrusted(t *testing.T) {
 		side   string // whose error is looked at
 		want   string
 	}{
-		{"a server with another name", a.Client, "db3", "client", "not db3"},
-		{"a server of another authority", foreign.Client, "db2", "client", "unknown authority"},
+		{"a server with another name", a.ClientFor("db3"), "db3", "client", "not db3"},
+		{"a server of another authority", foreign.ClientFor("db2"), "db2", "client", "unknown authority"},
 		{"a client of another authority", gullible, "db2", "server", "unknown authority"},
 		{"a client without a certificate", anonymous, "db2", "server", "certificate"},
 		{"TLS 1.2", old, "db2", "server", "version"},
@@ -176,8 +177,8 @@ func TestLifetimesAndNames(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if left := time.Until(c.NotAfter); left < 365*24*time.Hour || left > 2*366*24*time.Hour {
-		t.Errorf("a node's certificate lasts %v", left)
+	if !c.NotAfter.Equal(NoEnd) {
+		t.Errorf("a node's certificate ends at %v", c.NotAfter)
 	}
 	if c.IsCA || !c.NotBefore.Before(time.Now()) {
 		t.Errorf("is an authority: %v; begins %v", c.IsCA, c.NotBefore)
@@ -186,8 +187,8 @@ func TestLifetimesAndNames(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if left := time.Until(ca.NotAfter); left < 9*365*24*time.Hour {
-		t.Errorf("the authority lasts %v", left)
+	if !ca.NotAfter.Equal(NoEnd) {
+		t.Errorf("the authority ends at %v", ca.NotAfter)
 	}
 }
 
@@ -247,7 +248,7 @@ func TestARenewedCertificateIsUsedWithoutARestart(t *testing.T) {
 	if err := os.Rename(f.Cert, f.Cert+".old"); err != nil {
 		t.Fatal(err)
 	}
-	if _, cErr, sErr := handshake(t, a.Client, b.Server, "db2"); cErr != nil || sErr != nil {
+	if _, cErr, sErr := handshake(t, a.ClientFor("db2"), b.Server, "db2"); cErr != nil || sErr != nil {
 		t.Errorf("between two certificates: %v, %v", cErr, sErr)
 	}
 	if err := os.Rename(f.Cert+".old", f.Cert); err != nil {
@@ -257,7 +258,7 @@ func TestARenewedCertificateIsUsedWithoutARestart(t *testing.T) {
 	if _, err := Renew(dir, "", "db1"); err != nil {
 		t.Fatal(err)
 	}
-	if _, cErr, sErr := handshake(t, a.Client, b.Server, "db2"); cErr != nil || sErr != nil {
+	if _, cErr, sErr := handshake(t, a.ClientFor("db2"), b.Server, "db2"); cErr != nil || sErr != nil {
 		t.Errorf("with the new certificate: %v, %v", cErr, sErr)
 	}
 	if a.loaded.Leaf.SerialNumber.Cmp(first) == 0 {
@@ -266,7 +267,7 @@ func TestARenewedCertificateIsUsedWithoutARestart(t *testing.T) {
 	if err := os.WriteFile(f.Cert, []byte("half a file"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, cErr, sErr := handshake(t, a.Client, b.Server, "db2"); cErr != nil || sErr != nil {
+	if _, cErr, sErr := handshake(t, a.ClientFor("db2"), b.Server, "db2"); cErr != nil || sErr != nil {
 		t.Errorf("with a broken renewal: %v, %v", cErr, sErr)
 	}
 }

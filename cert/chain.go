@@ -7,20 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/solevip/solevip/internal/host/input"
 	"github.com/solevip/solevip/internal/problem"
 )
-
-// authorityPrefix begins the name of an authority that [Init] has made.
-const authorityPrefix = "solevip "
-
-// ours reports whether a certificate is from such an authority, and not from a company's.
-func ours(c *x509.Certificate) bool {
-	return c.Issuer.CommonName == authorityPrefix+strings.Join(c.Issuer.Organization, " ")
-}
 
 func poolOf(all []*x509.Certificate) *x509.CertPool {
 	pool := x509.NewCertPool()
@@ -67,7 +58,7 @@ func (t *TLS) whyRefused(chain []*x509.Certificate, err error) error {
 		return problem.Mistake("the extended key usage of the certificate or an intermediate is too narrow",
 			"request a certificate for both server and client authentication (serverAuth, clientAuth)")
 	}
-	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown && !trusted && !ours(chain[0]) {
+	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown && !trusted && !namesOwnIssuer(chain[0]) {
 		return problem.Remedied(err, problem.CertificateUnusable, fmt.Sprintf(
 			"the chain ends before %q: append the intermediates to the certificate, and add the root to ca.crt", path[len(path)-1].Issuer))
 	}
@@ -76,6 +67,7 @@ func (t *TLS) whyRefused(chain []*x509.Certificate, err error) error {
 
 // ClientEnd is when a client's certificate for another service, such as etcd, stops being valid. The
 // service may trust another authority than files.CA, so only a chain that leads there counts whole.
+// It checks the dates of solevip's own certificates too.
 func ClientEnd(files Files) (End, error) {
 	pair, err := input.KeyPair(files.Cert, files.Key)
 	if err != nil {
@@ -88,7 +80,7 @@ func ClientEnd(files Files) (End, error) {
 		chains = [][]*x509.Certificate{path}
 	}
 	end := firstEnd(chains, files, authorities)
-	if end.At.Equal(pair.Leaf.NotAfter) {
+	if end.At.Equal(pair.Leaf.NotAfter) && ownIssuer(pair.Leaf, authorities) == nil {
 		end.Of, end.Remedy = "the certificate "+files.Cert, askIssuer
 	}
 	if uses := pair.Leaf.ExtKeyUsage; len(uses) > 0 && !slices.Contains(uses, x509.ExtKeyUsageClientAuth) && !slices.Contains(uses, x509.ExtKeyUsageAny) {

@@ -46,7 +46,8 @@ func (d delivered) sign(name string, key crypto.Signer, changes ...func(*x509.Ce
 	if key == nil {
 		key = must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	}
-	c := must(template(pkix.Name{CommonName: name, Organization: []string{"Example Ltd"}}, nodeLife))
+	c := must(template(pkix.Name{CommonName: name, Organization: []string{"Example Ltd"}}))
+	c.NotBefore, c.NotAfter = time.Now().Add(-backdate), time.Now().Add(nodeLife)
 	c.DNSNames = []string{name}
 	c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 	for _, change := range changes {
@@ -97,7 +98,7 @@ func expectLinks(t *testing.T, a, b *TLS) {
 	t.Helper()
 	for _, ends := range [][2]*TLS{{a, b}, {b, a}} {
 		from, to := ends[0], ends[1]
-		for _, client := range []*tls.Config{from.Client, from.BetweenMembers("orders")} {
+		for _, client := range []*tls.Config{from.ClientFor(to.Node()), from.BetweenMembers("orders")} {
 			if got, errC, errS := handshake(t, client, to.Server, to.Node()); got != from.Node() || errC != nil || errS != nil {
 				t.Errorf("%s is known as %q: %v, %v", from.Node(), got, errC, errS)
 			}
@@ -271,18 +272,5 @@ func TestACompanysIntermediateIssuesButIsNotRenewed(t *testing.T) {
 	}
 	if _, err := RenewAuthority(dir); err == nil {
 		t.Error("the intermediate was replaced by a self-signed certificate")
-	}
-}
-
-func TestRenewingAllExtendsAnAuthorityThatEndsSoon(t *testing.T) {
-	ca := delivered{}.sign(authorityPrefix+"Example Ltd", nil, asCA, endingIn(time.Hour))
-	dir := t.TempDir()
-	if err := writePair(filepath.Join(dir, AuthorityCert), ca.Raw, filepath.Join(dir, AuthorityKey), ca.key.(*ecdsa.PrivateKey)); err != nil {
-		t.Fatal(err)
-	}
-	f := must(Issue(dir, "db1"))
-	must(RenewAll(dir, ""))
-	if end := must(Load(f.CA, f.Cert, f.Key)).End(); time.Until(end.At) < nodeLife-time.Hour {
-		t.Errorf("%s ends at %v", end.Of, end.At)
 	}
 }

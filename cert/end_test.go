@@ -21,6 +21,7 @@ func age(t *testing.T, dir, file string, left time.Duration) {
 	}
 }
 
+// Prometheus and browsers check the dates that earlier releases wrote.
 func TestACertificateIsToldOfBeforeItEnds(t *testing.T) {
 	const node = "run solevip cert issue db1 --renew beside ca.key, and put both files on db1: no restart is needed"
 	on := func(left time.Duration) string { return time.Now().Add(left).UTC().Format(time.DateOnly) }
@@ -46,7 +47,7 @@ func TestACertificateIsToldOfBeforeItEnds(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got := x.End().Warning(time.Now())
+			got := x.EndForOthers().Warning(time.Now())
 			if got != "" && row.want == nil {
 				t.Errorf("told %q", got)
 			}
@@ -60,7 +61,7 @@ func TestACertificateIsToldOfBeforeItEnds(t *testing.T) {
 }
 
 func TestARenewalEndsTheWarning(t *testing.T) {
-	dir := authorityIn(t)
+	dir := companyIn(t)
 	f, err := Issue(dir, "db1")
 	if err != nil {
 		t.Fatal(err)
@@ -93,7 +94,7 @@ func TestARenewalEndsTheWarning(t *testing.T) {
 }
 
 func TestAHandshakeSaysWhichCertificateIsOver(t *testing.T) {
-	dir := authorityIn(t)
+	dir := companyIn(t)
 	a, b := issued(t, dir, "db1"), issued(t, dir, "db2")
 	old := a.loaded
 	for _, row := range []struct {
@@ -112,7 +113,7 @@ func TestAHandshakeSaysWhichCertificateIsOver(t *testing.T) {
 				t.Fatal(err)
 			}
 			a.loaded = old
-			a.loaded.Certificate, a.loaded.Leaf, a.end = [][]byte{c.Raw}, c, endOf(c, "")
+			a.loaded.Certificate, a.loaded.Leaf, a.end = [][]byte{c.Raw}, c, endOf(c, "", false)
 			for _, end := range []struct {
 				name                 string
 				clientErr, serverErr error
@@ -128,7 +129,8 @@ func TestAHandshakeSaysWhichCertificateIsOver(t *testing.T) {
 					if row.left > 0 && strings.Contains(err.Error(), "remote error") {
 						continue // only who looked at it knows
 					}
-					if !strings.Contains(err.Error(), row.want) || row.left < 0 && !strings.Contains(err.Error(), "solevip cert issue db1 --renew") {
+					if !strings.Contains(err.Error(), row.want) ||
+						row.left < 0 && !strings.Contains(err.Error(), askIssuer) {
 						t.Errorf("%s, %s: %v", end.name, at, err)
 					}
 				}
@@ -143,38 +145,36 @@ func handshakes(t *testing.T, name string, client, server *TLS) (out struct {
 }) {
 	t.Helper()
 	out.name = name
-	_, out.clientErr, out.serverErr = handshake(t, client.Client, server.Server, server.Node())
+	_, out.clientErr, out.serverErr = handshake(t, client.ClientFor(server.Node()), server.Server, server.Node())
 	return out
 }
 
 func TestWhatIsOverIsNotLoaded(t *testing.T) {
-	dir := authorityIn(t)
+	dir := companyIn(t)
 	f, err := Issue(dir, "db1")
 	if err != nil {
 		t.Fatal(err)
 	}
 	age(t, dir, "db1.crt", -day)
-	if _, err := Load(f.CA, f.Cert, f.Key); err == nil || !strings.Contains(err.Error(), "solevip cert issue db1 --renew") {
+	if _, err := Load(f.CA, f.Cert, f.Key); err == nil || !strings.Contains(err.Error(), askIssuer) {
 		t.Errorf("a node's: %v", err)
 	}
 	age(t, dir, AuthorityCert, -day)
-	if _, err := Load(f.CA, f.Cert, f.Key); err == nil || !strings.Contains(err.Error(), "solevip cert issue db1 --renew") {
+	if _, err := Load(f.CA, f.Cert, f.Key); err == nil || !strings.Contains(err.Error(), askIssuer) {
 		t.Errorf("both: %v", err)
 	}
 	for _, issue := range []func() (Files, error){
 		func() (Files, error) { return Issue(dir, "db2") }, func() (Files, error) { return Renew(dir, "", "db1") }, func() (Files, error) { return Admit(dir, "shop", "db1") },
 	} {
-		if _, err := issue(); err == nil || !strings.Contains(err.Error(), "solevip cert init --renew") {
+		if _, err := issue(); err == nil || !strings.Contains(err.Error(), "get its successor") {
 			t.Errorf("signed by an authority that is over: %v", err)
 		}
 	}
 	age(t, dir, "db1.crt", day)
-	if _, err := Load(f.CA, f.Cert, f.Key); err == nil || !strings.Contains(err.Error(), "solevip cert init --renew") {
+	if _, err := Load(f.CA, f.Cert, f.Key); err == nil || !strings.Contains(err.Error(), "get its successor") {
 		t.Errorf("the authority's: %v", err)
 	}
-	if _, err := RenewAuthority(dir); err != nil {
-		t.Fatal(err)
-	}
+	age(t, dir, AuthorityCert, day)
 	if _, err := Load(f.CA, f.Cert, f.Key); err != nil {
 		t.Errorf("under the renewed authority: %v", err)
 	}
@@ -183,7 +183,7 @@ func TestWhatIsOverIsNotLoaded(t *testing.T) {
 func TestNobodyIsAskedToRenewAStrangersCertificate(t *testing.T) {
 	var nodes []*TLS
 	for range 2 {
-		f, err := Issue(authorityIn(t), "db1")
+		f, err := Issue(companyIn(t), "db1")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -194,7 +194,7 @@ func TestNobodyIsAskedToRenewAStrangersCertificate(t *testing.T) {
 		nodes = append(nodes, x)
 	}
 	expired := x509.CertificateInvalidError{Cert: nodes[0].loaded.Leaf, Reason: x509.Expired}
-	for i, want := range []string{"cert issue db1 --renew", "did not sign it"} {
+	for i, want := range []string{askIssuer, "did not sign it"} {
 		if err := nodes[i].Explain(expired); !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}

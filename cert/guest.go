@@ -47,7 +47,7 @@ func Admit(dir, cluster, node string) (Files, error) {
 	if err := os.MkdirAll(filepath.Dir(f.Cert), 0o700); err != nil {
 		return Files{}, fmt.Errorf("%s: %w", what, err)
 	}
-	tmpl, err := template(pkix.Name{CommonName: node, Organization: []string{cluster}}, nodeLife)
+	tmpl, err := template(pkix.Name{CommonName: node, Organization: []string{cluster}})
 	if err != nil {
 		return Files{}, err
 	}
@@ -61,21 +61,24 @@ func Admit(dir, cluster, node string) (Files, error) {
 	return f, writePair(f.Cert, der, f.Key, key)
 }
 
-// LoadGuest reads a guest's files, as Load does a node's. The result has no Server.
+// LoadGuest reads a guest's files, as Load does a node's. The result has no Server, and
+// dials with [TLS.ClientForHosts].
 func LoadGuest(ca, certificate, key string) (*TLS, error) {
 	t, err := load(Files{CA: ca, Cert: certificate, Key: key}, true)
 	if err != nil {
 		return nil, err
 	}
 	t.Server = nil
-	// Whom it reached is not known by name before: any node of the authority will do. So the chain is
-	// verified here, and not by the name that was dialled.
-	t.Client.InsecureSkipVerify = true
-	t.Client.VerifyConnection = func(state tls.ConnectionState) error {
+	return t, nil
+}
+
+// ClientForHosts returns the configuration with which a guest dials. It doesn't know the name of
+// the node that it will reach, so it accepts any node of the authority.
+func (t *TLS) ClientForHosts() *tls.Config {
+	return t.client(func(state tls.ConnectionState) error {
 		_, err := t.host(state)
 		return err
-	}
-	return t, nil
+	})
 }
 
 // Guest is who the certificate says that this node is; zero when it isn't a guest's.
@@ -107,15 +110,16 @@ func (t *TLS) verify(state tls.ConnectionState, use x509.ExtKeyUsage) (*x509.Cer
 	if len(state.PeerCertificates) == 0 {
 		return nil, errors.New("the peer presented no valid certificate")
 	}
-	if _, err := verifyChain(state.PeerCertificates, t.authorities, use); err != nil {
+	if _, err := verifyNode(state.PeerCertificates, t.authorities, use); err != nil {
 		return nil, &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}
 	}
 	return state.PeerCertificates[0], nil
 }
 
-// GuestOf is the guest that the other side of a finished handshake proved to be.
+// GuestOf is the guest that the other side of a finished handshake proved to be. The handshake must
+// have used [TLS.Server].
 func GuestOf(state tls.ConnectionState) (Guest, error) {
-	if !state.HandshakeComplete || len(state.VerifiedChains) == 0 {
+	if !state.HandshakeComplete || len(state.PeerCertificates) == 0 {
 		return Guest{}, errors.New("the peer presented no valid certificate")
 	}
 	return guestOf(state.PeerCertificates[0])

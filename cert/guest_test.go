@@ -43,7 +43,7 @@ func meet(t *testing.T, guest *TLS, host *tls.Config) (g Guest, name string, gue
 		}
 		b.Close()
 	}()
-	c := tls.Client(a, guest.Client)
+	c := tls.Client(a, guest.ClientForHosts())
 	if guestErr = c.Handshake(); guestErr == nil {
 		name, guestErr = guest.Host(c.ConnectionState())
 	}
@@ -77,10 +77,8 @@ func TestWhoIsNoGuestAndNoHost(t *testing.T) {
 		t.Error("a host met the guest of another authority")
 	}
 	// A node's own certificate names no cluster.
-	plain := *guest.Client.Clone()
-	plain.GetClientCertificate = host.Client.GetClientCertificate
-	as := &TLS{Client: &plain, authorities: guest.authorities, loaded: guest.loaded, guest: true}
-	if _, _, _, hostErr := meet(t, as, host.Server); hostErr == nil || !strings.Contains(hostErr.Error(), "names no cluster") {
+	_, _, _, hostErr := meet(t, host, host.Server)
+	if hostErr == nil || !strings.Contains(hostErr.Error(), "names no cluster") {
 		t.Errorf("a certificate without a cluster: %v", hostErr)
 	}
 	// A guest with the name of a node is neither a node nor a server.
@@ -89,8 +87,8 @@ func TestWhoIsNoGuestAndNoHost(t *testing.T) {
 	if _, _, guestErr, _ := meet(t, admitted(t, dir, "shop", "db2"), serving); guestErr == nil {
 		t.Error("a guest passed for an arbiter with another guest")
 	}
-	asPeer := host.Client.Clone()
-	asPeer.GetClientCertificate = guest.Client.GetClientCertificate
+	asPeer := host.ClientFor("arb1")
+	asPeer.GetClientCertificate = guest.ClientForHosts().GetClientCertificate
 	if name, _, serverErr := handshake(t, asPeer, host.Server, "arb1"); serverErr == nil {
 		t.Errorf("a guest passed for node %q", name)
 	}

@@ -14,12 +14,11 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// TLS is a node's end of every connection between nodes. Both configurations demand TLS 1.3 and a
+// TLS is a node's end of every connection between nodes. All configurations demand TLS 1.3 and a
 // certificate of the cluster's authority from the other side. A renewed certificate is picked up
 // from its files with the next connection; a new authority with the next reload of the daemon.
 type TLS struct {
 	Server      *tls.Config
-	Client      *tls.Config // ServerName is set by whoever dials: the peer's node name
 	files       Files
 	authorities []*x509.Certificate // in files.CA
 	guest       bool                // the certificate is a guest's
@@ -27,8 +26,9 @@ type TLS struct {
 	mu     sync.Mutex
 	loaded tls.Certificate
 	stamp  time.Time // of the newer of the two files
-	end    End
-	unused error // why the files that are there now are not what is loaded
+	end    End       // for other nodes
+	dated  End       // for programs that check the dates of solevip's own certificates too
+	unused error     // why the files that are there now are not what is loaded
 	since  time.Time
 }
 
@@ -52,13 +52,44 @@ func load(files Files, guest bool) (*TLS, error) {
 	if _, err := t.current(); err != nil {
 		return nil, err
 	}
-	base := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: poolOf(authorities), ClientCAs: poolOf(authorities)}
-	t.Server, t.Client = base.Clone(), base.Clone()
-	t.Server.ClientAuth = tls.RequireAndVerifyClientCert
-	t.Server.SessionTicketsDisabled = true // every connection proves its certificate anew
-	t.Server.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return t.current() }
-	t.Client.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return t.current() }
+	t.Server = &tls.Config{
+		MinVersion:             tls.VersionTLS13,
+		SessionTicketsDisabled: true, // every connection proves its certificate anew
+		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return t.current() },
+		// The usual verification would check all dates. ClientCAs only lets a browser choose its certificate.
+		ClientAuth: tls.RequireAnyClientCert, ClientCAs: poolOf(authorities),
+		VerifyConnection: func(state tls.ConnectionState) error {
+			_, err := t.verify(state, x509.ExtKeyUsageClientAuth)
+			return err
+		},
+	}
 	return t, nil
+}
+
+// ClientFor returns the configuration for dialling a node. The other side's certificate must have
+// that name among its DNS names or addresses.
+func (t *TLS) ClientFor(name string) *tls.Config {
+	c := t.client(func(state tls.ConnectionState) error {
+		leaf, err := t.verify(state, x509.ExtKeyUsageServerAuth)
+		if err != nil {
+			return err
+		}
+		if err := leaf.VerifyHostname(name); err != nil {
+			return &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}
+		}
+		return nil
+	})
+	c.ServerName = name
+	return c
+}
+
+// client returns a configuration in which verify replaces the usual verification, which would check
+// all dates.
+func (t *TLS) client(verify func(tls.ConnectionState) error) *tls.Config {
+	return &tls.Config{
+		MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, VerifyConnection: verify,
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return t.current() },
+	}
 }
 
 // Node is the name that the certificate gives this node.
@@ -76,9 +107,10 @@ func (t *TLS) Node() string {
 // Files are the paths that this was loaded from.
 func (t *TLS) Files() Files { return t.files }
 
-// PeerName is the node name that the other side of a finished handshake proved.
+// PeerName is the node name that the other side of a finished handshake proved. The handshake
+// must have used a configuration of this package, which has verified the certificate.
 func PeerName(state tls.ConnectionState) (string, error) {
-	if !state.HandshakeComplete || len(state.VerifiedChains) == 0 {
+	if !state.HandshakeComplete || len(state.PeerCertificates) == 0 {
 		return "", errors.New("the peer presented no valid certificate")
 	}
 	return nameOf(state.PeerCertificates[0])
@@ -116,7 +148,10 @@ func (t *TLS) current() (*tls.Certificate, error) {
 		return nil, err
 	}
 	if err == nil {
-		t.loaded, t.stamp, t.end = c, stamp, end
+		t.loaded, t.stamp, t.end, t.dated = c, stamp, end, end
+		if ca := ownIssuer(c.Leaf, t.authorities); ca != nil {
+			t.dated = firstEnd([][]*x509.Certificate{{c.Leaf, ca}}, t.files, t.authorities)
+		}
 	} else if t.unused == nil {
 		t.since = time.Now()
 	}
@@ -141,7 +176,7 @@ func (t *TLS) read() (c tls.Certificate, end End, err error) {
 		return c, end, fmt.Errorf("node certificate %s: %w", t.files.Cert, err)
 	}
 	for _, use := range uses {
-		chains, err := verifyChain(chainOf(c), t.authorities, use)
+		chains, err := verifyNode(chainOf(c), t.authorities, use)
 		if err != nil {
 			return c, end, fmt.Errorf("node certificate %s can't be verified with %s: %w", t.files.Cert, t.files.CA, t.whyRefused(chainOf(c), err))
 		}

@@ -45,7 +45,9 @@ func (t *TLS) Member(cluster string, state tls.ConnectionState) (string, error) 
 	// A company's authority names the cluster there only if this node's own certificate shows that.
 	// It says nothing about the other authority of a replacement.
 	named := leaf.Subject.Organization
-	namesCluster := ours(leaf) && ours(own) || bytes.Equal(leaf.RawIssuer, own.RawIssuer) && slices.Contains(own.Subject.Organization, cluster)
+	ours := ownIssuer(leaf, t.authorities) != nil && ownIssuer(own, t.authorities) != nil
+	namesCluster := ours ||
+		bytes.Equal(leaf.RawIssuer, own.RawIssuer) && slices.Contains(own.Subject.Organization, cluster)
 	if namesCluster && !slices.Contains(named, cluster) && !slices.Equal(named, own.Subject.Organization) {
 		return "", fmt.Errorf("certificate %q is not for cluster %q", leaf.Subject, cluster)
 	}

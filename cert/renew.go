@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 )
 
 // Renew replaces a node's certificate and key, in the directory of its authority, by new ones for the same names; where
@@ -29,7 +28,7 @@ func Renew(dir, cluster, node string, addresses ...string) (Files, error) {
 	case old.IsCA || old.Subject.CommonName != node:
 		return Files{}, fmt.Errorf("%s: %s belongs to %q", what, f.Cert, old.Subject.CommonName)
 	}
-	tmpl, err := template(old.Subject, nodeLife)
+	tmpl, err := template(old.Subject)
 	if err != nil {
 		return Files{}, err
 	}
@@ -58,14 +57,14 @@ func Renew(dir, cluster, node string, addresses ...string) (Files, error) {
 	return f, os.Rename(next.Cert, f.Cert)
 }
 
-// RenewAuthority gives the authority in dir a certificate that lasts longer, for the same key and name: whatever it signed
+// RenewAuthority gives the authority in dir a certificate without an end, for the same key and name: whatever it signed
 // stays good, and it doesn't matter which nodes have the new one already.
 func RenewAuthority(dir string) (Files, error) {
 	old, key, err := authority(dir)
 	if err != nil {
 		return Files{}, fmt.Errorf("renew the authority: %w", err)
 	}
-	if !ours(old) {
+	if !isOwnAuthority(old) {
 		return Files{}, fmt.Errorf("renew the authority: solevip did not make %q; have its issuer renew it", old.Subject)
 	}
 	der, err := signItself(old.Subject, key)
@@ -90,8 +89,8 @@ func clear(paths ...string) error {
 }
 
 // RenewAll renews the certificates of all nodes in an authority's directory, including other
-// clusters' nodes, or only those of one such cluster. It first extends an authority that would cut
-// their lifetime short. After an error it returns what it has renewed.
+// clusters' nodes, or only those of one such cluster. It first renews an authority of solevip's that
+// has an end. After an error it returns what it has renewed.
 func RenewAll(dir, cluster string) (renewed []Files, err error) {
 	ca, _, err := authority(dir)
 	if err != nil {
@@ -111,7 +110,7 @@ func RenewAll(dir, cluster string) (renewed []Files, err error) {
 	if len(holders) == 0 {
 		return nil, fmt.Errorf("renew the certificates: %s has no node's certificate", filepath.Join(dir, cluster))
 	}
-	if ours(ca) && time.Until(ca.NotAfter) < nodeLife {
+	if isOwnAuthority(ca) && ca.NotAfter.Before(NoEnd) {
 		f, err := RenewAuthority(dir)
 		if err != nil {
 			return nil, err

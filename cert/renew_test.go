@@ -88,7 +88,8 @@ func TestARenewedAuthorityAndTheOldOneAreOne(t *testing.T) {
 	}
 	c := issued(t, dir, "db3")
 	for _, pair := range [][2]*TLS{{a, c}, {c, a}, {b, c}, {a, b}} {
-		if _, cErr, sErr := handshake(t, pair[0].Client, pair[1].Server, pair[1].Node()); cErr != nil || sErr != nil {
+		_, cErr, sErr := handshake(t, pair[0].ClientFor(pair[1].Node()), pair[1].Server, pair[1].Node())
+		if cErr != nil || sErr != nil {
 			t.Errorf("%s to %s: %v, %v", pair[0].Node(), pair[1].Node(), cErr, sErr)
 		}
 	}

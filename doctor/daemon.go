@@ -109,14 +109,20 @@ func aboutGroups(names []string) string {
 	return "group " + names[0]
 }
 
+// noEnd is the end of a certificate that doesn't expire (RFC 5280, section 4.1.2.5).
+const noEnd = "9999-12-31T23:59:59Z"
+
 // Certificates judges those by which others know this node.
 func Certificates(all []api.Certificate) []Finding {
 	var out []Finding
 	for _, c := range all {
 		about := "certificate " + c.Section
-		if c.Warning == "" {
+		switch {
+		case c.Warning == "" && c.Ends == noEnd:
+			out = append(out, passed(about, "doesn't expire"))
+		case c.Warning == "":
 			out = append(out, passed(about, "is valid until "+c.Ends))
-		} else {
+		default:
 			out = append(out, Of(Warning, about, cmp.Or(c.Problem, api.Problem{Code: problem.Other, What: c.Warning})))
 		}
 	}

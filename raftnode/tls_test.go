@@ -26,6 +26,11 @@ func issue(t testing.TB, nodes ...string) map[string]*cert.TLS {
 	if _, err := cert.Init(dir, "orders"); err != nil {
 		t.Fatal(err)
 	}
+	return issueIn(t, dir, nodes...)
+}
+
+func issueIn(t testing.TB, dir string, nodes ...string) map[string]*cert.TLS {
+	t.Helper()
 	out := map[string]*cert.TLS{}
 	for _, n := range nodes {
 		f, err := cert.Issue(dir, n)
@@ -151,13 +156,9 @@ func TestWhoIsLetIn(t *testing.T) {
 	c.startAll()
 	c.leader()
 	stranger, foreign := issueInto(t, c.tls["b"], "stranger"), issue(t, "b")["b"]
-	client := func(x *cert.TLS) *tls.Config {
-		conf := x.Client.Clone()
-		conf.ServerName = "a"
-		return conf
-	}
+	client := func(x *cert.TLS) *tls.Config { return x.ClientFor("a") }
 	trusting := client(foreign)
-	trusting.InsecureSkipVerify = true // it wants in, whoever answers
+	trusting.VerifyConnection = nil // it wants in, whoever answers
 	nobody := client(c.tls["b"])
 	nobody.GetClientCertificate = nil
 	old := client(c.tls["b"])
@@ -220,8 +221,16 @@ func issueInto(t *testing.T, x *cert.TLS, name string) *cert.TLS {
 // A node that was started long ago goes on with a certificate that is over: whoever meets it says what to run.
 func TestACertificateThatIsOverIsToldWithTheRemedy(t *testing.T) {
 	c := onLoopback(t, true, "a", "b", "c")
+	dir := t.TempDir()
+	if _, err := cert.Init(dir, "orders"); err != nil {
+		t.Fatal(err)
+	}
+	if err := aged.Company(dir); err != nil {
+		t.Fatal(err)
+	}
+	c.tls = issueIn(t, dir, "a", "b", "c")
 	f := c.tls["b"].Files()
-	b, err := aged.Server(filepath.Dir(f.CA), "b")
+	b, err := aged.Server(dir, "b")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -235,7 +244,7 @@ func TestACertificateThatIsOverIsToldWithTheRemedy(t *testing.T) {
 	c.log = slog.New(slog.NewTextHandler(log, nil))
 	c.start("a")
 
-	const remedy = "run solevip cert issue b --renew"
+	const remedy = "have the issuer renew the certificate"
 	conn, err := c.nodes["a"].port.Dial(t.Context(), wire.KindRequest, "b")
 	if err == nil {
 		conn.Close()
@@ -243,8 +252,7 @@ func TestACertificateThatIsOverIsToldWithTheRemedy(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), remedy) {
 		t.Errorf("a dials b: %v", err)
 	}
-	conf := c.tls["c"].Client.Clone()
-	conf.ServerName = "a"
+	conf := c.tls["c"].ClientFor("a")
 	conf.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &old, nil }
 	if err := greet(t, c.peers[0].Address, conf, wire.KindRequest, wire.Greeting{}); err == nil {
 		t.Error("b was let in")

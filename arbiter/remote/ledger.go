@@ -63,6 +63,7 @@ func Open(o Options) (*Ledger, error) {
 	}
 	for _, p := range l.posts {
 		l.wg.Go(func() { l.attend(l.life, p) })
+		l.wg.Go(func() { l.watchRenewal(l.life, p) })
 	}
 	l.wg.Go(func() { l.openFeed(l.life) })
 	l.wg.Go(func() { l.look(l.life) })

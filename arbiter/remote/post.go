@@ -14,6 +14,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/internal/cluster/rejection"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -35,6 +36,7 @@ type post struct {
 	why       error         // the last attempt failed; nil while it is heard, and before the first
 	refusal   error         // why is a refusal, or was one at the attempt before
 	conn      net.Conn      // the newest one, or nil
+	certEnd   cert.End      // of the certificate that it presented last
 	ignored   time.Time     // when the last request was sent that it didn't answer in time
 	voted     time.Time     // when it was last seen to be heard, and to know a leader
 }
@@ -206,8 +208,9 @@ func (l *Ledger) dial(ctx context.Context, p *post) (_ net.Conn, err error) {
 			err = &wire.ConnectError{Peer: "arbiter " + p.address, Err: l.o.TLS.Explain(err)}
 		}
 	}()
-	conf := l.o.TLS.Client.Clone()
-	conf.VerifyConnection = func(s tls.ConnectionState) error { return rejection.Of(l.o.TLS.Client.VerifyConnection(s)) }
+	conf := l.o.TLS.ClientForHosts()
+	verify := conf.VerifyConnection
+	conf.VerifyConnection = func(s tls.ConnectionState) error { return rejection.Of(verify(s)) }
 	tc := tls.Client(raw, conf)
 	if err := tc.HandshakeContext(ctx); err != nil {
 		return nil, err
@@ -224,6 +227,7 @@ func (l *Ledger) dial(ctx context.Context, p *post) (_ net.Conn, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.name, p.heartbeat, p.conn, p.greeted = name, w.Heartbeat, c, true
+	p.certEnd = l.o.TLS.PeerEnd(tc.ConnectionState())
 	return c, nil
 }
 

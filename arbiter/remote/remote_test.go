@@ -101,12 +101,13 @@ func TestAClusterCannotReachAnothersSpace(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		trusting := foreign.Client.Clone()
+		trusting := foreign.ClientForHosts()
 		trusting.VerifyConnection = nil // it wants in, whoever answers
-		plain := bank.Client.Clone()
-		plain.GetClientCertificate = q.own("arb1").Client.GetClientCertificate
-		none := bank.Client.Clone()
+		plain := bank.ClientForHosts()
+		plain.GetClientCertificate = q.own("arb1").ClientForHosts().GetClientCertificate
+		none := bank.ClientForHosts()
 		none.GetClientCertificate = nil
+		banks := bank.ClientForHosts()
 
 		release := wire.Request{ID: 1, Ask: wire.AskPropose, Body: body(t, wire.Proposal{Command: arbiter.Encode(arbiter.Release{Group: "mysql", Boot: boot("db1"), Epoch: 1})})}
 		onBehalf := wire.Request{ID: 1, Ask: "propose-for", Body: body(t, map[string]any{"space": "shop", "guest": "db1", "command": arbiter.Encode(arbiter.Beat{Boot: boot("db1")})})}
@@ -123,18 +124,22 @@ func TestAClusterCannotReachAnothersSpace(t *testing.T) {
 			req  wire.Request
 			want string
 		}{
-			{"it says that it is of the other cluster", bank.Client, wire.KindGuest, as("shop", "db1"), release, `is for node "db1" of cluster "bank"`},
-			{"it says that it is another node", bank.Client, wire.KindGuest, as("bank", "db2"), release, "not for \"db2\""},
-			{"it asks on behalf of the other cluster", bank.Client, wire.KindGuest, as("bank", "db1"), onBehalf, "denied"},
-			{"it reads on behalf of the other cluster", bank.Client, wire.KindGuest, as("bank", "db1"), readFor, "denied"},
-			{"it asks who the arbiters are", bank.Client, wire.KindGuest, as("bank", "db1"), wire.Request{ID: 1, Ask: wire.AskHello}, "denied"},
-			{"it wants to become an arbiter", bank.Client, wire.KindGuest, as("bank", "db1"), wire.Request{ID: 1, Ask: wire.AskReadmit}, "denied"},
-			{"it comes as a node of the arbiters", bank.Client, wire.KindRequest, node, onBehalf, "belongs to another cluster"},
-			{"it comes as a Raft stream", bank.Client, wire.KindRaft, node, release, "belongs to another cluster"},
+			{"it says that it is of the other cluster",
+				banks, wire.KindGuest, as("shop", "db1"), release, `is for node "db1" of cluster "bank"`},
+			{"it says that it is another node", banks, wire.KindGuest, as("bank", "db2"), release, "not for \"db2\""},
+			{"it asks on behalf of the other cluster", banks, wire.KindGuest, as("bank", "db1"), onBehalf, "denied"},
+			{"it reads on behalf of the other cluster", banks, wire.KindGuest, as("bank", "db1"), readFor, "denied"},
+			{"it asks who the arbiters are",
+				banks, wire.KindGuest, as("bank", "db1"), wire.Request{ID: 1, Ask: wire.AskHello}, "denied"},
+			{"it wants to become an arbiter",
+				banks, wire.KindGuest, as("bank", "db1"), wire.Request{ID: 1, Ask: wire.AskReadmit}, "denied"},
+			{"it comes as a node of the arbiters",
+				banks, wire.KindRequest, node, onBehalf, "belongs to another cluster"},
+			{"it comes as a Raft stream", banks, wire.KindRaft, node, release, "belongs to another cluster"},
 			{"its certificate names no cluster", plain, wire.KindGuest, as("shop", "db1"), release, "names no cluster"},
 			{"its certificate is of another authority", trusting, wire.KindGuest, as("shop", "db1"), release, anyError},
 			{"it has no certificate", none, wire.KindGuest, as("shop", "db1"), release, anyError},
-			{"it acts in another node's name", bank.Client, wire.KindGuest, as("bank", "db1"),
+			{"it acts in another node's name", banks, wire.KindGuest, as("bank", "db1"),
 				wire.Request{ID: 1, Ask: wire.AskPropose, Body: body(t, wire.Proposal{Command: arbiter.Encode(arbiter.Register{Boot: boot("db2")})})}, "on behalf of another node"},
 		} {
 			if r, err := call(t, q, row.conf, row.kind, row.g, row.req); err == nil || !strings.Contains(err.Error(), row.want) {
@@ -142,12 +147,12 @@ func TestAClusterCannotReachAnothersSpace(t *testing.T) {
 			}
 		}
 		// Its own release, read and watch see nothing of the other.
-		r, err := call(t, q, bank.Client, wire.KindGuest, as("bank", "db1"), release)
+		r, err := call(t, q, banks, wire.KindGuest, as("bank", "db1"), release)
 		if err != nil || !strings.Contains(string(r.Body), string(arbiter.Unregistered)) || strings.Contains(string(r.Body), "mysql\":") {
 			t.Errorf("release: %s, %v", r.Body, err)
 		}
 		for _, ask := range []string{wire.AskRead, wire.AskWatch} {
-			r, err := call(t, q, bank.Client, wire.KindGuest, as("bank", "db1"), wire.Request{ID: 1, Ask: ask})
+			r, err := call(t, q, banks, wire.KindGuest, as("bank", "db1"), wire.Request{ID: 1, Ask: ask})
 			id := q.nodes[q.leader()].Status().Ledger // its random hex digits may spell db1
 			if err != nil || strings.Contains(strings.ReplaceAll(string(r.Body)+string(r.Record), id, ""), "db1") {
 				t.Errorf("%s: %s %s, %v", ask, r.Body, r.Record, err)
@@ -302,6 +307,9 @@ func TestAnArbiterWhoseCertificateIsOverIsToldWithTheRemedy(t *testing.T) {
 	if _, err := cert.Init(dir, "arbiters"); err != nil {
 		t.Fatal(err)
 	}
+	if err := aged.Company(dir); err != nil {
+		t.Fatal(err)
+	}
 	if _, err := cert.Issue(dir, "arb1"); err != nil {
 		t.Fatal(err)
 	}
@@ -324,7 +332,8 @@ func TestAnArbiterWhoseCertificateIsOverIsToldWithTheRemedy(t *testing.T) {
 	}
 	l := open(t, o)
 	until(t, "told", func() bool {
-		return strings.Contains(fmt.Sprint(l.Status().Warnings), "the certificate of arb1 expired on ") && strings.Contains(fmt.Sprint(l.Status().Warnings), "run solevip cert issue arb1 --renew")
+		said := fmt.Sprint(l.Status().Warnings)
+		return strings.Contains(said, "certificate of arb1 expired on ") && strings.Contains(said, "have the issuer")
 	})
 	if !hasProblem(l, problem.LedgerSpareRefuses) {
 		t.Errorf("%+v", l.Status().Problems)

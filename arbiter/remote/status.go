@@ -67,6 +67,9 @@ func (l *Ledger) warnings() []problem.Problem {
 	var slow problem.Problem
 	for _, p := range l.posts {
 		v := p.view()
+		if v.lit {
+			all = append(all, p.expired(l.o.Node))
+		}
 		if v.refuses {
 			all = append(all, problem.Problem{
 				Code: problem.LedgerSpareRefuses, Node: l.o.Node, Device: p.address,

@@ -23,8 +23,13 @@ func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"solevip": main, "answering": answering, "scrape": scrape, "age": grow, "get": get, "crowd": crowd})
 }
 
-// grow has a certificate end so many days from now: age PKI FILE DAYS.
+// grow has a certificate end so many days from now: age PKI FILE DAYS. With PKI alone, it makes
+// that authority a company's, whose dates count.
 func grow() {
+	if len(os.Args) == 2 {
+		must(aged.Company(os.Args[1]))
+		return
+	}
 	days, err := strconv.Atoi(os.Args[3])
 	must(err)
 	must(aged.Certificate(os.Args[1], os.Args[2], time.Now().Add(time.Duration(days)*24*time.Hour+time.Hour)))

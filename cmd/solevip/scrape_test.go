@@ -26,8 +26,7 @@ func scrape() {
 		pki := os.Args[2]
 		t, err := cert.Load(filepath.Join(pki, "ca.crt"), filepath.Join(pki, "prometheus.crt"), filepath.Join(pki, "prometheus.key"))
 		must(err)
-		t.Client.ServerName = os.Args[3]
-		c.Transport = &http.Transport{TLSClientConfig: t.Client}
+		c.Transport = &http.Transport{TLSClientConfig: t.ClientFor(os.Args[3])}
 	}
 	text, err := fetch(c, os.Args[1])
 	if err != nil {

@@ -160,8 +160,9 @@ func (s *Service) send(ctx context.Context, node, what, method, path string, con
 	}
 	// A source that loses its power ends the copy within 20 s; with Go's defaults it takes minutes.
 	dialer := net.Dialer{Timeout: 10 * time.Second, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: 3 * time.Second, Count: 5}}
-	t := &http.Transport{TLSClientConfig: s.o.TLS.Client.Clone(), DialContext: dialer.DialContext, DisableKeepAlives: true}
-	t.TLSClientConfig.ServerName = node
+	t := &http.Transport{
+		TLSClientConfig: s.o.TLS.ClientFor(node), DialContext: dialer.DialContext, DisableKeepAlives: true,
+	}
 	req, err := http.NewRequestWithContext(ctx, method, "https://"+at.String()+path, content)
 	if err != nil {
 		return nil, err

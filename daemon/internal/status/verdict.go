@@ -57,7 +57,11 @@ func (j *judge) addNode(n snapshot.Node) {
 	in := j.cl.Record.Nodes[n.Name]
 	out := verdict.Node{Presence: j.cl.Presence(n.Name), Barred: in.Barred, Standby: in.Standby, Watchdog: n.Watchdog}
 	out.Failsafe = holdsByPromises(j.snap, n.Name)
-	switch f := findingsOf(j.snap, n.Name); {
+	f := findingsOf(j.snap, n.Name)
+	if f != nil {
+		j.cluster.Expired = cmp.Or(j.cluster.Expired, expiredCertificate(f.Problems))
+	}
+	switch {
 	case out.Presence == verdict.IsFenced:
 		out.FencedFor, out.PoweredOn = fencedFor(j.cl, in.Boot), poweredOn(j.cl, n.Name)
 		out.PowerOwed = powerOwed(j.cl, n.Name)
@@ -100,6 +104,16 @@ func (j *judge) noteProblems(node string, all []api.Problem) {
 			}
 		}
 	}
+}
+
+// expiredCertificate finds an expired certificate that a node needs for the ledger or its peers.
+func expiredCertificate(all []api.Problem) api.Problem {
+	for _, p := range all {
+		if p.ReportedBy = ""; p.Code == problem.CertificateInvalid && p.Device != "metrics.tls" {
+			return p
+		}
+	}
+	return api.Problem{}
 }
 
 // worse prefers the problem that refuses a switchover, and otherwise the first one that is not zero.

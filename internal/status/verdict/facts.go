@@ -19,6 +19,8 @@ type Cluster struct {
 	Halted problem.Problem
 	// Maintenance is why nobody is fenced.
 	Maintenance problem.Problem
+	// Expired is some node's expired certificate. The ledger then works only by old connections.
+	Expired problem.Problem
 }
 
 // Presence is what a node's beats prove.

@@ -94,6 +94,9 @@ func (c *Cluster) againstTakeOver(g *Group, m Member) obstacle {
 	if blocked := g.Services.Blocked; !blocked.IsZero() {
 		return obstacle{stage: stageCluster, Cause: blocked}
 	}
+	if !c.Expired.IsZero() {
+		return obstacle{stage: stageCluster, Cause: Cause{Problem: c.Expired}}
+	}
 	// A lock comes last: it is notified late, and must not hide another cause.
 	if lock := c.Nodes[m.Name].Locks[g.Holder]; !lock.IsZero() && m.Doubt.IsZero() && g.Fence && !g.Watched {
 		return obstacle{stage: stageFence, Cause: Cause{Problem: lock}}

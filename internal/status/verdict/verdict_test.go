@@ -70,6 +70,15 @@ func sealed(w *world) {
 	w.Halted = problem.Problem{Code: problem.LedgerSealed, What: "it is sealed", Remedy: "go on"}
 }
 
+func expiredOn(name string) change {
+	return func(w *world) {
+		w.Expired = problem.Problem{
+			Code: problem.CertificateInvalid, Node: name,
+			What: "the certificate of " + name + " expired", Remedy: "renew it",
+		}
+	}
+}
+
 func third(w *world) {
 	w.Members = append(w.Members, Member{Name: "db3"})
 	w.Nodes["db3"] = Node{Presence: IsAlive, CanFence: map[string]bool{"db1": true}}
@@ -93,6 +102,7 @@ var verdicts = []struct {
 	want    string
 }{
 	{nil, "", ready},
+	{[]change{expiredOn("arb")}, problem.CertificateInvalid, noFailover + "the certificate of arb expired"},
 	{[]change{leased, noPath, maintenance}, "", ready},
 	{[]change{noPath, func(w *world) { w.Watched = true }}, "", ready},
 	{[]change{third, noPath}, "", "✓ orders is up on db1; db3 can take over"},

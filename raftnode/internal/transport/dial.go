@@ -144,9 +144,7 @@ func (p *Port) open(ctx context.Context, kind byte, to, name string, connect con
 		}
 	}()
 	if p.opt.TLS != nil {
-		cfg := p.opt.TLS.Client.Clone()
-		cfg.ServerName = name
-		tc := tls.Client(rawio.Wrap(raw), cfg)
+		tc := tls.Client(rawio.Wrap(raw), p.opt.TLS.ClientFor(name))
 		if err := tc.HandshakeContext(ctx); err != nil {
 			return nil, err
 		}

@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// Certificate has a certificate end at another time, as if it and its key had been made as much earlier or later. The file is
+// Certificate has a certificate end at another time, with the lifetime that release 0.5.0 gave it. The file is
 // below the directory of its authority, and may be the authority's own.
 func Certificate(dir, file string, end time.Time) error {
 	old, err := certificate(filepath.Join(dir, file))
@@ -35,7 +35,10 @@ func Certificate(dir, file string, end time.Time) error {
 	if err != nil {
 		return err
 	}
-	old.NotBefore, old.NotAfter = end.Add(old.NotBefore.Sub(old.NotAfter)), end
+	old.NotBefore, old.NotAfter = end.AddDate(-2, 0, 0), end
+	if old.IsCA {
+		old.NotBefore = end.AddDate(-10, 0, 0)
+	}
 	der, err := x509.CreateCertificate(rand.Reader, old, ca, old.PublicKey, key)
 	if err != nil {
 		return err
@@ -45,6 +48,22 @@ func Certificate(dir, file string, end time.Time) error {
 		return err
 	}
 	return errors.Join(os.Chtimes(path, old.NotBefore, old.NotBefore), os.Chtimes(strings.TrimSuffix(path, "crt")+"key", old.NotBefore, old.NotBefore))
+}
+
+// Company turns an authority that has issued nothing yet into a company's, whose dates count.
+func Company(dir string) error {
+	path := filepath.Join(dir, "ca.crt")
+	pair, err := tls.LoadX509KeyPair(path, filepath.Join(dir, "ca.key"))
+	if err != nil {
+		return err
+	}
+	ca := pair.Leaf
+	ca.RawSubject, ca.Subject.CommonName = nil, "Example CA"
+	der, err := x509.CreateCertificate(rand.Reader, ca, ca, ca.PublicKey, pair.PrivateKey)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600)
 }
 
 // Server answers on loopback with a node's certificate that ended an hour ago, as a node does that was started before, until it

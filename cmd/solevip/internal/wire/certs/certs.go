@@ -43,13 +43,21 @@ func expiry(section string, t config.TLS) cert.End {
 			p := problem.Of(err, problem.CertificateUnusable)
 			return cert.End{}.Faulty(p.What, p.Advice())
 		}
-		return own.End()
+		return endOf(section, own)()
 	}
 	end, err := cert.ClientEnd(cert.Files(t))
 	if err != nil {
 		return cert.End{}.Faulty(fmt.Sprintf("can't load this node's client certificate for etcd: %v", err), "install the certificate and its key again")
 	}
 	return end
+}
+
+// endOf selects the end that matters for a section. The readers of the metrics check all dates.
+func endOf(section string, own *cert.TLS) func() cert.End {
+	if section == Metrics {
+		return own.EndForOthers
+	}
+	return own.End
 }
 
 // Warning returns an error if a certificate is unusable or expires soon.

@@ -36,7 +36,7 @@ func (s *Store) Load(section string, t config.TLS) (*cert.TLS, error) {
 	own, err := Load(section, s.Files(section, t))
 	if err == nil {
 		s.loaded[section] = own
-		s.watched = append(s.watched, watchedCert{section, own.End})
+		s.watched = append(s.watched, watchedCert{section, endOf(section, own)})
 	}
 	return own, err
 }
