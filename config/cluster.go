@@ -27,7 +27,7 @@ type Cluster struct {
 	Rejoin   Rejoin `mapstructure:"rejoin" default:"auto" oneof:"auto manual"`
 	// ReconnectGrace is how long a node that was cut off, or has started, waits for a silent holder
 	// before it fences that holder. The ledger's own time to reconnect is the minimum.
-	ReconnectGrace time.Duration `mapstructure:"reconnect_grace" default:"0s" range:"0s-1h"`
+	ReconnectGrace time.Duration `mapstructure:"reconnect_grace" default:"30s" range:"0s-1h"`
 	// Watchdog is nil if the cluster has none.
 	Watchdog *Watchdog `mapstructure:"watchdog" hint:"write watchdog: {device: /dev/watchdog}"`
 	Nodes    []Node    `mapstructure:"nodes" entry:"NODE" required:"true" hint:"list every node: nodes: {db1: {address: 10.0.0.5}}"`

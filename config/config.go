@@ -41,9 +41,6 @@ type Config struct {
 	Timing Timing `mapstructure:"-"`
 	// Warnings lists what is allowed but doubtful, in the order of the file.
 	Warnings []Problem `mapstructure:"-"`
-	// Undecided are the keys that the file leaves at a default which solevip init would not choose:
-	// cluster.reconnect_grace and fencing.NODE.then.
-	Undecided []string `mapstructure:"-" json:"-"`
 }
 
 // Log configures what the daemon writes to its standard error.

@@ -5,18 +5,13 @@ cluster:
     ca: /etc/solevip/ca.crt
     cert: /etc/solevip/{node}.crt
     key: /etc/solevip/{node}.key
-  reconnect_grace: 30s             # after a network outage or a boot, wait this long before fencing
   nodes:
     db1: {address: 10.0.0.5}
     db2: {address: 10.0.0.6}
     arb: {address: 10.0.0.7, role: arbiter}    # votes, never holds a VIP
 
-ledger:
-  ttl: 3s                          # failover begins this long after the last lease renewal
-
 fencing:                           # how to power off each member
   db1:
-    then: on                       # power it on again after the failover
     levels:
       - - ipmi: {address: 10.1.0.5, username: fence, password_file: /etc/solevip/db1.pass}
       - - webhook:                 # tried when the BMC doesn't respond
@@ -24,7 +19,6 @@ fencing:                           # how to power off each member
             headers_file: /etc/solevip/pdu.headers
             status: {url: "https://pdu.example.net/outlet/5", off: outlet.state = off}
   db2:
-    then: on
     levels:
       - - ipmi: {address: 10.1.0.6, username: fence, password_file: /etc/solevip/db2.pass}
 

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -22,7 +23,8 @@ type Fencing struct {
 	// VerifyPause is the least time between the two readings that prove a node off.
 	VerifyPause time.Duration `mapstructure:"verify_pause" default:"500ms" range:"10ms-10s"`
 	// Then is the power state of a node that the rule has fenced, once the group is up elsewhere.
-	Then string `mapstructure:"then" default:"off" oneof:"off on"`
+	// By default it is on even if an agent lacks that action, because only the fencing node knows.
+	Then string `mapstructure:"then" computed:"on if the devices can power on" oneof:"off on"`
 }
 
 // ThenOn reports whether a fenced node is powered on again.
@@ -141,7 +143,7 @@ type Script struct {
 	Args    []string      `mapstructure:"args" hint:"write args: [...]"`
 	Timeout time.Duration `mapstructure:"timeout" default:"10s" range:"100ms-10m"`
 	// OffMustSucceed lets a reading of off count only after "off" has exited with status 0.
-	OffMustSucceed bool `mapstructure:"off_must_succeed" default:"false"`
+	OffMustSucceed bool `mapstructure:"off_must_succeed" default:"true"`
 }
 
 const (
@@ -262,16 +264,22 @@ func validateConnectTimeout(rep *report.Report, dev Device, path string) {
 	}
 }
 
-// validateThen requires devices that can power a node on, if the key then asks for that.
+// validateThen fills in the key then. If the file asks for on, every device must be able to power on.
 func validateThen(rep *report.Report, f *Fencing, path string) {
+	required := f.ThenOn()
+	f.Then = cmp.Or(f.Then, "on")
 	for j, level := range f.Levels {
 		for k, dev := range level {
-			if dev.Agent != nil {
-				dev.Agent.MustStart = f.ThenOn()
-			}
-			if f.ThenOn() && dev.Webhook != nil && dev.Webhook.URL != "" && !dev.Webhook.CanPowerOn() {
-				rep.Error(fmt.Sprintf("%s.levels[%d][%d].webhook.url", path, j, k), "has no {action}, so it can't power the node on, which then: on requires",
+			switch {
+			case dev.Agent != nil:
+				dev.Agent.MustStart = required
+			case dev.Webhook == nil || dev.Webhook.URL == "" || dev.Webhook.CanPowerOn():
+			case required:
+				rep.Error(fmt.Sprintf("%s.levels[%d][%d].webhook.url", path, j, k),
+					"has no {action}, so it can't power the node on, which then: on requires",
 					"put {action} where the url or the body says off (off or on is filled in), or remove then")
+			default:
+				f.Then = "off"
 			}
 		}
 	}

@@ -202,7 +202,8 @@ func TestSecretsFromTheEnvironment(t *testing.T) {
 
 func TestANodeThatIsNotListed(t *testing.T) {
 	_, err := Parse("c.yaml", Example, Options{Node: "db7", Files: NeedFiles})
-	want := `c.yaml:9:3: cluster.nodes: this node is "db7", which is not listed; add it, or name this node with --node or SOLEVIP_NODE: db1, db2, arb`
+	want := `c.yaml:8:3: cluster.nodes: this node is "db7", which is not listed; ` +
+		`add it, or name this node with --node or SOLEVIP_NODE: db1, db2, arb`
 	if err == nil || err.Error() != want {
 		t.Errorf("got  %v\nwant %s", err, want)
 	}

@@ -6,7 +6,6 @@ import (
 	"io"
 	"log/slog"
 	"regexp"
-	"slices"
 	"time"
 
 	"github.com/solevip/solevip/config/internal/report"
@@ -143,11 +142,6 @@ func Parse(name string, b []byte, o Options) (Config, error) {
 	if ok {
 		validateConfig(rep, &c, o)
 		ok = validateOwnNode(rep, &c, o.Node)
-		c.Undecided = []string{"cluster.reconnect_grace"}
-		for _, f := range c.Fencing {
-			c.Undecided = append(c.Undecided, "fencing."+f.Node+".then")
-		}
-		c.Undecided = slices.DeleteFunc(c.Undecided, rep.Has)
 	}
 	if ok && o.Files != SkipFiles {
 		for group, entries := range resolveConfig(newResolver(rep, o), &c) {

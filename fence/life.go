@@ -37,8 +37,7 @@ func (s Shot) SwitchedOff() bool { return s.switchedOff }
 
 // Doubter is a Device whose off may count only after a successful power-off command.
 type Doubter interface {
-	// Doubt says why the last reading of off needs that command; "" if it doesn't. It is called
-	// again if the command fails, because the failure may have resolved the doubt.
+	// Doubt says why the last reading of off needs that command; "" if it doesn't.
 	Doubt() string
 }
 

@@ -41,7 +41,6 @@ func (c *cluster) write() []byte {
 	p("cluster:")
 	p("  #name: %s", quote(c.name()))
 	p(`  #tls: {ca: /etc/solevip/ca.crt, cert: "/etc/solevip/{node}.crt", key: "/etc/solevip/{node}.key"}`)
-	p("  #reconnect_grace: 30s          # after a network outage or a boot, wait this long before fencing a holder")
 	p("  nodes:")
 	e := c.examples()
 	for _, n := range c.nodes {
@@ -54,9 +53,10 @@ func (c *cluster) write() []byte {
 	if len(c.nodes)%2 == 0 {
 		p("    #%s: {address: %v, role: arbiter}", unique("arb", nodeLength, func(n string) bool { return slices.Contains(c.nodes, n) }), e.next())
 	}
-	p("#fencing:                        # with then: on, a fenced machine is powered on again after the failover")
+	p("#fencing:")
 	for _, n := range c.nodes {
-		p("#  %s: {then: on, levels: [[{ipmi: {address: %v, username: fence, password_file: /etc/solevip/%s.pass}}]]}", quote(n), e.next(), n)
+		p("#  %s: {levels: [[{ipmi: {address: %v, username: fence, password_file: /etc/solevip/%s.pass}}]]}",
+			quote(n), e.next(), n)
 	}
 	c.writeSections(p, style{})
 	return b.Bytes()

@@ -94,7 +94,7 @@ func upCommand(p *place) *cobra.Command {
 				return err
 			}
 			o.Remote, o.Third, o.NoArbiter = remote, members == 3, members == 3 && !remote
-			o.Grace, o.ThenOn = 30*time.Second, true // as solevip init writes them
+			o.Defaults = true
 			if err := guests.apply(c, &o); err != nil {
 				return err
 			}

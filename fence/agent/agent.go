@@ -63,6 +63,7 @@ type Device struct {
 	options Options
 	name    string
 	remark  atomic.Value // a string
+	saidOff atomic.Bool  // the last status printed that the power is off
 }
 
 // New checks the options against the agent's metadata. It doesn't speak to the device.
@@ -117,10 +118,21 @@ func (d *Device) Status(ctx context.Context, s fence.Shot) (fence.PowerState, er
 		return fence.PowerUnknown, err
 	}
 	d.remark.Store("")
+	d.saidOff.Store(saysOff.Match(res.Output))
 	if last := d.lastLine(res); res.Code == statusOn && last != "" && !strings.EqualFold(last, "Status: ON") {
 		d.remark.Store(fmt.Sprintf("status printed %.80q, and its exit status 0 means on", last))
 	}
 	return d.power(res)
+}
+
+// Doubt says why the last reading of off counts only after a successful off. An exit status alone may
+// come from any command that failed. An agent that prints the state needs no such test, because its
+// action off would only repeat the reading.
+func (d *Device) Doubt() string {
+	if d.saidOff.Load() {
+		return ""
+	}
+	return "the agent did not print that state, and its action off has not succeeded"
 }
 
 // Remark quotes the last reading of on, unless it had the usual words.

@@ -116,6 +116,15 @@ func TestExitStatuses(t *testing.T) {
 	}
 }
 
+func TestASilentOffNeedsTheCommand(t *testing.T) {
+	for script, doubted := range map[string]bool{"exit 2": true, "echo 'Status: OFF'; exit 2": false} {
+		d := scripted(t, script)
+		if _, err := d.Status(t.Context(), shot); err != nil || (fence.Doubter(d).Doubt() != "") != doubted {
+			t.Errorf("%s: the doubt is %q (%v)", script, d.Doubt(), err)
+		}
+	}
+}
+
 func TestAgentGetsAllOnItsInput(t *testing.T) {
 	out := t.TempDir()
 	d := scripted(t, `echo "$in" >`+out+`/in; tr '\0' '\n' </proc/$$/cmdline >`+out+`/argv; env >`+out+`/env; exit 0`)

@@ -11,27 +11,18 @@ import (
 )
 
 func TestAlreadyOff(t *testing.T) {
-	const lost = `echo "no route after $$ ms" >&2`
 	for _, row := range []struct {
-		name, status, off    string
+		name, off            string
 		mustSucceed, runsOff bool
 		failure              string
 	}{
-		{"a silent status is believed", ":", "exit 1", false, false, ""},
-		{"standard output is no complaint", "echo stopped", "echo stopped; exit 1", false, false, ""},
-		{"off fails for another reason", "echo outlet is off >&2", "echo nothing to do >&2; exit 1", false, true, ""},
-		{"both fail for the same reason", lost, lost + "; echo giving up; exit 7", false, true, `status printed "no route after`},
-		{"they fail for different reasons", "echo Connection timed out >&2", "echo No route to host >&2; exit 1", false, true, "Connection timed out"},
-		{"the error is not the last line", "echo Connection refused >&2; echo outlet is off >&2", "exit 1", false, true, "Connection refused"},
-		{"the errors name the action", "echo $1 failed >&2", "echo $1 failed >&2; exit 1", false, true, "status failed"},
-		{"both print an unknown message", "echo keine Antwort >&2", "echo keine Antwort >&2; exit 1", false, true, "keine Antwort"},
-		{"both print the state", "echo outlet is off >&2", "echo outlet is off >&2; echo already off; exit 1", false, true, ""},
-		{"off must succeed, and fails", ":", "exit 7", true, true, "exit status 7"},
-		{"off must succeed, and does", ":", ":", true, true, ""},
+		{"off fails, as with a device that is away", "exit 7", true, true, "exit status 7"},
+		{"off succeeds", ":", true, true, ""},
+		{"without off_must_succeed, the status is believed", "exit 1", false, false, ""},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			d := device(t, `echo banner >&2; case $1 in
-				status) [ -e "$0.dark" ] || exit 0; `+row.status+`; exit 2 ;;
+				status) [ -e "$0.dark" ] || exit 0; exit 2 ;;
 				off) : >"$0.ran"; `+row.off+` ;; esac`)
 			d.o.OffMustSucceed = row.mustSucceed
 			p := planOf(t, d)
@@ -69,27 +60,6 @@ func planOf(t *testing.T, d *Device) *fence.Plan {
 		t.Fatal(err)
 	}
 	return p
-}
-
-func TestAlreadyOffWithoutAnEarlierReading(t *testing.T) {
-	for message, want := range map[string]fence.Outcome{
-		"Warning: Permanently added 'pdu' (ED25519) to the list of known hosts.": fence.Off,
-		"Failed to add the host to the list of known hosts":                      fence.Off,
-		"sudo: unable to resolve host db2: Name or service not known":            fence.Off,
-		"ssh: connect to host pdu port 22: Connection timed out":                 fence.Unknown,
-	} {
-		p := planOf(t, device(t, `echo "`+message+`" >&2; [ $1 = status ] && exit 2; exit 1`))
-		if res := fence.Run(t.Context(), p, shot, nil, slog.New(slog.DiscardHandler)); res.Outcome != want {
-			t.Errorf("%s: %+v", message, res)
-		}
-	}
-}
-
-func TestRepeatedStatusThatReportsOnCounts(t *testing.T) {
-	d := device(t, `[ -e "$0.ran" ] && exit 0; : >"$0.ran"; echo busy >&2; exit 2`)
-	if power, err := d.Status(t.Context(), shot); power != fence.PowerOn {
-		t.Errorf("got %v, %v", power, err)
-	}
 }
 
 func TestReadingAfterACutNeedsNoSecondOff(t *testing.T) {

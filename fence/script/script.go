@@ -18,7 +18,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -53,10 +52,10 @@ type Options struct {
 
 // Device is a program that cuts and reads power.
 type Device struct {
-	o    Options
-	last reading
-	// lock and warning are strings that status has reported.
-	lock, warning atomic.Value
+	o Options
+	// lock and warning are strings that status has reported. printed is the last line of its last
+	// run, if that reported on.
+	lock, warning, printed atomic.Value
 }
 
 // New checks the options; [Device.Check] looks at the program itself.
@@ -83,11 +82,11 @@ func (d *Device) Status(ctx context.Context, s fence.Shot) (fence.PowerState, er
 	if err := d.Check(); err != nil {
 		return fence.PowerUnknown, problem.Mark(problem.FenceUnusable, err)
 	}
-	res, err := d.run(ctx, s, "status", nil)
+	res, err := d.run(ctx, s, "status")
 	if err != nil {
 		return fence.PowerUnknown, err
 	}
-	res = d.noteStatus(ctx, s, res)
+	d.noteStatus(res)
 	d.lock.Store(report(res, locked))
 	if s.Test {
 		d.warning.Store(report(res, warning))
@@ -118,17 +117,14 @@ func (d *Device) On(ctx context.Context, s fence.Shot) error {
 }
 
 func (d *Device) order(ctx context.Context, s fence.Shot, action string) error {
-	res, err := d.run(ctx, s, action, nil)
-	if err == nil && action == "off" {
-		d.last.noteOff(res)
-	}
+	res, err := d.run(ctx, s, action)
 	if err == nil && res.Code != 0 {
 		err = failed(res)
 	}
 	return err
 }
 
-func (d *Device) run(ctx context.Context, s fence.Shot, action string, stdout io.Writer) (proc.Result, error) {
+func (d *Device) run(ctx context.Context, s fence.Shot, action string) (proc.Result, error) {
 	args := append(append([]string{}, d.o.Args...), action)
 	env := proc.Env(
 		"SOLEVIP_TARGET="+s.Target,
@@ -139,7 +135,7 @@ func (d *Device) run(ctx context.Context, s fence.Shot, action string, stdout io
 	if s.Test {
 		env = append(env, "SOLEVIP_FENCE_TEST=1")
 	}
-	res, err := proc.Run(ctx, proc.Command{Path: d.o.Path, Args: args, Env: env, Timeout: d.o.Timeout, Stdout: stdout})
+	res, err := proc.Run(ctx, proc.Command{Path: d.o.Path, Args: args, Env: env, Timeout: d.o.Timeout})
 	if ctx.Err() == nil && !errors.Is(err, context.DeadlineExceeded) {
 		err = problem.Mark(problem.FenceProgramFailed, err)
 	}

@@ -12,13 +12,12 @@
 cluster:
   #name: G
   #tls: {ca: /etc/solevip/ca.crt, cert: "/etc/solevip/{node}.crt", key: "/etc/solevip/{node}.key"}
-  #reconnect_grace: 30s          # after a network outage or a boot, wait this long before fencing a holder
   nodes:
     LVS_DEVEL: {}
     #LVS_DEVEL: {address: 198.51.100.1}
     # Only one router was given: add the others, or import all files at once.
-#fencing:                        # with then: on, a fenced machine is powered on again after the failover
-#  LVS_DEVEL: {then: on, levels: [[{ipmi: {address: 198.51.100.2, username: fence, password_file: /etc/solevip/LVS_DEVEL.pass}}]]}
+#fencing:
+#  LVS_DEVEL: {levels: [[{ipmi: {address: 198.51.100.2, username: fence, password_file: /etc/solevip/LVS_DEVEL.pass}}]]}
 groups:
   G:
     protection: vrrp

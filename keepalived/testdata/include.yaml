@@ -12,13 +12,12 @@
 cluster:
   #name: FROM_INC
   #tls: {ca: /etc/solevip/ca.crt, cert: "/etc/solevip/{node}.crt", key: "/etc/solevip/{node}.key"}
-  #reconnect_grace: 30s          # after a network outage or a boot, wait this long before fencing a holder
   nodes:
     edge-1: {}
     #edge-1: {address: 198.51.100.3}
     # Only one router was given: add the others, or import all files at once.
-#fencing:                        # with then: on, a fenced machine is powered on again after the failover
-#  edge-1: {then: on, levels: [[{ipmi: {address: 198.51.100.4, username: fence, password_file: /etc/solevip/edge-1.pass}}]]}
+#fencing:
+#  edge-1: {levels: [[{ipmi: {address: 198.51.100.4, username: fence, password_file: /etc/solevip/edge-1.pass}}]]}
 groups:
   FROM_INC:
     protection: vrrp

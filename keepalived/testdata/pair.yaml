@@ -13,16 +13,15 @@
 cluster:
   #name: VI_1
   #tls: {ca: /etc/solevip/ca.crt, cert: "/etc/solevip/{node}.crt", key: "/etc/solevip/{node}.key"}
-  #reconnect_grace: 30s          # after a network outage or a boot, wait this long before fencing a holder
   nodes:
     lb1: {}
     #lb1: {address: 198.51.100.1}
     lb2: {}
     #lb2: {address: 198.51.100.2}
     #arb: {address: 198.51.100.3, role: arbiter}
-#fencing:                        # with then: on, a fenced machine is powered on again after the failover
-#  lb1: {then: on, levels: [[{ipmi: {address: 198.51.100.4, username: fence, password_file: /etc/solevip/lb1.pass}}]]}
-#  lb2: {then: on, levels: [[{ipmi: {address: 198.51.100.5, username: fence, password_file: /etc/solevip/lb2.pass}}]]}
+#fencing:
+#  lb1: {levels: [[{ipmi: {address: 198.51.100.4, username: fence, password_file: /etc/solevip/lb1.pass}}]]}
+#  lb2: {levels: [[{ipmi: {address: 198.51.100.5, username: fence, password_file: /etc/solevip/lb2.pass}}]]}
 groups:
   VI_1:
     protection: vrrp

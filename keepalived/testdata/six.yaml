@@ -13,16 +13,15 @@
 cluster:
   #name: LAN
   #tls: {ca: /etc/solevip/ca.crt, cert: "/etc/solevip/{node}.crt", key: "/etc/solevip/{node}.key"}
-  #reconnect_grace: 30s          # after a network outage or a boot, wait this long before fencing a holder
   nodes:
     gw-a: {}
     #gw-a: {address: "2001:db8:1::a"}
     gw-b: {}
     #gw-b: {address: "2001:db8:2::b"}
     #arb: {address: 198.51.100.1, role: arbiter}
-#fencing:                        # with then: on, a fenced machine is powered on again after the failover
-#  gw-a: {then: on, levels: [[{ipmi: {address: 198.51.100.2, username: fence, password_file: /etc/solevip/gw-a.pass}}]]}
-#  gw-b: {then: on, levels: [[{ipmi: {address: 198.51.100.3, username: fence, password_file: /etc/solevip/gw-b.pass}}]]}
+#fencing:
+#  gw-a: {levels: [[{ipmi: {address: 198.51.100.2, username: fence, password_file: /etc/solevip/gw-a.pass}}]]}
+#  gw-b: {levels: [[{ipmi: {address: 198.51.100.3, username: fence, password_file: /etc/solevip/gw-b.pass}}]]}
 groups:
   LAN:
     protection: vrrp

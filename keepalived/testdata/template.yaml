@@ -12,16 +12,15 @@
 cluster:
   #name: VI_1
   #tls: {ca: /etc/solevip/ca.crt, cert: "/etc/solevip/{node}.crt", key: "/etc/solevip/{node}.key"}
-  #reconnect_grace: 30s          # after a network outage or a boot, wait this long before fencing a holder
   nodes:
     main_router: {}
     #main_router: {address: 192.0.2.1}
     backup_router: {}
     #backup_router: {address: 192.0.2.2}
     #arb: {address: 198.51.100.1, role: arbiter}
-#fencing:                        # with then: on, a fenced machine is powered on again after the failover
-#  main_router: {then: on, levels: [[{ipmi: {address: 198.51.100.2, username: fence, password_file: /etc/solevip/main_router.pass}}]]}
-#  backup_router: {then: on, levels: [[{ipmi: {address: 198.51.100.3, username: fence, password_file: /etc/solevip/backup_router.pass}}]]}
+#fencing:
+#  main_router: {levels: [[{ipmi: {address: 198.51.100.2, username: fence, password_file: /etc/solevip/main_router.pass}}]]}
+#  backup_router: {levels: [[{ipmi: {address: 198.51.100.3, username: fence, password_file: /etc/solevip/backup_router.pass}}]]}
 groups:
   VI_1:
     protection: vrrp

@@ -13,16 +13,15 @@
 cluster:
   #name: PAIR
   #tls: {ca: /etc/solevip/ca.crt, cert: "/etc/solevip/{node}.crt", key: "/etc/solevip/{node}.key"}
-  #reconnect_grace: 30s          # after a network outage or a boot, wait this long before fencing a holder
   nodes:
     a: {}
     #a: {address: 198.51.100.1}
     b: {}
     #b: {address: 198.51.100.2}
     #arb: {address: 198.51.100.3, role: arbiter}
-#fencing:                        # with then: on, a fenced machine is powered on again after the failover
-#  a: {then: on, levels: [[{ipmi: {address: 198.51.100.4, username: fence, password_file: /etc/solevip/a.pass}}]]}
-#  b: {then: on, levels: [[{ipmi: {address: 198.51.100.5, username: fence, password_file: /etc/solevip/b.pass}}]]}
+#fencing:
+#  a: {levels: [[{ipmi: {address: 198.51.100.4, username: fence, password_file: /etc/solevip/a.pass}}]]}
+#  b: {levels: [[{ipmi: {address: 198.51.100.5, username: fence, password_file: /etc/solevip/b.pass}}]]}
 groups:
   PAIR:
     protection: vrrp

@@ -12,7 +12,6 @@
 cluster:
   #name: FRONT
   #tls: {ca: /etc/solevip/ca.crt, cert: "/etc/solevip/{node}.crt", key: "/etc/solevip/{node}.key"}
-  #reconnect_grace: 30s          # after a network outage or a boot, wait this long before fencing a holder
   nodes:
     app1: {}
     #app1: {address: 10.0.0.11}
@@ -20,10 +19,10 @@ cluster:
     #peer1: {address: 10.0.0.12}
     peer2: {}
     #peer2: {address: 10.0.0.13}
-#fencing:                        # with then: on, a fenced machine is powered on again after the failover
-#  app1: {then: on, levels: [[{ipmi: {address: 198.51.100.1, username: fence, password_file: /etc/solevip/app1.pass}}]]}
-#  peer1: {then: on, levels: [[{ipmi: {address: 198.51.100.2, username: fence, password_file: /etc/solevip/peer1.pass}}]]}
-#  peer2: {then: on, levels: [[{ipmi: {address: 198.51.100.3, username: fence, password_file: /etc/solevip/peer2.pass}}]]}
+#fencing:
+#  app1: {levels: [[{ipmi: {address: 198.51.100.1, username: fence, password_file: /etc/solevip/app1.pass}}]]}
+#  peer1: {levels: [[{ipmi: {address: 198.51.100.2, username: fence, password_file: /etc/solevip/peer1.pass}}]]}
+#  peer2: {levels: [[{ipmi: {address: 198.51.100.3, username: fence, password_file: /etc/solevip/peer2.pass}}]]}
 groups:
   FRONT:
     protection: vrrp

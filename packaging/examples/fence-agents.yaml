@@ -53,7 +53,6 @@ fencing:
       - - script:
             path: /etc/solevip/fence-vsphere.py
             args: [vcenter.example.net, vsphere1, fence@vsphere.local, /etc/solevip/vsphere.pass, /etc/solevip/vsphere-ca.crt]
-            off_must_succeed: true
             timeout: 30s
 
   # Save an API token as USER@REALM!NAME=SECRET. The token and its user need VM.Audit and VM.PowerMgmt on the machine,
@@ -63,10 +62,9 @@ fencing:
       - - script:
             path: /etc/solevip/fence-proxmox.py
             args: ["10.1.0.20,10.1.0.21", "101", /etc/solevip/proxmox.token, /etc/solevip/proxmox-ca.crt]
-            off_must_succeed: true
             timeout: 30s
 
   # Let root on the other members log in to the hypervisor with an SSH key.
   libvirt1:
     levels:
-      - - script: {path: /etc/solevip/fence-virsh.sh, args: [hypervisor1, libvirt1], off_must_succeed: true}
+      - - script: {path: /etc/solevip/fence-virsh.sh, args: [hypervisor1, libvirt1]}

@@ -3,6 +3,7 @@
 
 Fence script for a virtual machine of Proxmox VE. It needs only Python 3; see docs/fencing.md.
 Exit status 0 means success. For status, 0 means on, 2 means off, and 1 means unknown.
+off also succeeds for a machine that is off already, as solevip requires.
 
 Proxmox refuses to stop a locked machine, and a backup locks it. With --abort-backup, off first ends the
 backup's task, including the backups of any other guests in it. That needs Sys.Modify on /nodes.

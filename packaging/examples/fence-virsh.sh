@@ -5,6 +5,7 @@
 #
 # Usage: fence-virsh.sh HOST DOMAIN off|on|status
 # Exit status 0 means success. For status, 0 means on, 2 means off, and anything else unknown.
+# "off" also succeeds for a guest that is off already, as solevip requires.
 #
 # "off" runs "virsh destroy", because a guest could ignore a shutdown. A guest with a managed save
 # image counts as on, and "off" discards the image. A guest that has migrated counts as unknown. The

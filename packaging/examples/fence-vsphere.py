@@ -3,6 +3,7 @@
 
 Fence script for a virtual machine of VMware vSphere. It needs only Python 3; see docs/fencing.md.
 Exit status 0 means success. For status, 0 means on, 2 means off, and 1 means unknown.
+off also succeeds for a machine that is off already, as solevip requires.
 It uses the SOAP API, which reports whether vCenter is in contact with the machine.
 """
 import contextlib

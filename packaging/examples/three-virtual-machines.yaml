@@ -20,5 +20,5 @@ groups:
   orders:
     protection: lease
     priority: {db1: 200, db2: 150, db3: 100}
-    database: {kind: postgresql, rebuild_on_missing_log: true}    # or mariadb, or mysql
+    database: postgresql    # or mariadb, or mysql
     node_port: 5000         # for clients; open only on the primary

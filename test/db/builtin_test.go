@@ -21,8 +21,9 @@ func (builtIn) settings(e engine) string { return e.promise() }
 func (builtIn) options(lo *lab.Options, e engine, o options) {
 	keys := fmt.Sprintf("%s, control: %s/server, alone_after: %s", e.mapping(), private, cmp.Or(o.alone, "5s"))
 	if o.rebuilds {
-		keys += ", rebuild_on_missing_log: true"
 		lo.Notify = noteRebuilds()
+	} else {
+		keys += ", rebuild_on_missing_log: false" // these scenarios rebuild by hand
 	}
 	lo.Group = append(lo.Group, "database: {"+keys+"}")
 	lo.Init = nil // it starts the server itself, as only the ledger knows what it will be

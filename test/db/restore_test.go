@@ -26,7 +26,8 @@ type fromBackups struct {
 }
 
 func (fromBackups) options(lo *lab.Options, e engine, _ options) {
-	lo.Group = append(lo.Group, fmt.Sprintf("database: {%s, control: %s/server, rebuild_command: %[2]s/restore}", e.mapping(), private))
+	keys := fmt.Sprintf("%s, control: %s/server, rebuild_command: %[2]s/restore", e.mapping(), private)
+	lo.Group = append(lo.Group, "database: {"+keys+", rebuild_on_missing_log: false}") // the tests rebuild by hand
 	lo.Init = nil
 }
 

@@ -85,7 +85,7 @@ func TestTheScript(t *testing.T) {
 	dir.write("fence-plug.sh", shown(t, "A script", shellBlock))
 	s := dir.devices(t, shown(t, "A script", yamlBlock))[0].Script
 	if !s.OffMustSucceed {
-		t.Error("the example lacks off_must_succeed")
+		t.Error("the example's status would be believed without a successful off")
 	}
 	s.Args[0] = plug.address()
 	d := scriptDevice(s)

@@ -23,7 +23,7 @@ fencing:
     then: on
     levels:
       - - ipmi: {address: "[fd00:1::5]:6230", username: fence, password_env: BMC_PASSWORD, ciphers: [17], privilege: administrator, timeout: 5s, connect_timeout: 2s}
-        - script: {path: /etc/solevip/off.sh, args: [--rack, "5", ""], timeout: 20s, off_must_succeed: true}
+        - script: {path: /etc/solevip/off.sh, args: [--rack, "5", ""], timeout: 20s, off_must_succeed: false}
         - ipmi: {address: 10.1.0.5, username: fence, password_file: /etc/solevip/db1.pass, kg_file: /etc/solevip/db1.kg}
       - - webhook:
             url: "https://pdu.example.net/{target}/{action}?epoch={epoch}"
@@ -106,7 +106,7 @@ groups:
       close_within: 20s
       hold_answers: false
       refuse_during_move: true
-      rebuild_on_missing_log: true
+      rebuild_on_missing_log: false
       node_port: 5000
       replication_tls: {mode: verify-full, ca_file: /etc/ssl/db-ca.crt, cert_file: /etc/ssl/db.crt, key_file: /etc/ssl/db.key}
       addresses: {db1: 10.2.0.5}

@@ -52,8 +52,8 @@ var solevipFile = template.Must(template.New("solevip.yaml").Parse(`cluster:
 {{- with .Lab.Rejoin}}
   rejoin: {{.}}
 {{- end}}
-{{- with .Lab.Grace}}
-  reconnect_grace: {{.}}
+{{- if not .Lab.Defaults}}
+  reconnect_grace: {{.Lab.Grace}}
 {{- end}}
 {{- if .Lab.Watchdog}}
   watchdog: {device: /dev/watchdog0}
@@ -86,8 +86,8 @@ fencing:
 {{- if not $.Lab.Virtual}}
     verify_timeout: 3s
 {{- end}}
-{{- if $.Lab.ThenOn}}
-    then: on
+{{- if not (or $.Lab.Defaults $.Lab.ThenOn)}}
+    then: off
 {{- end}}
     levels:
 {{- with index $.Webhooks .Name}}

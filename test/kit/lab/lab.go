@@ -48,7 +48,7 @@ type Options struct {
 	Protection string        `json:"protection"` // "fence" unless given
 	PDU        bool          `json:"pdu"`        // a power strip as the second level of fencing
 	ThenOn     bool          `json:"then_on"`    // fenced machines get their power back
-	Grace      time.Duration `json:"grace"`      // cluster.reconnect_grace; solevip's default unless given
+	Grace      time.Duration `json:"grace"`      // cluster.reconnect_grace; 0 s unless given
 	Etcd       []string      `json:"etcd"`       // client URLs of an etcd that keeps the ledger; the embedded Raft unless given
 	Remote     bool          `json:"remote"`     // arb, arb2 and arb3 are a cluster of their own, and keep the ledger of db1 and db2
 	Third      bool          `json:"third"`      // db3 is a member, too, with the lowest priority; only with solevip
@@ -60,6 +60,10 @@ type Options struct {
 	Group      []string      `json:"group"`      // further keys of the VIP's group, each as YAML in a line; none unless given
 	OwnDirs    []string      `json:"own_dirs"`   // directories that each machine has for itself ([Lab.Own]); none unless given
 	Init       []string      `json:"init"`       // a program that a member's boot runs before the daemon, with its arguments; none unless given
+
+	// Defaults leaves reconnect_grace and then out of the file, whatever Grace and ThenOn say. Without
+	// it a test waits for no grace, and a fenced machine stays off.
+	Defaults bool `json:"defaults"`
 
 	OwnEtcd       bool `json:"own_etcd"`       // the daemon of arb is an etcd at [EtcdURL], which keeps the members' ledger
 	ThreeArbiters bool `json:"three_arbiters"` // arb2 and arb3 vote in the embedded Raft, so two members are no quorum

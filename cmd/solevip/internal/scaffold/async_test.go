@@ -29,7 +29,8 @@ func TestInitWithAnAsynchronousMember(t *testing.T) {
 	if out, err := run("--database mysql --async db3"); err != nil || strings.Contains(out, "--to db3") || !strings.Contains(out, "asynchronous member votes") {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	if file, _ := os.ReadFile("shop/db1/solevip.yaml"); !strings.Contains(string(file), `{kind: mysql, async: ["db3"], rebuild_on_missing_log: true}`) {
+	file, _ := os.ReadFile("shop/db1/solevip.yaml")
+	if !strings.Contains(string(file), `{kind: mysql, async: ["db3"]}`) {
 		t.Errorf("the file lacks the key:\n%s", file)
 	}
 }

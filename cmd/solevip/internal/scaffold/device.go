@@ -155,11 +155,8 @@ func (d *device) entries(prefix string, file func(string) string) (entries []str
 
 func (d *device) render(kind string, file func(string) string) string {
 	entries := d.entries("", file)
-	switch kind {
-	case "ipmi":
+	if kind == "ipmi" {
 		return "ipmi: {" + strings.Join(entries, ", ") + "}"
-	case "script":
-		entries = append(entries, "off_must_succeed: true  # off must exit with 0, also for a machine that is off already")
 	}
 	return strings.Join(append([]string{kind + ":"}, entries...), "\n            ")
 }

@@ -179,11 +179,7 @@ func (p *plan) render(b *bytes.Buffer, members []host, file func(string) string)
 		if p.depth(m.Name) == 0 {
 			continue
 		}
-		then := "on  # power it on again after the failover"
-		if p.staysOff[m.Name] {
-			then = "off  # a device can't power it on"
-		}
-		fmt.Fprintf(b, "%s  %s:\n    then: %s\n    levels:\n", heading, yamlText(m.Name), then)
+		fmt.Fprintf(b, "%s  %s:\n    levels:\n", heading, yamlText(m.Name))
 		heading = ""
 		for _, l := range p.levels {
 			bullet := "-"

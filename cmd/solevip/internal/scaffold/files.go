@@ -58,9 +58,6 @@ cluster:
 	for _, n := range s.Arbiters {
 		fmt.Fprintf(&b, "    %s: {address: %s, role: arbiter}\n", yamlText(n.Name), yamlText(n.Address))
 	}
-	if s.Protection == config.ProtectFence {
-		b.WriteString("  reconnect_grace: 30s  # after a network outage or a boot, wait this long before fencing a holder\n")
-	}
 	if s.plan.watchdog != "" {
 		fmt.Fprintf(&b, "  watchdog: {device: %s}  # the time-out is half the ttl\n", yamlText(s.plan.watchdog))
 	}
@@ -108,8 +105,10 @@ groups:
 		if len(s.databasePassword) > 0 {
 			value += ", password_file: " + file(databasePassword)
 		}
-		b.WriteString("    # rebuild_on_missing_log: a replica that was away for too long gets a new copy from the primary.\n")
-		fmt.Fprintf(b, "    database: {kind: %s, rebuild_on_missing_log: true}  # see docs/databases.md\n", value)
+		if value != s.Database.Name {
+			value = "{kind: " + value + "}"
+		}
+		fmt.Fprintf(b, "    database: %s  # see docs/databases.md\n", value)
 		return
 	}
 	b.WriteString(`    # To move the service with the VIP, add a database (docs/databases.md), or

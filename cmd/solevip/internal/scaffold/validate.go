@@ -31,12 +31,11 @@ func checkOptions(ctx context.Context, agents *fencing.Agents) config.Options {
 // power on. An error names the flag at fault.
 func validateLevel(ctx context.Context, s *setup, l *level) error {
 	trial := *s
-	trial.plan = plan{levels: []*level{l}, staysOff: map[string]bool{}}
+	trial.plan = plan{levels: []*level{l}}
 	trial.Protection, trial.acceptsDetached = config.ProtectLease, false // The level may leave a member out.
 	o := checkOptions(ctx, s.agents)
 	o.Kept = &config.Texts{Files: map[string][]byte{}}
 	for _, d := range l.devices {
-		trial.plan.staysOff[d.target] = true
 		for _, f := range d.files {
 			o.Kept.Files[filepath.Join(perm.ConfigDir, f.name)] = f.content
 		}

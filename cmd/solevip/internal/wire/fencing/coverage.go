@@ -53,36 +53,6 @@ func Unused(file string, c config.Config) []config.Problem {
 	}}
 }
 
-// Advice warns of the defaults that leave a healthy machine powered off after a network outage. A
-// file that spells a default out has chosen it. Only check and doctor say this, and not the status.
-func Advice(ctx context.Context, file string, c config.Config, agents *Agents) (advice []config.Problem) {
-	fenced := false
-	var stayOff []string
-	for _, f := range c.Fencing {
-		if !slices.ContainsFunc(c.Groups, func(g config.Group) bool { return fences(g, f.Node) }) {
-			continue
-		}
-		if fenced = true; slices.Contains(c.Undecided, "fencing."+f.Node+".then") && CanPowerOn(ctx, f, agents) {
-			stayOff = append(stayOff, f.Node)
-		}
-	}
-	if fenced && slices.Contains(c.Undecided, "cluster.reconnect_grace") {
-		advice = append(advice, config.Problem{
-			Code: problem.FileDoubtful, File: file, Key: "cluster.reconnect_grace", Section: "cluster",
-			What: "is not set, so after a network outage a healthy holder is fenced if its link returns a few seconds late",
-			Hint: "write reconnect_grace: 30s, or 0s to keep the default",
-		})
-	}
-	if len(stayOff) > 0 {
-		advice = append(advice, config.Problem{
-			Code: problem.FileDoubtful, File: file, Key: "fencing", Section: "fencing",
-			What: "a fenced machine stays powered off, because the key then is not set for " + strings.Join(stayOff, ", "),
-			Hint: "write then: on beside levels, or then: off to keep the default",
-		})
-	}
-	return advice
-}
-
 // CanPowerOn reports whether all of a node's devices allow then: on.
 func CanPowerOn(ctx context.Context, f config.Fencing, agents *Agents) bool {
 	return !slices.ContainsFunc(slices.Concat(f.Levels...), func(d config.Device) bool {
