@@ -383,9 +383,20 @@ func TestExitCodes(t *testing.T) {
 		{"an arbiter hears no adverts", true, []api.Group{held, unheard}, 1},
 		{"what isn't held comes before what isn't known", true, []api.Group{unheard, free}, 2},
 		{"a member that hears nobody", false, []api.Group{silent}, 2},
+		{"a held group whose database hangs", true, []api.Group{held, heldDatabase(api.StateDown, "")}, 2},
+		{"a database without a fresh report", true, []api.Group{heldDatabase(api.StateUnknown, "")}, 1},
+		{"a database without a standby", true, []api.Group{heldDatabase(api.StateNoFailover, "db1")}, 0},
+		{"a database whose standby is not heard", true, []api.Group{heldDatabase(api.StateUnknown, "db1")}, 0},
 	} {
 		if got := (api.Status{Quorum: tt.quorum, Groups: tt.groups}).ExitCode(); got != tt.want {
 			t.Errorf("%s: %d, want %d", tt.name, got, tt.want)
 		}
+	}
+}
+
+func heldDatabase(state api.State, upOn string) api.Group {
+	return api.Group{
+		Protection: "fence", Holder: "db1", Held: true, Database: &api.Database{},
+		Verdict: api.Verdict{State: state, UpOn: upOn},
 	}
 }

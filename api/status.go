@@ -279,9 +279,9 @@ type Fence struct {
 
 // Exit codes of `solevip status`, by what they say.
 const (
-	ExitHeld     = 0 // every group is held
+	ExitHeld     = 0 // every group is up
 	ExitCantTell = 1 // no daemon, no quorum, or no way to know
-	ExitNotHeld  = 2 // some group isn't held
+	ExitNotHeld  = 2 // some group is down
 	ExitUsage    = 3
 	// ExitNoFailover says that some group is up, but no other member can take over. Only
 	// --require-failover gives it.
@@ -296,11 +296,12 @@ func (s Status) ExitCode() int {
 	code := ExitHeld
 	for _, g := range s.Groups {
 		switch {
-		case g.Held:
-		case g.Unknown():
+		case g.Unknown() && !g.Held:
 			code = ExitCantTell
-		default:
+		case !g.Held, g.Verdict.State == StateDown:
 			return ExitNotHeld
+		case g.Database != nil && g.Verdict.State == StateUnknown && g.Verdict.UpOn == "":
+			code = ExitCantTell // the VIP is up, but nothing shows that the database accepts writes
 		}
 	}
 	return code

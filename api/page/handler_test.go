@@ -78,6 +78,7 @@ func TestBalancersFindTheHolder(t *testing.T) {
 	s.Groups = []api.Group{
 		{Name: "held", Role: "holder", Holder: "db2", Up: true},
 		{Name: "restarting", Role: "holder", Holder: "db2", Up: true, ReasonCode: "up-but-service-down"},
+		{Name: "hung", Role: "holder", Holder: "db2", Up: true, Verdict: api.Verdict{State: api.StateDown}},
 		{Name: "promoting", Role: "claiming", Holder: "db2"},
 		{Name: "elsewhere", Role: "backup", Holder: "db1"},
 	}
@@ -91,6 +92,7 @@ func TestBalancersFindTheHolder(t *testing.T) {
 		{"asked as HAProxy does", "OPTIONS", "held", up, 200},
 		{"without a body", "HEAD", "held", up, 200},
 		{"while a service is down", "GET", "restarting", up, 503},
+		{"while the database is down", "GET", "hung", up, 503},
 		{"before they are up", "GET", "promoting", up, 503},
 		{"where another node holds it", "GET", "elsewhere", up, 503},
 		{"a name that is misspelt", "GET", "hled", up, 404},

@@ -45,7 +45,7 @@ func hash(text string) string {
 //
 //	/                the page
 //	/v1/status       what `solevip status -o json` prints
-//	/holder/{group}  for load balancers: 200 where the group's addresses and services are up, 503 elsewhere
+//	/holder/{group}  for load balancers: 200 where the group is up, 503 elsewhere
 func Handler(name string, n Node) http.Handler {
 	now := &latest{name: name, node: n}
 	mux := http.NewServeMux()
@@ -95,10 +95,12 @@ func holds(s api.Status, group string) (int, string) {
 		return http.StatusNotFound, fmt.Sprintf("no group is called %q", group)
 	case s.Groups[i].ReasonCode == problem.ReasonServiceDown:
 		return http.StatusServiceUnavailable, fmt.Sprintf("%s holds %s, but not all of its services run", s.Node, group)
-	case s.Groups[i].Role == "holder" && s.Groups[i].Up:
-		return http.StatusOK, fmt.Sprintf("%s holds %s", s.Node, group)
+	case s.Groups[i].Role != "holder" || !s.Groups[i].Up:
+		return http.StatusServiceUnavailable, fmt.Sprintf("%s does not hold %s", s.Node, group)
+	case s.Groups[i].Verdict.State == api.StateDown:
+		return http.StatusServiceUnavailable, fmt.Sprintf("%s holds %s, but the group is down", s.Node, group)
 	}
-	return http.StatusServiceUnavailable, fmt.Sprintf("%s does not hold %s", s.Node, group)
+	return http.StatusOK, fmt.Sprintf("%s holds %s", s.Node, group)
 }
 
 func respond(w http.ResponseWriter, kind string, code int, body []byte) {
