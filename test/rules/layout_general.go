@@ -13,7 +13,7 @@ var generalArea = area{
 		"api/page": {
 			may: []string{
 				"api", "internal/status/dbstatus", "internal/network/limit", "internal/text/printable",
-				"internal/status/tasks",
+				"internal/status/tasks", "internal/text/rewrite",
 			},
 			why: "it shows the words of a status, and knows nothing of who found them",
 		},
@@ -55,7 +55,8 @@ var generalArea = area{
 		"internal/network/rawio":     {why: leaf},
 		"internal/network/limit":     {why: leaf},
 		"internal/network/screen":    {why: leaf},
-		"internal/text/printable":    {why: leaf},
+		"internal/text/printable":    {may: []string{"internal/text/rewrite"}, why: "it only changes text"},
+		"internal/text/rewrite":      {why: leaf},
 		"internal/private":           {why: leaf},
 		"internal/cluster/rafttrace": {why: leaf},
 		"internal/cluster/resend":    {why: leaf},

@@ -24,6 +24,7 @@ const (
 	diagTarget     = 20  // the peer's address in an id
 	diagLink       = 36  // the interface in an id
 	diagQueued     = 60  // idiag_wqueue in an inet_diag_msg
+	diagUser       = 64  // idiag_uid in an inet_diag_msg
 	diagInode      = 68  // idiag_inode in an inet_diag_msg
 	diagMessageLen = 72  // attributes follow
 	diagInfo       = 2   // INET_DIAG_INFO, the attribute with a tcp_info
@@ -46,6 +47,8 @@ type Socket struct {
 	Queued        uint32 // bytes that the peer has not acknowledged
 	Delivered     uint64 // bytes that it has acknowledged
 	Inode         uint32 // as /proc/PID/fd shows it
+	// User is the ID of its owner. It means nothing if Inode is 0: no process has the socket then.
+	User uint32
 	// Requests counts the segments with data that it has received.
 	Requests uint32
 	// Idle is the time since it last sent or received data.
@@ -136,6 +139,7 @@ func decode(protocol byte, message []byte) (s Socket, whole bool) {
 		family: family, protocol: protocol, id: id, HalfOpen: message[1] == synReceived,
 		Link:   int(binary.NativeEndian.Uint32(id[diagLink:])),
 		Queued: binary.NativeEndian.Uint32(message[diagQueued:]),
+		User:   binary.NativeEndian.Uint32(message[diagUser:]),
 		Inode:  binary.NativeEndian.Uint32(message[diagInode:]),
 	}
 	s.Local, s.Remote = ends(message)

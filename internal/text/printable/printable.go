@@ -11,6 +11,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/solevip/solevip/internal/text/rewrite"
 )
 
 var colour = regexp.MustCompile("\x1b\\[[0-9;:]*[mK]")
@@ -61,41 +63,5 @@ func Shorten(text string, limit int) string {
 
 // Copy returns a copy of v with [Line] applied to every exported string in it.
 func Copy[T any](v T) T {
-	clean(reflect.ValueOf(&v).Elem())
-	return v
-}
-
-// clean changes v, but nothing that v refers to: that is copied first.
-func clean(v reflect.Value) {
-	if !v.CanSet() || v.IsZero() {
-		return
-	}
-	switch v.Kind() {
-	case reflect.String:
-		v.SetString(Line(v.String()))
-	case reflect.Struct:
-		for i := range v.NumField() {
-			clean(v.Field(i))
-		}
-	case reflect.Pointer:
-		v.Set(cleaned(v.Elem()).Addr())
-	case reflect.Slice:
-		v.Set(reflect.AppendSlice(reflect.MakeSlice(v.Type(), 0, v.Len()), v))
-		for i := range v.Len() {
-			clean(v.Index(i))
-		}
-	case reflect.Map:
-		m := reflect.MakeMap(v.Type())
-		for key, value := range v.Seq2() {
-			m.SetMapIndex(cleaned(key), cleaned(value))
-		}
-		v.Set(m)
-	}
-}
-
-func cleaned(v reflect.Value) reflect.Value {
-	c := reflect.New(v.Type()).Elem()
-	c.Set(v)
-	clean(c)
-	return c
+	return rewrite.Strings(v, func(_ reflect.StructField, text string) string { return Line(text) })
 }

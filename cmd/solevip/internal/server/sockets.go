@@ -14,12 +14,10 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
+	"github.com/solevip/solevip/cmd/solevip/internal/readers"
 	"github.com/solevip/solevip/cmd/solevip/internal/reload"
 	"github.com/solevip/solevip/internal/network/limit"
 )
-
-// readersGroup is the system group whose members may read the status.
-const readersGroup = "solevip"
 
 // serve answers at the two sockets of the run directory until the cleanup closes them. Their file
 // modes decide who may connect. Readers have a socket of their own, so they can't use up the
@@ -29,7 +27,7 @@ func serve(cleanup *app.Cleanup, log *slog.Logger, runDir string, r *reload.Relo
 	if err := serveSocket(cleanup, log, api.Socket(runDir), r.Wrap(h), time.Second); err != nil {
 		return fmt.Errorf("control socket: %w", err)
 	}
-	group, err := user.LookupGroup(readersGroup)
+	group, err := user.LookupGroup(readers.Group)
 	if err != nil {
 		log.Debug("no status socket", "reason", err)
 		return nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/solevip/solevip/api/page"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
+	"github.com/solevip/solevip/cmd/solevip/internal/readers"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/daemon"
@@ -43,7 +44,13 @@ func (w *Wiring) ServeMetrics(n metrics.Node) {
 	}
 	log := w.env.Log.With("component", "metrics")
 	mux := http.NewServeMux()
-	mux.Handle("/", page.Handler(w.env.Node, n))
+	whole := page.Handler(w.env.Node, n)
+	mux.Handle("/holder/", whole)
+	if w.metricsTLS != nil || w.env.Conf.Metrics.Insecure {
+		mux.Handle("/", whole)
+	} else { // the port is on the loopback interface, where every local user reaches it
+		mux.Handle("/", readers.Choose(whole, page.Handler(w.env.Node, page.WithoutText(n))))
+	}
 	mux.Handle("/metrics", limit.Share(metrics.Handler(metrics.Options{Node: n, Cluster: w.env.Conf.Cluster.Name, Version: app.Version(), Counters: w.counters, Log: log})))
 	s := &http.Server{
 		Handler:           mux,
