@@ -161,6 +161,7 @@ BUILT = $(and $(or $(SUDO_USER),$(if $(HAS_GO),,yes)),$(wildcard bin/solevip),$(
 install: $(if $(BUILT),,build) ## install the binary and the systemd units
 	install -D -m 0755 bin/solevip $(DESTDIR)/usr/sbin/solevip
 	install -D -m 0644 -t $(DESTDIR)/lib/systemd/system packaging/*.service
+	install -D -m 0755 packaging/nftables-generator.sh $(DESTDIR)/lib/systemd/system-generators/solevip-nftables
 	install -D -m 0644 packaging/solevip.sysusers $(DESTDIR)/usr/lib/sysusers.d/solevip.conf
 	install -d -m 0750 $(DESTDIR)/etc/solevip
 	[ -n "$(DESTDIR)" ] || ! command -v systemd-sysusers >/dev/null || systemd-sysusers solevip.conf

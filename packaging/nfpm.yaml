@@ -19,7 +19,7 @@ contents:
     dst: /
     type: tree
     # These belong to the system. nfpm knows the other such directories by itself.
-    disown_subtree: [/usr/lib/systemd, /usr/lib/systemd/system, /usr/lib/sysusers.d, /usr/share/zsh/vendor-completions, /usr/share/zsh/site-functions]
+    disown_subtree: [/usr/lib/systemd, /usr/lib/systemd/system, /usr/lib/systemd/system-generators, /usr/lib/sysusers.d, /usr/share/zsh/vendor-completions, /usr/share/zsh/site-functions]
   - {dst: /etc/solevip, type: dir, file_info: {mode: 0750}}
   - {packager: deb, src: deb/changelog.gz, dst: /usr/share/doc/solevip/changelog.gz, file_info: {mode: 0644}}
   - {packager: deb, src: deb/copyright, dst: /usr/share/doc/solevip/copyright, file_info: {mode: 0644}}

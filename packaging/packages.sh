@@ -72,6 +72,7 @@ stage_common() {
 
 	# A copy has the modes of the checkout.
 	chmod -R a-st,a-x,u=rwX,go=rX "$1"
+	install -D -m 755 packaging/nftables-generator.sh "$1/usr/lib/systemd/system-generators/solevip-nftables"
 	find "$doc/examples" -type f \( -name '*.sh' -o -name '*.py' \) -exec chmod 755 {} +
 }
 

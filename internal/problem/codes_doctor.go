@@ -16,7 +16,6 @@ const (
 	AdvertsUnanswered Code = "adverts-unanswered"
 	FenceDeviceFails  Code = "fence-device-fails"
 	FirewallRule      Code = "firewall-rule"
-	GuardSaved        Code = "guard-saved"
 	AddressUnanswered Code = "address-unanswered"
 	AddressUnmanaged  Code = "address-unmanaged"
 	OwnAddressMissing Code = "own-address-missing"

@@ -4,7 +4,7 @@ package problem
 // of its own.
 var commandRows = sameRow(Row{Severity: Warning, Until: Rerun},
 	NotChecked, NoDaemon, DaemonStopped, DaemonHangs, UpgradeWaits, FileChanged, PeerUnreachable,
-	PeerRejects, PortBlocked, AdvertsUnanswered, FenceDeviceFails, FirewallRule, GuardSaved, AddressUnanswered,
+	PeerRejects, PortBlocked, AdvertsUnanswered, FenceDeviceFails, FirewallRule, AddressUnanswered,
 	AddressUnmanaged, OwnAddressMissing, InterfaceDown, OtherManager, KernelSetting, Unsupported, ClockSlewed,
 	StateDiskSlow, StateInMemory, NewBootUndecided, LoneBMC, TTLShortForVM, PowerButton, UnitSetting, LoginsDiffer,
 	VersionUntested, AutomaticUpdates,

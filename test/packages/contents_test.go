@@ -51,6 +51,8 @@ func modeFor(path string, directory bool) string {
 		return "drwxr-x---"
 	case directory:
 		return "drwxr-xr-x"
+	case strings.Contains(path, "/system-generators/"):
+		return "-rwxr-xr-x"
 	case path == "/usr/sbin/solevip", strings.HasSuffix(path, ".sh"), strings.HasSuffix(path, ".py"):
 		return "-rwxr-xr-x"
 	}
@@ -61,6 +63,7 @@ func modeFor(path string, directory bool) string {
 func expectedPaths(t *testing.T) []string {
 	return strings.Fields(shell(t, "../../packaging", `echo /usr/sbin/solevip /etc/solevip /usr/lib/sysusers.d/solevip.conf
 		printf '/usr/lib/systemd/system/%s\n' *.service
+		echo /usr/lib/systemd/system-generators/solevip-nftables
 		git -c safe.directory="$TOP" ls-files examples | sed 's,^,/usr/share/doc/solevip/,'`))
 }
 

@@ -9,6 +9,7 @@ var vipArea = area{
 				"claim", "internal/host/sockdiag", "internal/host/thread", "internal/network/screen"),
 			why: adapter + "; of claim it wants the Permit",
 		},
+		"vip/saved": {why: leaf},
 		"vip/internal/address": {
 			may: belowVIP("nlraw", "rtnl", "subject", "sysctl"),
 			why: "the core keeps the order between guard and address",

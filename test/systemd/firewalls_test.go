@@ -75,7 +75,7 @@ func TestFirewalls(t *testing.T) {
 }
 
 func (s *site) firewallBlock(i int) string {
-	return manual.Blocks(s.t, "docs/install.md", "Firewalls", "sh", 4)[i]
+	return manual.Blocks(s.t, "docs/install.md", "Firewalls", "sh", 3)[i]
 }
 
 func (s *site) setUp(node string, f firewall) {
@@ -127,26 +127,35 @@ func (s *site) saveRuleset() {
 	s.run(node, `systemctl disable --now firewalld; systemctl enable --now nftables
 		nft add rule inet filter input tcp dport 8080 drop`)
 	s.hold(node)
-	s.run(node, "nft list ruleset >/etc/nftables.conf")
-	// The host's kernel may give tables an owner. Then nft's own copy would end with nft.
-	s.run(node, "sed -i '/^\\tflags owner/d' /etc/nftables.conf")
-	const flags = "nft list table inet solevip_orders | grep -c 'flags owner' || true"
-	owned := s.run(node, flags)
-	s.reboot(node)
-	s.hold(node)
-	s.expectClosed(node)
-	if now := s.run(node, flags); now != owned || !strings.Contains(s.journal(node, "-b", "--unit=solevip"), "saved copy of the nftables guard") {
-		s.t.Errorf("the loaded copy was not replaced; owned before: %s, now: %s", owned, now)
+	s.run(node, "{ echo 'flush ruleset'; nft list ruleset; } | tee /root/saved.nft >/etc/nftables.conf")
+	const guard = "nft -a list table inet solevip_orders | head -n 1" // a new table has a new handle
+	before := s.run(node, guard)
+	s.run(node, "systemctl reload nftables; systemctl restart nftables; cmp /root/saved.nft /etc/nftables.conf")
+	s.expectFirewall(node)
+	owned := strings.Contains(s.run(node, "nft list ruleset"), "flags owner") // otherwise the flush removes it
+	if after := s.run(node, guard); owned && after != before {
+		s.t.Errorf("the guard %q became %q", before, after)
 	}
 
-	found := s.findings(node)
-	i := slices.IndexFunc(found, func(f doctor.Finding) bool { return f.Code == problem.GuardSaved })
-	if i < 0 || found[i].Command == "" {
-		s.t.Fatalf("doctor doesn't say how to mend the file: %+v", found)
-	}
-	for _, mend := range []string{found[i].Command, s.firewallBlock(3)} {
-		s.run(node, mend+"\nsystemctl reload nftables; systemctl restart nftables")
-		s.expectFirewall(node)
+	// The user's own commands stay in force. These are Red Hat's, and the file has changed.
+	s.run(node, `mkdir /etc/systemd/system/nftables.service.d
+		cat >/etc/systemd/system/nftables.service.d/mine.conf <<-'END'
+			[Service]
+			ExecReload=
+			ExecReload=/usr/sbin/nft \
+				'flush ruleset; include "/etc/other.nft";'
+		END
+		{ cat /root/saved.nft; echo 'table inet added {}'; } >/etc/other.nft
+		systemctl daemon-reload; systemctl reload nftables; nft list table inet added`)
+	s.expectFirewall(node)
+
+	// Without this line, which older kernels don't list, a loaded copy would outlast nft.
+	s.run(node, "sed -i '/^\\tflags owner/d' /etc/nftables.conf")
+	s.reboot(node)
+	s.hold(node)
+	s.expectFirewall(node)
+	if strings.Contains(s.journal(node, "-b", "--unit=solevip"), "saved copy of the nftables guard") {
+		s.t.Error("the saved copy of the guard was loaded at boot")
 	}
 }
 

@@ -197,7 +197,7 @@ func (g *Guard) Install() error {
 	}
 	install := g.update
 	if copied {
-		g.log.Warn("the firewall loaded a saved copy of the nftables guard; replacing it; solevip doctor finds the file", "table", g.Table())
+		g.log.Warn("the firewall loaded a saved copy of the nftables guard; replacing it", "table", g.Table())
 		install = g.replace
 	}
 	if err := install(g.plan()); err != nil {

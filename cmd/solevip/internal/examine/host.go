@@ -129,7 +129,9 @@ func (e *hostExam) checksInterface(name string) bool {
 
 func (e *hostExam) checkMachine(context.Context) []doctor.Finding {
 	var out []doctor.Finding
-	for _, judge := range []func(doctor.Node) []doctor.Finding{e.machine.Addresses, e.machine.Settings, e.machine.Managers, e.machine.SavedFirewall, e.machine.Platform, e.machine.PowerKey} {
+	for _, judge := range []func(doctor.Node) []doctor.Finding{
+		e.machine.Addresses, e.machine.Settings, e.machine.Managers, e.machine.Platform, e.machine.PowerKey,
+	} {
 		out = append(out, judge(e.wants)...)
 	}
 	boot := e.newBoot()
