@@ -112,6 +112,9 @@ func validateDatabase(rep *report.Report, c *Config, g *Group, path string) {
 	}
 	validate.AbsolutePath(rep, path+".rebuild_command.path", b.RebuildCommand.Path)
 	validate.User(rep, path+".rebuild_command.user", b.RebuildCommand.User)
+	if strings.Contains(b.RebuildCommand.User, "?") {
+		rep.Error(path+".rebuild_command.user", "can't be an optional user", "remove the question mark")
+	}
 	switch {
 	case b.Unit != "" && b.Control != "":
 		rep.Error(path+".control", "there is a unit, too, and only one of them can start the server", "keep one of them")

@@ -316,8 +316,9 @@ func TestAdvisedScriptsGetTheirArguments(t *testing.T) {
 			continue
 		}
 		path, args, user := row.program(load(t, viaYAML[0]))
+		wantUser := cmp.Or(row.user, defaultScriptUser)
 		out, err := exec.Command(path, append(args, strings.Fields(row.appended)...)...).CombinedOutput()
-		if got, _ := os.ReadFile(log); err != nil || string(got) != row.want+"\n" || user != row.user {
+		if got, _ := os.ReadFile(log); err != nil || string(got) != row.want+"\n" || user != wantUser {
 			t.Errorf("%s %q as %q: %v %s; it wrote %q, want %q", path, args, user, err, out, got, row.want)
 		}
 	}

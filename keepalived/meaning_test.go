@@ -10,7 +10,8 @@ import (
 // TestMeaning holds the importer to what keepalived 2.2.7 does with the same lines, tried beside it.
 func TestMeaning(t *testing.T) {
 	script := func(line string) string {
-		return "vrrp_script c {\n" + line + "\n}\n" + vi("A", "eth0", "1", "192.0.2.1", "track_script {\nc\n}")
+		return "vrrp_script c {\n" + line + "\nuser root\n}\n" +
+			vi("A", "eth0", "1", "192.0.2.1", "track_script {\nc\n}")
 	}
 	process := func(lines string) string {
 		return "vrrp_track_process p {\n" + lines + "\n}\n" + vi("A", "eth0", "1", "192.0.2.1", "track_process {\np\n}")

@@ -28,6 +28,10 @@ type router struct {
 	copyOf    func(path string) string // see [home.text]
 }
 
+// defaultScriptUser is keepalived's: that user where it exists, and otherwise the daemon's. Each
+// node must decide that, because the import may run on another machine.
+const defaultScriptUser = "keepalived_script?"
+
 // defaults are the values of global_defs that instances begin with.
 type defaults struct {
 	version  int
@@ -122,6 +126,7 @@ func readRouter(s Source, o Options, log *journal) (*router, error) {
 		return nil, err
 	}
 	r := &router{source: s, log: log, written: in.written, tracked: map[string]statement{}, used: map[string]bool{}, delays: map[string]linkDelay{}, rules: map[bool]int{}, defaults: defaults{version: 2}}
+	r.defaults.user = defaultScriptUser
 	r.copyOf = func(path string) string { return in.home.text(path, o) }
 	all := parse(in.lines, log)
 	for _, st := range all { // they hold for instances above them, too

@@ -12,7 +12,9 @@ func TestScriptsKeepTheirLimitsAndRoutesTheirTracking(t *testing.T) {
 		return instance("") + "virtual_server 192.0.2.1 80 {\nprotocol TCP\n" + own + "\nreal_server 10.0.0.1 80 {\n" + real + "\n}\n}\n"
 	}
 	for name, x := range map[string]struct{ conf, file, told string }{
-		"a notify script":           {instance("notify_master /up"), "as: instance, timeout: 0s}", ""},
+		"a notify script":           {instance("notify_master /up root"), "as: instance, timeout: 0s}", ""},
+		"keepalived's default user": {instance("notify_master /up"), `user: "keepalived_script?"`, ""},
+		"a mistyped user":           {instance("notify_master /up a/b"), `user: "keepalived_script?"`, ""},
 		"quorum_up":                 {server("quorum_up /up", ""), "script_timeout: 0s", ""},
 		"notify_down":               {server("", "notify_down /down"), "script_timeout: 0s", ""},
 		"the limit of a MISC_CHECK": {server("delay_loop 9", "MISC_CHECK {\nmisc_path /x\ndelay_loop 2\n}"), "interval: 2s, timeout: 9s", ""},

@@ -25,7 +25,7 @@ func (r *router) user(s statement, key string) string {
 	name, group := s.word(0), strings.TrimPrefix(s.word(1), ":")
 	if !userName.MatchString(name) || group != "" && !userName.MatchString(group) {
 		r.note(s, Dropped, fmt.Sprintf("%q is not the name of a user", strings.Join(s.words[1:], " ")))
-		return ""
+		return r.defaults.user
 	}
 	r.note(s, Mapped, key)
 	switch {

@@ -1,6 +1,7 @@
 package proc
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/user"
@@ -16,10 +17,15 @@ type User struct {
 }
 
 // LookUpUser finds a user by "name" or "name:group"; the group then takes the place of the user's own first one.
+// With "name?", a user that doesn't exist means the daemon's own.
 // Only the machine's own files are asked (/etc/passwd, /etc/group): a directory may be down when it matters.
 func LookUpUser(text string) (User, error) {
 	name, group, grouped := strings.Cut(text, ":")
+	name, optional := strings.CutSuffix(name, "?")
 	found, err := user.Lookup(name)
+	if _, unknown := errors.AsType[user.UnknownUserError](err); unknown && optional {
+		return User{}, nil
+	}
 	if err != nil {
 		return User{}, fmt.Errorf("there is no user %q on this machine", name)
 	}
@@ -55,6 +61,14 @@ func LookUpUser(text string) (User, error) {
 func id(text string) (uint32, error) {
 	n, err := strconv.ParseUint(text, 10, 32)
 	return uint32(n), err
+}
+
+// Chown gives a file to the user and its group. The zero User changes nothing.
+func (u User) Chown(path string) error {
+	if !u.named {
+		return nil
+	}
+	return os.Chown(path, int(u.uid), int(u.gid))
 }
 
 // other reports whether the program must be given another identity than the daemon's.

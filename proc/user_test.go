@@ -17,6 +17,7 @@ func TestProgramRunsAsItsUser(t *testing.T) {
 	rows := []struct{ user, uid, gid string }{
 		{"nobody", "65534", "65534"},
 		{"nobody:daemon", "65534", "1"},
+		{"nobody?", "65534", "65534"},
 	}
 	for _, row := range rows {
 		u, err := LookUpUser(row.user)
@@ -47,6 +48,12 @@ func TestProgramOfAnotherUserIsKilledInTime(t *testing.T) {
 	_, err = Run(t.Context(), Command{Path: "/bin/sleep", Args: []string{"1000"}, User: u, Env: Env(), Timeout: 100 * time.Millisecond})
 	if err == nil || !strings.Contains(err.Error(), context.DeadlineExceeded.Error()) || time.Since(began) > tier.Limit(10*time.Second) {
 		t.Errorf("after %v: %v", time.Since(began), err)
+	}
+}
+
+func TestAnOptionalUserThatDoesNotExistIsTheDaemons(t *testing.T) {
+	if u, err := LookUpUser("no-such-user?"); err != nil || u.named {
+		t.Errorf("got %+v, %v", u, err)
 	}
 }
 

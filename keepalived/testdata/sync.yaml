@@ -65,5 +65,5 @@ groups:
     # not carried over: virtual_rules from all table 201 priority 302
     # not carried over: virtual_rules from 10.9.0.1 goto 400 priority 303
 notify:
-  - keepalived: {notify: {path: "/usr/local/bin/notify"}, as: group, timeout: 0s}
+  - keepalived: {notify: {path: "/usr/local/bin/notify"}, as: group, user: "keepalived_script?", timeout: 0s}
     groups: [FW]

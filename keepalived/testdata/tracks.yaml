@@ -77,20 +77,20 @@ groups:
         rise: 1
         fall: 3
       - name: chk_nc
-        script: {path: "/bin/nc", args: ["-z", "localhost", "3306"]}
+        script: {path: "/bin/nc", args: ["-z", "localhost", "3306"], user: "keepalived_script?"}
         interval: 1s
         timeout: 1s
         rise: 1
         fall: 1
       - name: chk_shell
-        script: {path: "/usr/bin/env", args: ["curl", "-s", "http://127.0.0.1/", "|", "grep", "-q", "it works"]}
+        script: {path: "/usr/bin/env", args: ["curl", "-s", "http://127.0.0.1/", "|", "grep", "-q", "it works"], user: "keepalived_script?"}
         interval: 1s
         timeout: 1s
         rise: 1
         fall: 1
         initial: bad
       - name: chk_args
-        script: {path: "/usr/local/bin/check"}
+        script: {path: "/usr/local/bin/check", user: "keepalived_script?"}
         interval: 1s
         timeout: 1s
         rise: 1

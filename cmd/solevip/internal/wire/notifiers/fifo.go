@@ -3,10 +3,6 @@ package notifiers
 import (
 	"context"
 	"fmt"
-	"os"
-	"os/user"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
@@ -62,28 +58,11 @@ func superviseReader(env *startup.Env, f *config.NotifyFIFO) error {
 	return nil
 }
 
-// chown gives a FIFO to "user" or "user:group".
+// chown gives a FIFO to the user of its reader.
 func chown(path, name string) error {
-	if name == "" {
-		return nil
-	}
-	name, group, _ := strings.Cut(name, ":")
-	owner, err := user.Lookup(name)
+	owner, err := startup.User(name)
 	if err != nil {
 		return fmt.Errorf("fifo %s: %w", path, err)
 	}
-	gid := owner.Gid
-	if group != "" {
-		g, err := user.LookupGroup(group)
-		if err != nil {
-			return fmt.Errorf("fifo %s: %w", path, err)
-		}
-		gid = g.Gid
-	}
-	u, err1 := strconv.Atoi(owner.Uid)
-	g, err2 := strconv.Atoi(gid)
-	if err1 != nil || err2 != nil {
-		return fmt.Errorf("fifo %s: %s has no number", path, name)
-	}
-	return os.Chown(path, u, g)
+	return owner.Chown(path)
 }
