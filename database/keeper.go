@@ -39,6 +39,9 @@ type Options struct {
 	Agree func(context.Context, arbiter.Command) error
 	// Copy gets a copy of another node's data, for an automatic rebuild. It may be nil.
 	Copy func(ctx context.Context, node string) (io.ReadCloser, error)
+	// CopyKeys gives the running server the primary's generated certificate and keys, after a rebuild
+	// or a rewind. It may restart the server, and may be nil.
+	CopyKeys func(ctx context.Context, primary string) error
 	// RebuildOnMissingLog also rebuilds a replica automatically when the primary no longer has the log
 	// that it needs.
 	RebuildOnMissingLog bool

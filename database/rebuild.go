@@ -121,12 +121,29 @@ func (k *Keeper) replaceData(ctx context.Context, began *control.Standing, repla
 		})
 		defer stop()
 		defer k.record(control.Ended{Phase: control.Withdrawal})
-		return replace(runner.BeforeStop(ctx, func() error { return k.withdraw(ctx) }))
+		if err := replace(runner.BeforeStop(ctx, func() error { return k.withdraw(ctx) })); err != nil {
+			return err
+		}
+		k.copyKeys(ctx)
+		return nil
 	})
 	if err != nil {
 		return k.keepQuote(err)
 	}
 	return k.trustNewCopy(ctx, *began)
+}
+
+// copyKeys only logs a failure, because the new data are good without the primary's certificate.
+func (k *Keeper) copyKeys(ctx context.Context) {
+	g := k.view().Standing()
+	if k.o.CopyKeys == nil || g.Data.Writer == g.Self {
+		return
+	}
+	gauge.Wait(ctx, "comparing the certificate and keys with those of "+g.Data.Writer)
+	if err := k.o.CopyKeys(ctx, g.Data.Writer); err != nil {
+		k.o.Log.Warn("could not copy the primary's certificate and keys; clients that verify the server may fail here",
+			"error", err, "next", "on this node, run: solevip db init "+k.o.Group)
+	}
 }
 
 // withdraw announces a stop of this replica, and waits until commits no longer depend on it. A rebuild

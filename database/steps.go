@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/failpoint"
 	"github.com/solevip/solevip/proc"
@@ -210,7 +211,7 @@ func (k *Keeper) follow(ctx context.Context, m *control.Machine) error {
 		return nil
 	})
 	defer stop()
-	err := k.o.Server.Follow(ctx, Peer(m.Primary()), m.Volunteers())
+	err := k.o.Server.Follow(runner.AfterRewind(ctx, k.copyKeys), Peer(m.Primary()), m.Volunteers())
 	if errant := errantIn(err); errant != nil && k.o.Copy != nil {
 		errant.Unacknowledged = k.forkBefore(errant, m) != ""
 	}

@@ -5,9 +5,13 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/internal/db/logincheck"
 	"github.com/solevip/solevip/internal/problem"
 )
+
+// Without LOCAL, a replica would log the statement as an errant transaction.
+const reloadTLS = "FLUSH LOCAL SSL"
 
 func (in *installer) logins(ctx context.Context) (logincheck.Facts, error) {
 	c, err := in.host.Watch(ctx)
@@ -17,8 +21,7 @@ func (in *installer) logins(ctx context.Context) (logincheck.Facts, error) {
 	defer c.Close()
 	f, err := in.host.Logins(ctx, c)
 	f.Ephemeral = f.Chain != nil && f.Cert.Path == ""
-	// Without LOCAL, a replica would log the statement as an errant transaction.
-	if f.Reload = in.host.ClientCommand("mariadb", "FLUSH LOCAL SSL"); f.ReplaceInPlace() {
+	if f.Reload = in.host.ClientCommand("mariadb", reloadTLS); f.ReplaceInPlace() {
 		return f, err
 	}
 	// The files stay with the option file, because the server doesn't start without them.
@@ -37,4 +40,10 @@ func (in *installer) logins(ctx context.Context) (logincheck.Facts, error) {
 			f.Restart)
 	}
 	return f, err
+}
+
+// loadKeys changes no setting, because a copy replaces the files that the server uses.
+func (in *installer) loadKeys(ctx context.Context) error {
+	_, err := mysqlbase.Once(ctx, in.host.Session, reloadTLS)
+	return err
 }

@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/keycopy"
 	"github.com/solevip/solevip/internal/db/logincheck"
 )
 
@@ -36,4 +39,19 @@ func (i *installer) logins(ctx context.Context) (logincheck.Facts, error) {
 			mysqlbase.Quote(f.NewCert), mysqlbase.Quote(f.NewKey), reloadTLS))
 	}
 	return f, cmp.Or(err1, err2)
+}
+
+// loadKeys changes no setting, because a copy replaces the files that the server uses.
+func (i *installer) loadKeys(ctx context.Context, s database.Server, l keycopy.Load) error {
+	if !l.Restart {
+		_, err := mysqlbase.Once(ctx, i.host.Session, reloadTLS)
+		return err
+	}
+	if state := database.AwaitAnswer(ctx, s); !state.Up || state.Writable {
+		return errors.New("the server is not restarted, because it isn't known to be read-only")
+	}
+	if err := i.host.Stop(ctx); err != nil {
+		return fmt.Errorf("stop the server: %w", err)
+	}
+	return s.Start(ctx, database.Replica)
 }

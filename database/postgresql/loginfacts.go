@@ -35,6 +35,11 @@ func (in *installer) logins(ctx context.Context) (f logincheck.Facts, err error)
 	}
 	data := logincheck.DataDir(pg.o.Data)
 	f.Cert, f.Key, f.CA = data.Read(set["cert"]), data.Read(set["key"]), data.Read(set["ca"])
+	spare := filepath.Dir(set["config"])
+	if !data.SharesOwner(spare) {
+		spare = pg.o.Data
+	}
+	f.Data, f.SpareCert, f.SpareKey = data, filepath.Join(spare, spareCert), filepath.Join(spare, spareKey)
 	f.Listen, f.ListenSetting = pgsql.SplitList(set["listen"]), "listen_addresses"
 	f.Handshake(ctx, func(ctx context.Context, config *tls.Config) error { return pg.handshake(ctx, f.Listen, config) })
 	if f.Owner, err = data.Owner(); pg.o.Control == "" {

@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/backlog"
@@ -117,7 +118,11 @@ func (rw *rewinder) rewind(ctx context.Context, l logs, primary database.Peer) e
 		return err
 	}
 	failpoint.Reach("postgresql.rewind.source-set")
-	return rw.startRewound(ctx, l, restore != "")
+	if err := rw.startRewound(ctx, l, restore != ""); err != nil {
+		return err
+	}
+	runner.AnnounceRewind(ctx)
+	return nil
 }
 
 // mayRewind removes what pg_rewind would fail at half-way, or delete because the primary lacks it.

@@ -58,6 +58,22 @@ func (s *Service) GetOrigin(ctx context.Context, node, group string, into any) e
 	return s.ask(ctx, node, "origin", group, into)
 }
 
+// GetKeys asks a node for the generated certificate and keys of a group's server, and decodes them
+// into a value.
+func (s *Service) GetKeys(ctx context.Context, node, group string, into any) error {
+	return s.ask(ctx, node, "keys", group, into)
+}
+
+// giveKeys tells the source who asks, because only the members of one group get its keys.
+func (s *Service) giveKeys(w http.ResponseWriter, r *http.Request) {
+	if s.o.Keys == nil {
+		http.NotFound(w, r)
+		return
+	}
+	who, _ := cert.PeerName(*r.TLS) // answer refuses a caller without a name
+	s.answer("keys", func(ctx context.Context, group string) (any, error) { return s.o.Keys(ctx, group, who) })(w, r)
+}
+
 func (s *Service) ask(ctx context.Context, node, what, group string, into any) error {
 	resp, err := s.send(ctx, node, what, http.MethodGet, "/v1/"+what+"/"+url.PathEscape(group), nil)
 	if err != nil {

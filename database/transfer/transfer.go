@@ -38,6 +38,8 @@ type Options struct {
 	Contents func(ctx context.Context, group string) (any, error)
 	// Logins returns likewise what its clients rely on to log in. It may be nil.
 	Logins func(ctx context.Context, group string) (any, error)
+	// Keys returns likewise its generated certificate and keys, for the node that asks. It may be nil.
+	Keys func(ctx context.Context, group, node string) (any, error)
 	// Origin returns likewise what a backup must fit. It may be nil.
 	Origin func(ctx context.Context, group string) (any, error)
 	// Admit answers a node's message about a group's replication account. It may be nil.
@@ -65,6 +67,7 @@ func New(o Options) *Service {
 	mux.HandleFunc("GET /v1/settings/{group}", s.answer("settings", o.Settings))
 	mux.HandleFunc("GET /v1/contents/{group}", s.answer("contents", o.Contents))
 	mux.HandleFunc("GET /v1/logins/{group}", s.answer("logins", o.Logins))
+	mux.HandleFunc("GET /v1/keys/{group}", s.giveKeys)
 	mux.HandleFunc("GET /v1/origin/{group}", s.answer("origin", o.Origin))
 	// What is wrong with a connection is told to whoever asked, and a stranger's attempt is no news.
 	s.server = &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)}

@@ -24,6 +24,7 @@ var plainAllowed = map[string]string{
 	"database/internal/unit":                     "its files are in systemd's directories",
 	"database/internal/mysqlbase.ServerID":       "it reads /etc/machine-id",
 	"database/internal/setup.MemoryBudget":       "it reads the kernel's files",
+	"database/keycopy.exchange":                  "its caller has the user's rights, or the directory is root's",
 	"database/local.ChownLike":                   "its directory is a new temporary one",
 	"database/local.MayCreate":                   "its caller has the user's rights",
 	"database/local.Unpack":                      "it starts its program as the user",

@@ -143,7 +143,7 @@ var cmdArea = area{
 				"internal/db/logincheck", "internal/db/locate", "durable", "cmd/solevip/internal/app",
 				parts + "wire/certs", parts + "wire/startup", "config", "daemon", "database",
 				"database/account", "database/transfer", "internal/db/dbdriver", "internal/db/dbkind",
-				"internal/db/drift", "internal/host/sleep", "vip",
+				"internal/db/drift", "internal/host/sleep", "vip", "database/keycopy",
 			},
 			why: section,
 		},

@@ -13,7 +13,7 @@ var databaseArea = area{
 			why: "it keeps the order between a server and the ledger, and knows neither which server nor who asks",
 		},
 		"database/account": {
-			may: []string{"database", "database/local", "durable", "internal/host/input"},
+			may: []string{"database", "database/local", "durable", "internal/host/input", "internal/db/logincheck"},
 			why: "it keeps the members' login, and knows no kind of server and no transport",
 		},
 		"database/internal/backup": {
@@ -92,7 +92,7 @@ var databaseArea = area{
 				"database/internal/backup", "database/internal/gauge", "database", "database/account",
 				"database/internal/logfile", "durable", "database/internal/setup", "database/internal/unit",
 				"database/internal/mysqlbase", "database/internal/tool", "database/local", "internal/private",
-				"proc", "internal/db/lag",
+				"proc", "internal/db/lag", "database/keycopy",
 			},
 			why: adapter,
 		},
@@ -103,7 +103,7 @@ var databaseArea = area{
 				"database/internal/backup", "database/internal/gauge", "database", "database/account",
 				"database/internal/logfile", "database/internal/setup", "database/internal/unit",
 				"database/internal/mysqlbase", "database/internal/tool", "database/local", "durable",
-				"internal/private", "proc", "internal/db/lag",
+				"internal/private", "proc", "internal/db/lag", "database/keycopy",
 			},
 			why: adapter,
 		},
@@ -115,6 +115,7 @@ var databaseArea = area{
 				"database/internal/poll", "database/internal/rehearsal", "database/internal/setup",
 				"database/internal/tool", "database/internal/unit", "database/local", "durable",
 				"internal/text/mask", "internal/private", "proc", "database/postgresql/internal/...",
+				"database/keycopy",
 			},
 			why: adapter,
 		},
@@ -262,6 +263,10 @@ var databaseArea = area{
 			may: []string{"database/postgresql/internal/wal"},
 			why: "it parses a listing, and runs no program",
 		},
+		"database/keycopy": {
+			may: []string{"database", "database/internal/poll", "internal/db/logincheck"},
+			why: "it copies generated keys, and knows no driver and no transport",
+		},
 		"database/transfer": {
 			may: []string{"database/account", "cert", "internal/network/limit"},
 			why: adapter + "; what a copy consists of is the servers'",
@@ -269,7 +274,7 @@ var databaseArea = area{
 		"internal/db/dbdriver": {
 			may: []string{
 				"internal/db/logincheck", "internal/db/locate", "database", "database/account",
-				"database/mariadb", "database/mysql", "database/postgresql", "internal/db/dbkind",
+				"database/mariadb", "database/mysql", "database/postgresql", "internal/db/dbkind", "database/keycopy",
 			},
 			why: "it alone knows every driver, and it knows neither the file nor the daemon",
 		},
@@ -291,6 +296,7 @@ var databaseArea = area{
 			why: "it finds a server without a login, for the drivers and the wiring",
 		},
 		"internal/db/logincheck": {why: "it compares what clients rely on, and knows no driver and no transport"},
+		"internal/db/servercert": {why: "it makes certificates, and reads no file"},
 		"internal/db/failpoint":  {why: leaf},
 		"internal/db/confine": {
 			may: []string{"durable", "proc"},

@@ -28,6 +28,7 @@ func (h *Host) Logins(ctx context.Context, c *Session) (f logincheck.Facts, err 
 	if err := cmp.Or(err1, err2, err); err != nil {
 		return f, err
 	}
+	f.Data = data
 	f.Cert, f.CA = data.Read(values["ssl_cert"]), data.Read(values["ssl_ca"])
 	f.Key = data.Read(cmp.Or(values["ssl_key"], values["ssl_cert"]))
 	f.Handshake(ctx, h.connectWithTLS)

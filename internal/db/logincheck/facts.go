@@ -1,8 +1,8 @@
 // Package logincheck finds what would keep a client that works on one member from logging in at
 // another: certificates, RSA keys and listen addresses. Package drift compares the plain settings,
 // such as the TLS versions. This comparison runs only for db init and doctor, so it costs an idle
-// daemon nothing. It changes nothing: its fixes are commands for the operator, and no private key is
-// in its facts.
+// daemon nothing. It also decides which generated files package keycopy gives to a replica. It
+// changes nothing: its fixes are commands for the operator, and no private key is in its facts.
 package logincheck
 
 import (
@@ -36,6 +36,10 @@ type Facts struct {
 	NewKey  string `json:"new_key,omitempty"`
 	// NewNeedsRoot says that both are in root's directory. No setting of the server may have named it.
 	NewNeedsRoot bool `json:"new_needs_root,omitempty"`
+	// SpareCert and SpareKey take a copy of the primary's generated files where Cert and Key can't be
+	// replaced with the server's rights. The driver chooses them, and no setting of the server does.
+	SpareCert string `json:"spare_cert,omitempty"`
+	SpareKey  string `json:"spare_key,omitempty"`
 
 	RSAKeys []RSAKey `json:"rsa_keys,omitempty"`
 	// CachesLogins says that a login without TLS or an RSA key works only after one with either.
@@ -45,7 +49,8 @@ type Facts struct {
 	Listen        []string `json:"listen,omitempty"`
 	ListenSetting string   `json:"listen_setting,omitempty"`
 
-	Owner string `json:"owner,omitempty"` // the server's system user
+	Data  DataDir `json:"-"`
+	Owner string  `json:"owner,omitempty"` // the server's system user
 	// These are shell commands. Load and Restart are empty where only the operator knows them.
 	Load    string `json:"load,omitempty"`
 	Reload  string `json:"reload,omitempty"` // reads Cert, Key and CA again

@@ -19,8 +19,10 @@ import (
 type File struct {
 	Path         string   `json:"path,omitempty"`
 	Certificates [][]byte `json:"certificates,omitempty"` // in DER
-	Valid        bool     `json:"valid,omitempty"`        // the server's user can read PEM from it
-	Encrypted    bool     `json:"encrypted,omitempty"`    // another server would not start without the passphrase
+	PublicKey    []byte   `json:"public_key,omitempty"`   // in DER
+	Maker        Maker    `json:"maker,omitempty"`
+	Valid        bool     `json:"valid,omitempty"`     // the server's user can read PEM from it
+	Encrypted    bool     `json:"encrypted,omitempty"` // another server would not start without the passphrase
 	// Replaceable says that the file is in a directory of the server's user, and survives a rebuild.
 	Replaceable bool `json:"replaceable,omitempty"`
 }
@@ -57,8 +59,11 @@ func (d DataDir) Read(path string) File {
 		f.Encrypted = f.Encrypted || block.Type == "ENCRYPTED PRIVATE KEY" || block.Headers["DEK-Info"] != ""
 		if f.Valid = true; block.Type == "CERTIFICATE" {
 			f.Certificates = append(f.Certificates, block.Bytes)
+		} else if block.Type == "PUBLIC KEY" {
+			f.PublicKey = block.Bytes
 		}
 	}
+	f.Maker = makerOf(f, text)
 	if name, outside := filepath.Rel(string(d), f.Path); outside == nil && filepath.IsLocal(name) {
 		f.Replaceable = kept.MatchString(name) && (f.Valid || errors.Is(err, fs.ErrNotExist))
 	} else {
