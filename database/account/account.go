@@ -58,6 +58,8 @@ type record struct {
 	Sources map[string][]netip.Addr `json:"sources,omitempty"`
 	// Given identifies the login that this node's replica was given last.
 	Given string `json:"given,omitempty"`
+	// Verifies says that the file got its first password from a release that verifies servers.
+	Verifies bool `json:"verifies,omitempty"`
 }
 
 // Store is the file of one server. The daemon and db init both use it, so nothing of it is cached.
@@ -112,7 +114,9 @@ func (s *Store) update(change func(*record)) error {
 		return err
 	}
 	before, _ := json.Marshal(r)
+	isFirst := r.Password == ""
 	change(&r)
+	r.Verifies = r.Verifies || isFirst && r.Password != ""
 	after, err := json.Marshal(r)
 	if err != nil || slices.Equal(before, after) {
 		return err
@@ -127,6 +131,12 @@ func (s *Store) update(change func(*record)) error {
 func (s *Store) Secret() Secret {
 	r, _ := s.read()
 	return r.Secret
+}
+
+// Inherited reports whether this node may have replicated under release 0.5.0, which verified no server.
+func (s *Store) Inherited() bool {
+	r, err := s.read()
+	return err == nil && !r.Verifies
 }
 
 // Addresses are all from which members connect, in order and without zones.

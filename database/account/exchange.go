@@ -28,6 +28,8 @@ type Message struct {
 	// Room says that the receiver's server has refused the sender because its connections are used up.
 	// In an answer it says that room was made.
 	Room bool `json:"room,omitempty"`
+	// Blocked says that the receiver's server blocks the sender's host, which has refused its certificate.
+	Blocked bool `json:"blocked,omitempty"`
 }
 
 // Admitter is a [database.Server] that lets a member in when that asks.
@@ -43,7 +45,7 @@ func (s *Store) Admit(node string, seen netip.Addr, m Message, accept func()) (M
 	if member.Node == "" {
 		return Message{}, fmt.Errorf("%s is not a member of the group", node)
 	}
-	if m == (Message{}) || m.Room {
+	if m == (Message{}) || m.Room || m.Blocked {
 		return s.answer(member), nil
 	}
 	err := s.update(func(r *record) {
@@ -142,6 +144,16 @@ func (s *Store) AskForRoom(ctx context.Context, server netip.AddrPort) error {
 	if err == nil && !answer.Room {
 		return fmt.Errorf("%s could not free a connection slot", s.o.Members[i].Node)
 	}
+	return err
+}
+
+// AskToUnblock has the member with a server lift the block of this machine.
+func (s *Store) AskToUnblock(ctx context.Context, server netip.AddrPort) error {
+	i := slices.IndexFunc(s.o.Members, func(m database.Peer) bool { return m.Address == server })
+	if i < 0 || !s.Shared() {
+		return fmt.Errorf("no node can be asked to lift the block at %s", server)
+	}
+	_, err := s.ask(ctx, s.o.Members[i].Node, Message{Blocked: true})
 	return err
 }
 

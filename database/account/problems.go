@@ -19,6 +19,8 @@ type Standing struct {
 	Differs bool       // the server, or its replica's login, isn't as the file says
 	Lockout string     // a rule of the operator's that members can't meet
 	Crowded netip.Addr // from which several members connect
+	// TLSDiffers says that the account must begin or cease to require TLS. No member is locked out for long.
+	TLSDiffers bool
 }
 
 type finding struct {
@@ -76,6 +78,9 @@ func (s *Store) problems(is Standing, secret Secret) []database.Problem {
 		}
 	case is.Differs:
 		p.Text, p.Mendable = "the replication account doesn't match a member's current password, address or TLS requirement; solevip updates the account", true
+	case is.TLSDiffers:
+		p.Code, p.Mendable = problem.BeingMended, true
+		p.Text = "solevip makes the replication account require TLS, if the server offers it"
 	default:
 		return nil
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/solevip/solevip/database/internal/relaysync"
 )
 
-// fix stops both threads of a replica only for a new login.
+// fix stops both threads of a replica only for a new login, or other TLS settings.
 func (re *replication) fix(ctx context.Context) error {
 	return re.db.withFacts(ctx, func(c *session, f facts) (err error) {
 		if f.replica.refused() { // also during a maintenance, so nothing else is changed
@@ -23,6 +23,7 @@ func (re *replication) fix(ctx context.Context) error {
 			err = errors.Join(err, re.db.setSemiSync(ctx, false))
 		}
 		err = errors.Join(err, c.setRowFormat(ctx, f), c.fixWriteBlock(ctx, f))
+		err = errors.Join(err, re.optionFile.certificate(re.host, f).fix(ctx, c, f))
 		return errors.Join(err, re.fixApplier(ctx, c, f), re.fixAccount(ctx, c, f),
 			re.optionFile.relaySync.Mend(ctx, func() error { return re.fixRelaySync(ctx, c, f) }))
 	})
@@ -72,7 +73,10 @@ func (re *replication) fixRelaySync(ctx context.Context, c *session, f facts) er
 // relay log and starts a new incarnation.
 func (re *replication) fixAccount(ctx context.Context, c *session, f facts) error {
 	outdated, err := re.host.MendAccount(ctx, c.Session)
-	if err != nil || !outdated || !f.replica.receives() || f.replica["seconds_behind_master"] != "0" {
+	if !outdated {
+		return errors.Join(err, re.fixTLS(ctx, c, f))
+	}
+	if err != nil || !f.replica.receives() || f.replica["seconds_behind_master"] != "0" {
 		return err
 	}
 	return re.follow(ctx, database.Peer{Node: "the primary", Address: f.replica.source()}, f.set["rpl_semi_sync_slave_enabled"] == "ON")

@@ -20,9 +20,6 @@ var fatalIOErrors = map[string]string{
 	"1045": "the primary refuses the login of the replication account",
 }
 
-// errTLS is the receiver's error for a failed handshake, or a certificate that it refuses.
-const errTLS = "2026"
-
 // errReplicaFiles is the answer of a server that can't read its relay log, or where it stood in it.
 const errReplicaFiles = 1201
 
@@ -105,10 +102,15 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 		}
 		return re.followAsIs(ctx, c, primary, standby)
 	}
+	otherTLS, err := re.needsOtherTLS(ctx, c, f, primary)
+	if err != nil {
+		return err
+	}
 	errno := f.replica["last_io_errno"]
 	// The primary may have got a certificate since this replica was set up.
-	tooStrict := errno == errTLS && f.replica["master_ssl_verify_server_cert"] == "Yes" && !re.host.Verifies()
-	if f.follows(primary) && !tooStrict && !re.host.MustLogInAnew(ctx, c.Session, errno) {
+	tooStrict := errno == mysqlbase.ErrnoTLS && f.replica["master_ssl_verify_server_cert"] == "Yes" &&
+		!re.host.Verifies(primary)
+	if f.follows(primary) && !tooStrict && !otherTLS && !re.host.MustLogInAnew(ctx, c.Session, errno) {
 		if err := re.resume(ctx, c, f, primary, standby); !errors.Is(err, errOwnPending) {
 			return err
 		}
@@ -156,8 +158,8 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 		return err
 	}
 	failpoint.Reach("mariadb.follow.position-set")
-	// Since 11.4 a replica verifies by default. The password proves a server's automatic certificate,
-	// but a configured one would need the primary's address.
+	// Since 11.4 a replica verifies by default. Until the primary has a certificate file, the password
+	// proves its ephemeral one.
 	tls := sourceTLS{offered: source["tls"] == "YES"}
 	tls.provable = tls.offered && source["cert"] == "" && f.replica["master_ssl_ca_file"] == "" &&
 		!(tooStrict && f.replica.source() == primary.Address)
@@ -378,7 +380,7 @@ func (c *session) startReplica(ctx context.Context, primary database.Peer, l mys
 	change := fmt.Sprintf(`CHANGE MASTER TO MASTER_HOST = %s, MASTER_PORT = %d, MASTER_USE_GTID = slave_pos,
 		MASTER_CONNECT_RETRY = 1, MASTER_HEARTBEAT_PERIOD = 0.25, MASTER_SSL = %s`,
 		mysqlbase.Quote(primary.Address.Addr().String()), primary.Address.Port(), strconv.Itoa(map[bool]int{true: 1}[tls.offered]))
-	if err := c.db.host.ChangeSource(ctx, c.Session, change, "MASTER", l, tls.provable, ""); err != nil {
+	if err := c.db.host.ChangeSource(ctx, c.Session, primary, change, "MASTER", l, tls.provable, ""); err != nil {
 		return err
 	}
 	failpoint.Reach("mariadb.follow.source-set")

@@ -114,7 +114,7 @@ func (in *installer) setup(ctx context.Context, server database.Server, p Plan) 
 	} else {
 		want = final
 	}
-	write := file.write(want)
+	write := append(file.write(want), in.optionFile.certificate(in.host, f).steps()...)
 	if writable {
 		last = append(last, unit...)
 	} else {
@@ -238,6 +238,13 @@ func (in *installer) apply(server database.Server, p Plan, write []database.Step
 		default:
 			change = append(change, "SET GLOBAL "+set.name+" = "+set.value)
 		}
+	}
+	// A server that replicates already isn't restarted only for its certificate. The status asks for that.
+	replicates := p.Managed || slices.ContainsFunc(f.threads, func(t map[string]string) bool {
+		return strings.HasPrefix(t["command"], "Binlog Dump")
+	})
+	if in.optionFile.certificate(in.host, f).awaitsRestart(f) && (len(restart) > 0 || !replicates) {
+		restart = append(restart, "ssl_cert")
 	}
 	switch {
 	case len(restart) > 0 && in.optionFile.path() == "":

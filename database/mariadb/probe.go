@@ -113,6 +113,8 @@ func (pr *probe) check(ctx context.Context) database.State {
 	}
 	state.Problems = slices.Concat(state.Problems, log.problems(f), pr.problems(f), pr.host.AccountProblems(ctx, state), pr.unitProblems(), pr.data.exchange().Kept())
 	state.Problems = slices.Concat(pr.skippedOwn(ctx, f), state.Problems, pr.host.LoginProblems(f.set, f.counts, f.threads))
+	state.Problems = slices.Concat(state.Problems, pr.optionFile.certificate(pr.host, f).problems(f),
+		pr.host.TrustProblems(f.replica))
 	return state
 }
 

@@ -40,6 +40,9 @@ func New(o Options) (*Server, error) {
 		Member: memberAccount, Privileges: privileges, TakesHashes: true,
 		LoginSettings: "SELECT @@global.init_connect AS statement",
 		InitUnsaved:   "SELECT 1 FROM information_schema.system_variables WHERE variable_name = 'INIT_CONNECT' AND global_value_origin = 'SQL'",
+
+		OffersTLS: "SELECT 1 FROM DUAL WHERE @@have_ssl = 'YES'", UnblockHosts: "FLUSH LOCAL HOSTS",
+		VerifiesOnlyByAddress: true,
 	}, &o)
 	if err != nil {
 		return nil, err

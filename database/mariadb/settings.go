@@ -159,7 +159,7 @@ const variablesQuery = "SELECT variable_name FROM information_schema.system_vari
 func (in *installer) settings(ctx context.Context) ([]database.Setting, error) {
 	const explicit = variablesQuery + "global_value_origin IN ('CONFIG', 'COMMAND-LINE', 'SQL') " +
 		"AND variable_name <> 'EXPIRE_LOGS_DAYS' AND NOT (" + formatIsSet + ")"
-	all, err := in.host.Settings(ctx, explicit, "SELECT 1 FROM DUAL WHERE @@have_ssl = 'YES'")
+	all, err := in.host.Settings(ctx, explicit)
 	for i, set := range all {
 		if set.Name == expiry { // db init sets it only on the members whose log it turns on
 			isOurs := set.Value == defaultExpiry && in.optionFile.read().values[expiry] == defaultExpiry

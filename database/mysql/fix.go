@@ -17,7 +17,7 @@ func (r *replication) fix(ctx context.Context) error {
 		return temporary.Signal(syscall.SIGTERM)
 	}
 	return r.db.with(ctx, func(c session, f facts) error {
-		err := errors.Join(r.evictForeign(ctx, c, f), c.fixRelayRecovery(ctx, f))
+		err := errors.Join(r.evictForeign(ctx, c, f), c.fixRelayRecovery(ctx, f), r.db.fixCertificate(ctx, c, f))
 		for _, setting := range rules {
 			if p, broken := setting.check(f); broken && p.Mendable {
 				err = errors.Join(err, c.Exec(ctx, setting.statement()))
@@ -47,7 +47,7 @@ func (r *replication) fixReplica(ctx context.Context, c session, f facts, outdat
 	if f.applierPauses() {
 		statements = append(statements, "STOP REPLICA SQL_THREAD FOR CHANNEL ''", "START REPLICA SQL_THREAD FOR CHANNEL ''")
 	}
-	return c.Do(ctx, statements...)
+	return errors.Join(c.Do(ctx, statements...), r.fixConnectedTLS(ctx, c, f))
 }
 
 // displaced reports whether the source stopped the receiver because a clone connected with its

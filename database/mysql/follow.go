@@ -33,6 +33,9 @@ func (r *replication) follow(ctx context.Context, primary database.Peer, standby
 		if err := errors.Join(c.setAcknowledging(ctx, f, standby && !moves && f.on("rpl_semi_sync_replica_enabled")), r.host.LetIn(ctx, c.Session, true)); err != nil {
 			return err
 		}
+		if f.replica["last_io_errno"] == mysqlbase.ErrnoTLS {
+			r.host.Trust.NoteFailure(f.source())
+		}
 		there, err := r.db.remote(ctx, c, primary)
 		if err != nil {
 			return err
@@ -60,6 +63,10 @@ func (r *replication) follow(ctx context.Context, primary database.Peer, standby
 		r.files.noteIndex(f)
 		if !f.follows(primary) || r.host.MustLogInAnew(ctx, c.Session, f.replica["last_io_errno"]) {
 			if err := r.changeSource(ctx, c, there, f, primary, promotions); err != nil {
+				return err
+			}
+		} else if f.replica["replica_io_running"] != "Yes" { // the login has renewed the primary's pin
+			if err := r.fixTLS(ctx, c, f); err != nil {
 				return err
 			}
 		}
@@ -188,9 +195,10 @@ func (r *replication) changeSource(
 		return err
 	}
 	failpoint.Reach("mysql.follow.source-removed")
-	return r.host.ChangeSource(ctx, c.Session, fmt.Sprintf(`CHANGE REPLICATION SOURCE TO SOURCE_HOST = %s, SOURCE_PORT = %d, SOURCE_SSL = %d,
+	change := fmt.Sprintf(`CHANGE REPLICATION SOURCE TO SOURCE_HOST = %s, SOURCE_PORT = %d, SOURCE_SSL = %d,
 		GET_SOURCE_PUBLIC_KEY = 1, SOURCE_AUTO_POSITION = 1, SOURCE_CONNECT_RETRY = 1, SOURCE_RETRY_COUNT = 31536000, SOURCE_HEARTBEAT_PERIOD = 0.25`,
-		mysqlbase.Quote(primary.Address.Addr().String()), primary.Address.Port(), tls), "SOURCE", there.Login, false, " FOR CHANNEL ''")
+		mysqlbase.Quote(primary.Address.Addr().String()), primary.Address.Port(), tls)
+	return r.host.ChangeSource(ctx, c.Session, primary, change, "SOURCE", there.Login, false, " FOR CHANNEL ''")
 }
 
 // startReplica starts what is stopped, and waits for the connection. The receiver says whether it

@@ -61,7 +61,8 @@ func (i *installer) setup(ctx context.Context, server database.Server, p databas
 		if p.Managed || f.on("read_only") {
 			last = slices.Concat(setup.Lasting(readOnly), listen)
 		}
-		steps = slices.Concat(i.statements(in.missingPlugins()), i.gtidSteps(in), i.statements(in.missingSettings(p)), account, last)
+		steps = slices.Concat(i.statements(in.missingPlugins()), i.gtidSteps(in), i.statements(in.missingSettings(p)),
+			i.certificateSteps(f), account, last)
 		return cmp.Or(err1, err2, err3, err4)
 	})
 	return steps, err

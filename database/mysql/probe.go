@@ -119,6 +119,7 @@ func (p *probe) check(ctx context.Context) database.State {
 	}
 	state.Problems = slices.Concat(p.gaps.problems(whole), p.problems(whole), errant, p.replicas.evictionProblems(), p.host.AccountProblems(ctx, state), p.host.UnitProblems(), p.files.exchange().Kept())
 	state.Problems = append(state.Problems, p.host.LoginProblems(f.set, whole.counts, whole.threads)...)
+	state.Problems = slices.Concat(state.Problems, p.db.certificateProblems(f), p.host.TrustProblems(whole.replica))
 	return state
 }
 

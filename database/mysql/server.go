@@ -38,6 +38,9 @@ func New(o Options) (*Server, error) {
 		LoginSettings: "SELECT @@global.init_connect AS statement, @@global.offline_mode AS offline",
 		InitUnsaved: `SELECT 1 FROM performance_schema.variables_info WHERE variable_name = 'init_connect' AND variable_source = 'DYNAMIC'
 			AND NOT EXISTS (SELECT 1 FROM performance_schema.persisted_variables WHERE variable_name = 'init_connect')`,
+		OffersTLS: `SELECT 1 FROM performance_schema.tls_channel_status
+			WHERE channel = 'mysql_main' AND property = 'Enabled' AND value = 'Yes'`,
+		UnblockHosts: "TRUNCATE TABLE performance_schema.host_cache",
 	}, &o)
 	if err != nil {
 		return nil, err

@@ -12,8 +12,8 @@ import (
 const variablesQuery = "SELECT variable_name, '' AS value FROM performance_schema.variables_info"
 
 func (i *installer) settings(ctx context.Context) ([]database.Setting, error) {
-	return i.host.Settings(ctx, variablesQuery+" WHERE variable_source <> 'COMPILED' UNION ALL SELECT * FROM performance_schema.persisted_variables",
-		"SELECT 1 FROM performance_schema.tls_channel_status WHERE channel = 'mysql_main' AND property = 'Enabled' AND value = 'Yes'")
+	return i.host.Settings(ctx, variablesQuery+
+		" WHERE variable_source <> 'COMPILED' UNION ALL SELECT * FROM performance_schema.persisted_variables")
 }
 
 // planAdoption persists the settings, because a rebuild keeps this server's persisted settings.

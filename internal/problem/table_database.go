@@ -66,6 +66,7 @@ var databaseRows = map[Code]Row{
 	CannotCopy:             {Severity: Warning, Until: ServerCheck},
 	TablespaceMissing:      {Severity: Warning, Until: ServerCheck},
 	BadServerFile:          {Severity: Warning, Until: ServerCheck},
+	ReplicationUnprotected: {Severity: Warning, Until: ServerCheck},
 	SettingsDiffer:         {Severity: Warning, Until: ServerCheck},
 	VersionsDiffer:         {Severity: Warning, Until: ServerCheck},
 	RestartPending:         {Severity: Warning, Until: ServerCheck},

@@ -50,6 +50,8 @@ pid_file = /srv/mysqld.pid
 port = 3306
 bind_address = 0.0.0.0
 skip_name_resolve
+ssl_cert = /srv/solevip-cert.pem
+ssl_key = /srv/solevip-key.pem
 general_log_file = %s
 server_id = %d
 log_bin = binlog
@@ -88,6 +90,7 @@ esac
 
 func (m mariaDB) furnish(dir string, n lab.Node) error {
 	return errors.Join(
+		mariadbd.WriteCertificate(dir, lab.Nodes[0].Addr, lab.Nodes[1].Addr, n.Addr, lab.VIP),
 		os.WriteFile(filepath.Join(dir, "my.cnf"), fmt.Appendf(nil, mariaDBSettings, n.Name, n.Priority, m.more), 0o644),
 		os.WriteFile(filepath.Join(dir, "server"), []byte(mariaDBControl), 0o755))
 }

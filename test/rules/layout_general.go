@@ -162,7 +162,7 @@ var generalArea = area{
 			may: []string{"test/kit/bmc/lockout"},
 			why: "a simulated device knows nothing of who calls it",
 		},
-		"test/kit/mariadbd":  {why: leaf},
+		"test/kit/mariadbd":  {may: []string{"internal/db/servercert"}, why: "a real server knows no caller"},
 		"test/kit/companyca": {why: leaf},
 		"test/kit/mysqld":    {may: []string{"test/kit/tier"}, why: "a real server knows nothing of who calls it"},
 		"test/kit/smtpd":     {why: "a mail server knows nothing of who calls it"},

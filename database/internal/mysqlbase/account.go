@@ -224,13 +224,18 @@ func (h *Host) MustLogInAnew(ctx context.Context, c *Session, errno string) bool
 
 // ChangeSource runs the statement that gives a replica its source, which begins with a head. It adds
 // the login and the files for TLS, under the names that begin with a prefix, and then a tail.
-// Unless verify-full is configured, it turns the check of certificates off, or with asIs leaves it alone.
-func (h *Host) ChangeSource(ctx context.Context, c *Session, head, prefix string, l Login, asIs bool, tail string) error {
-	t := h.accounts.TLS()
+// Unless the certificate must name the source's address, it turns that check off, or with asIs leaves it alone.
+func (h *Host) ChangeSource(
+	ctx context.Context, c *Session, source database.Peer, head, prefix string, l Login, asIs bool, tail string,
+) error {
+	t, err := h.receiverTLS(source.Address)
+	if err != nil {
+		return err
+	}
 	for _, option := range [][2]string{{"USER", l.User}, {"PASSWORD", l.Password}, {"SSL_CA", t.CA}, {"SSL_CERT", t.Cert}, {"SSL_KEY", t.Key}} {
 		head += fmt.Sprintf(", %s_%s = %s", prefix, option[0], Quote(option[1]))
 	}
-	if h.Verifies() {
+	if t.Mode == account.VerifyFull {
 		head += ", " + prefix + "_SSL_VERIFY_SERVER_CERT = 1"
 	} else if !asIs || t.CA != "" {
 		head += ", " + prefix + "_SSL_VERIFY_SERVER_CERT = 0"
@@ -241,8 +246,11 @@ func (h *Host) ChangeSource(ctx context.Context, c *Session, head, prefix string
 	return c.Discreetly(ctx, func() error { return c.Exec(ctx, head+tail) })
 }
 
-// Verifies reports whether a replica must check that its source's certificate names its address.
-func (h *Host) Verifies() bool { return h.accounts.TLS().Mode == account.VerifyFull }
+// Verifies reports whether a replica must check that a source's certificate names its address.
+func (h *Host) Verifies(source database.Peer) bool {
+	want, _ := h.Trust.Receiver(source.Address)
+	return want.ChecksAddress || h.accounts.TLS().Mode == account.VerifyFull
+}
 
 // errHostBlocked is a server's answer to a machine that has connected too often without logging in.
 const errHostBlocked = 1129
@@ -257,7 +265,11 @@ func (h *Host) RemoteAs(ctx context.Context, user, password string, peer databas
 	}
 	// The password isn't sent in the clear without TLS, either.
 	config.TLS, config.AllowFallbackToPlaintext = tls, !h.accounts.TLS().Required()
-	there, err := h.reach(ctx, peer, config)
+	reach := h.reach
+	if h.Trust.Active() {
+		reach = h.reachVerified
+	}
+	there, err := reach(ctx, peer, config)
 	if Is(err, errHostBlocked) {
 		err = fmt.Errorf("%w; TCP port checks from this machine cause that: on %s, run "+
 			"SET GLOBAL max_connect_errors = 4294967295, and add that setting to the option file", err, peer.Node)

@@ -43,6 +43,7 @@ type mismatch struct {
 	spare   []string          // accounts
 	locks   map[string]string // by host: the clause that keeps a member shut out
 	require string            // what new ones demand of TLS: as much as the operator gave any other
+	altered []string          // the statements for accounts that differ only in that
 }
 
 func (h *Host) compareAccounts(ctx context.Context, c *Session) (m mismatch, err error) {
@@ -56,12 +57,19 @@ func (h *Host) compareAccounts(ctx context.Context, c *Session) (m mismatch, err
 		return m, err
 	}
 	column, mark := h.kind.mark(m.secret)
+	var offers map[string]string // nil if the server has no TLS, or if that is the operator's concern
+	if h.Trust.Active() {
+		if offers, err = c.Row(ctx, h.kind.OffersTLS); err != nil {
+			return m, err
+		}
+	}
+	tightens, loosens := offers != nil && h.Trust.AllOfferTLS(), offers == nil && h.Trust.Active()
 	rows, err := c.Rows(ctx, "SELECT user, host, ssl_type, repl_slave_priv, max_updates, "+column+" AS mark FROM mysql.user WHERE user IN (?, ?)", h.kind.Member, Account)
 	for _, at := range h.accounts.Addresses() {
 		m.missing = append(m.missing, at.String())
 	}
 	wanted, required := slices.Clone(m.missing), h.accounts.TLS().Required()
-	if required {
+	if required || tightens {
 		m.require = " REQUIRE SSL"
 	}
 	m.locks = map[string]string{}
@@ -75,14 +83,19 @@ func (h *Host) compareAccounts(ctx context.Context, c *Session) (m mismatch, err
 			m.spare = append(m.spare, who(r["user"], r["host"]))
 		case ours && r["mark"] == mark && r["repl_slave_priv"] == "Y" && (!required || r["ssl_type"] != ""):
 			m.missing = slices.DeleteFunc(m.missing, func(host string) bool { return host == r["host"] })
+			if alter := "ALTER USER " + who(r["user"], r["host"]); tightens && r["ssl_type"] == "" {
+				m.altered = append(m.altered, alter+" REQUIRE SSL")
+			} else if loosens && r["ssl_type"] == "ANY" { // it came with a copy, and would lock the members out
+				m.altered = append(m.altered, alter+" REQUIRE NONE")
+			}
 		}
-		if r["ssl_type"] == "ANY" {
+		if r["ssl_type"] == "ANY" && !loosens {
 			m.require = cmp.Or(m.require, " REQUIRE SSL")
-		} else if r["ssl_type"] != "" {
+		} else if r["ssl_type"] != "" && r["ssl_type"] != "ANY" {
 			m.require = " REQUIRE X509"
 		}
 	}
-	m.Differs = len(m.missing)+len(m.spare) > 0
+	m.Differs, m.TLSDiffers = len(m.missing)+len(m.spare) > 0, len(m.altered) > 0
 	return m, err
 }
 
@@ -92,7 +105,7 @@ func (h *Host) Accept(ctx context.Context, c *Session, inStep bool) error {
 	h.accepting.Lock()
 	defer h.accepting.Unlock()
 	m, err := h.compareAccounts(ctx, c)
-	if err != nil || !m.Differs {
+	if err != nil || !m.Differs && !m.TLSDiffers {
 		return err
 	}
 	return h.changeUnlogged(ctx, c, inStep, func() error { return h.changeAccounts(ctx, c, m) })
@@ -132,7 +145,7 @@ func (h *Host) changeAccounts(ctx context.Context, c *Session, m mismatch) error
 			return err
 		}
 	}
-	return nil
+	return c.Do(ctx, m.altered...)
 }
 
 func (h *Host) createMember(ctx context.Context, c *Session, who, lock string, m mismatch) (err error) {
@@ -164,6 +177,9 @@ func (h *Host) Admit(ctx context.Context, node string, seen netip.Addr, m accoun
 	})
 	if err == nil && m.Room {
 		answer.Room = h.MakeRoom(ctx) == nil
+	}
+	if err == nil && m.Blocked {
+		_, err = Once(ctx, h.Session, h.kind.UnblockHosts)
 	}
 	return answer, err
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/runner"
+	"github.com/solevip/solevip/database/internal/trust"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/locate"
@@ -56,12 +57,17 @@ type Kind struct {
 	// LoginSettings selects init_connect as "statement", and offline_mode as "offline". InitUnsaved
 	// returns a row if the value of init_connect was set by SQL, and not persisted.
 	LoginSettings, InitUnsaved string
+	// OffersTLS returns a row if the server does. UnblockHosts lifts its blocks, and is not logged.
+	OffersTLS, UnblockHosts string
+	// VerifiesOnlyByAddress says that a replica requires TLS only if it checks the certificate's address.
+	VerifiesOnlyByAddress bool
 }
 
 // Host is the process of a server on this machine, and the connections to it.
 type Host struct {
 	roster
 	Rebuilder *Rebuilder
+	Trust     *trust.Peers
 
 	kind    Kind
 	o       *Options
@@ -99,7 +105,7 @@ func New(kind Kind, o *Options) (*Host, error) {
 	}
 	h := &Host{kind: kind, o: o, accounts: account.Open(o.Account, o.Data), own: map[string]local.Process{}}
 	h.kept, h.lanes, h.remotes.parked = newKept(h.logIn, h.exited), newLanes(), map[string]*link{}
-	h.Rebuilder = &Rebuilder{host: h}
+	h.Rebuilder, h.Trust = &Rebuilder{host: h}, trust.Open(o.Account, h.accounts, o.Data, o.Log)
 	return h, nil
 }
 

@@ -68,8 +68,8 @@ const zoneQuestion = `SELECT CONCAT(TIMESTAMPDIFF(MINUTE, '2025-01-15', CONVERT_
 	TIMESTAMPDIFF(MINUTE, '2025-07-15', CONVERT_TZ('2025-07-15', '+00:00', 'SYSTEM')), ' minutes from UTC in January/July') AS zone`
 
 // Settings returns the variables that both servers should share. explicitQuery lists those that were
-// set, with any persisted value. tlsQuestion returns a row if the server offers TLS.
-func (h *Host) Settings(ctx context.Context, explicitQuery, tlsQuestion string) ([]database.Setting, error) {
+// set, with any persisted value.
+func (h *Host) Settings(ctx context.Context, explicitQuery string) ([]database.Setting, error) {
 	c, err := h.Watch(ctx)
 	if err != nil {
 		return nil, err
@@ -87,7 +87,7 @@ func (h *Host) Settings(ctx context.Context, explicitQuery, tlsQuestion string) 
 	if limit, err := strconv.Atoi(values["max_connections"]); err == nil {
 		values["max_connections"] = strconv.Itoa(h.operatorsLimit(limit))
 	}
-	if tls, err := c.Row(ctx, tlsQuestion); err == nil {
+	if tls, err := c.Row(ctx, h.kind.OffersTLS); err == nil && !h.Trust.Wanted() { // or solevip turns it on
 		values[tlsName] = OnOff(tls != nil)
 	}
 	if zone, err := c.Row(ctx, zoneQuestion); err == nil && values["time_zone"] == "SYSTEM" {

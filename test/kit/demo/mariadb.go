@@ -30,6 +30,8 @@ tmpdir = /run/mariadb
 socket = /run/mariadb/socket
 pid_file = /run/mariadb/pid
 skip_name_resolve
+ssl_cert = /run/mariadb/solevip-cert.pem
+ssl_key = /run/mariadb/solevip-key.pem
 innodb_buffer_pool_size = 32M
 innodb_log_file_size = 8M
 server_id = %d
@@ -74,6 +76,7 @@ func MariaDBAvailable() error {
 func (c *cluster) installServer(node string, id int) error {
 	dir := c.Own(node, serverDir)
 	return errors.Join(
+		mariadbd.WriteCertificate(dir, lab.Nodes[0].Addr, lab.Nodes[1].Addr, lab.VIP),
 		os.WriteFile(filepath.Join(dir, "my.cnf"), fmt.Appendf(nil, serverSettings, id), 0o644),
 		os.WriteFile(filepath.Join(dir, "control"), []byte(serverControl), 0o755),
 		mariadbd.Initialize(filepath.Join(dir, "data"), "--skip-name-resolve"))

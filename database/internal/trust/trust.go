@@ -1,0 +1,283 @@
+// Package trust decides which certificate another member's MariaDB or MySQL server must show. Each
+// node reports its own server's over the members' authenticated channel, and the others pin it in a
+// file beside their data. A node is asked again when its server shows another one, so an operator
+// may change a certificate at any time. Nothing that is seen on a database connection weakens a pin.
+//
+// The package runs no statement, and knows neither server's dialect.
+package trust
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/internal/db/logincheck"
+)
+
+const (
+	answerWithin = 3 * time.Second
+	// A node is asked regularly, so that a replaced key loses its trust. That happens sooner while
+	// its server has no lasting certificate.
+	askEvery, askPlainEvery = time.Minute, 5 * time.Second
+	// plainFor is how long a node's answer allows logins without TLS.
+	plainFor = 3 * askPlainEvery
+)
+
+// ErrUntrusted says that a server is not known to be the member's, so it got no login.
+var ErrUntrusted = errors.New("the server doesn't show the certificate that its node reports")
+
+// Peers are the other members' servers.
+type Peers struct {
+	o        account.Options
+	accounts *account.Store
+	beside   confine.Tree
+	path     string
+	log      *slog.Logger
+
+	mu       sync.Mutex
+	pins     map[string]pin // by node; nil until the file is read
+	asked    map[string]time.Time
+	answered map[string]time.Time
+	failed   map[string]bool // this machine's handshakes with that server may have failed
+}
+
+// Open returns the pins of a data directory's server. The options may be nil.
+func Open(o *account.Options, accounts *account.Store, data string, log *slog.Logger) *Peers {
+	p := &Peers{
+		accounts: accounts, beside: confine.To(data).Beside(), path: accounts.Path() + ".pins", log: log,
+		asked: map[string]time.Time{}, answered: map[string]time.Time{}, failed: map[string]bool{},
+	}
+	if o != nil {
+		p.o = *o
+	}
+	return p
+}
+
+// Wanted reports whether solevip must protect replication by its own means.
+func (p *Peers) Wanted() bool { return p.o.TLS.Mode == account.Automatic && len(p.o.Members) > 1 }
+
+// Active reports whether it can, because the members have a channel.
+func (p *Peers) Active() bool { return p.Wanted() && p.o.Logins != nil }
+
+// Addresses returns those that belong into a certificate for this node's server, and its own.
+func (p *Peers) Addresses() (all []netip.Addr, own netip.Addr) {
+	for _, m := range p.o.Members {
+		at := m.Address.Addr().Unmap().WithZone("")
+		if all = append(all, at); m.Node == p.o.Self {
+			own = at
+		}
+	}
+	return append(all, p.o.VIPs...), own
+}
+
+// NodeAt returns the member that has a server, or "".
+func (p *Peers) NodeAt(server netip.AddrPort) string {
+	if i := slices.IndexFunc(p.o.Members, func(m database.Peer) bool { return m.Address == server }); i >= 0 {
+		return p.o.Members[i].Node
+	}
+	return ""
+}
+
+func (p *Peers) others() (nodes []string) {
+	for _, m := range p.o.Members {
+		if m.Node != p.o.Self {
+			nodes = append(nodes, m.Node)
+		}
+	}
+	return nodes
+}
+
+func (p *Peers) pinned(node string) (pin, bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	found, known := p.loadLocked()[node]
+	return found, known
+}
+
+func (p *Peers) loadLocked() map[string]pin {
+	if p.pins == nil {
+		text, _ := p.beside.ReadFile(p.path)
+		if json.Unmarshal(text, &p.pins) != nil || p.pins == nil { // the members are asked again
+			p.pins = map[string]pin{}
+		}
+	}
+	return p.pins
+}
+
+// ask pins what a node reports now.
+func (p *Peers) ask(ctx context.Context, node string) (pin, error) {
+	if node == "" {
+		return pin{}, errors.New("no member has that address")
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	facts, err := p.o.Logins(ctx, node)
+	old, known := p.pinned(node)
+	if err == nil && facts.HandshakeError != "" {
+		if facts.Chain = facts.Cert.Certificates; old.Leaf != nil || facts.Chain == nil { // a full server's file
+			err = errors.New(facts.HandshakeError)
+		}
+	}
+	if err != nil {
+		return pin{}, fmt.Errorf("ask %s for its server's certificate: %w", node, err)
+	}
+	return p.note(node, old, known, facts), nil
+}
+
+func (p *Peers) note(node string, old pin, known bool, facts logincheck.Facts) pin {
+	now := pinOf(facts)
+	same := bytes.Equal(old.Leaf, now.Leaf)
+	if same && old.CA != "" && !now.Until.After(old.Until) {
+		now = old // a cross-signed CA differs each time, and the server's files may have changed already
+	}
+	p.mu.Lock()
+	p.pins[node], p.answered[node] = now, time.Now()
+	p.failed[node] = p.failed[node] || known && !same
+	text, _ := json.Marshal(p.pins)
+	p.mu.Unlock()
+	if known && same && old.CA == now.CA {
+		return now
+	}
+	if err := p.beside.WriteFile(p.path, text); err != nil {
+		p.log.Warn("could not save a member's certificate; it is fetched again after a restart", "err", err)
+	}
+	return now
+}
+
+// Refresh asks the nodes that are due. It runs each request with start, and returns at once.
+func (p *Peers) Refresh(ctx context.Context, start func(func())) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, node := range p.others() {
+		every := askPlainEvery
+		if p.loadLocked()[node].receiver(netip.Addr{}, time.Now()).CA != "" {
+			every = askEvery
+		}
+		if time.Since(p.asked[node]) < every {
+			continue
+		}
+		p.asked[node] = time.Now()
+		start(func() {
+			if _, err := p.ask(ctx, node); err != nil {
+				p.log.Debug("a member's certificate was not fetched", "err", err)
+			}
+		})
+	}
+}
+
+// mayLackTLS reports whether a server gets a login without having proved itself. Its node must just
+// have said that it has no TLS. A cluster from release 0.5.0 also keeps working while that node
+// doesn't answer, but never again once a certificate was pinned.
+func (p *Peers) mayLackTLS(node string) bool {
+	inherited := p.accounts.Inherited()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if last, known := p.loadLocked()[node]; known {
+		return last.Leaf == nil && (inherited || time.Since(p.answered[node]) < plainFor)
+	}
+	for _, other := range p.pins {
+		if other.Leaf != nil {
+			return false
+		}
+	}
+	return inherited
+}
+
+// Secure makes a client's configuration accept only a member's certificate, and reports whether the
+// login may do without TLS. The check precedes the login, so another server learns nothing.
+func (p *Peers) Secure(ctx context.Context, c *tls.Config, server netip.AddrPort) (mayLackTLS bool) {
+	node := p.NodeAt(server)
+	c.VerifyConnection = func(state tls.ConnectionState) error {
+		err := p.verify(ctx, node, state.PeerCertificates[0].Raw)
+		if err != nil {
+			p.NoteFailure(server)
+		}
+		return err
+	}
+	return p.mayLackTLS(node)
+}
+
+// verify asks the node during the handshake, because a server blocks a host after too many that fail.
+func (p *Peers) verify(ctx context.Context, node string, leaf []byte) error {
+	isPinned := func(node string) bool {
+		last, _ := p.pinned(node)
+		return bytes.Equal(last.Leaf, leaf)
+	}
+	_, known := p.pinned(node)
+	if isPinned(node) || node == "" && slices.ContainsFunc(p.others(), isPinned) || !known && p.mayLackTLS(node) {
+		return nil
+	}
+	now, err := p.ask(ctx, node)
+	switch {
+	case err == nil && bytes.Equal(now.Leaf, leaf), err != nil && p.mayLackTLS(node):
+		return nil
+	case err != nil:
+		return fmt.Errorf("%w; %w", ErrUntrusted, err)
+	}
+	return fmt.Errorf("%w; another machine may have its address", ErrUntrusted)
+}
+
+// ConfirmNoTLS fails unless the node of a server that offers no TLS says the same.
+func (p *Peers) ConfirmNoTLS(ctx context.Context, server netip.AddrPort) error {
+	p.NoteFailure(server)
+	switch now, err := p.ask(ctx, p.NodeAt(server)); {
+	case err != nil:
+		return fmt.Errorf("%w, because it offers no TLS; %w", ErrUntrusted, err)
+	case now.Leaf != nil:
+		return fmt.Errorf("%w, because it offers no TLS; another machine may have its address", ErrUntrusted)
+	}
+	return nil
+}
+
+// NoteFailure records that a handshake with a server has failed.
+func (p *Peers) NoteFailure(server netip.AddrPort) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.failed[p.NodeAt(server)] = true
+}
+
+// NoteLogin records a successful login, which makes the server forget this machine's failures.
+func (p *Peers) NoteLogin(server netip.AddrPort) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.failed, p.NodeAt(server))
+}
+
+// HasFailed reports whether a changed certificate may be why a server blocks this machine.
+func (p *Peers) HasFailed(ctx context.Context, server netip.AddrPort) bool {
+	node := p.NodeAt(server)
+	_, _ = p.ask(ctx, node) // it notes a change, and without an answer nothing can be done anyway
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.failed[node]
+}
+
+// AllOfferTLS reports whether an account that requires TLS can be copied to every member. A node of
+// release 0.5.0 would not lift that requirement for a server without TLS.
+func (p *Peers) AllOfferTLS() bool {
+	lacks := func(node string) bool {
+		last, _ := p.pinned(node)
+		return last.Leaf == nil
+	}
+	return !p.accounts.Inherited() || !slices.ContainsFunc(p.others(), lacks)
+}
+
+// Receiver returns how a replica checks a source, unless that one's node has never answered.
+func (p *Peers) Receiver(source netip.AddrPort) (r Receiver, known bool) {
+	if !p.Active() {
+		return r, false
+	}
+	last, known := p.pinned(p.NodeAt(source))
+	return last.receiver(source.Addr(), time.Now()), known
+}

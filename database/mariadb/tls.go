@@ -1,0 +1,70 @@
+package mariadb
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+)
+
+// applyTime is how long commits may wait while a replica without lag applies the rest of its relay log.
+const applyTime = 500 * time.Millisecond
+
+// needsOtherTLS reports whether a replica that is not connected must be set up again. After a failed
+// handshake it first logs in at the primary, which renews the pin or fails for an impostor.
+func (re *replication) needsOtherTLS(ctx context.Context, c *session, f facts, primary database.Peer) (bool, error) {
+	if !re.host.Trust.Active() || !f.follows(primary) || f.replica["slave_io_running"] == "Yes" {
+		return false, nil
+	}
+	if f.replica["last_io_errno"] == mysqlbase.ErrnoTLS {
+		re.host.Trust.NoteFailure(primary.Address)
+		there, err := re.db.logIn(ctx, c, primary)
+		if err != nil {
+			return false, err
+		}
+		there.Close()
+	}
+	options, err := re.host.RenewTrust(f.replica, "MASTER")
+	return options != "", err
+}
+
+// fixTLS gives a connected replica other TLS settings. That discards its relay log, so it first
+// applies all that it has received.
+func (re *replication) fixTLS(ctx context.Context, c *session, f facts) error {
+	options, err := re.host.RenewTrust(f.replica, "MASTER")
+	r := f.replica
+	if options == "" || r["slave_io_running"] != "Yes" || r["seconds_behind_master"] != "0" ||
+		re.data.runningRefetch(f) != nil {
+		return err
+	}
+	// A replica must not give up a working connection, and its place as the standby, for a dead primary.
+	there, err := re.db.logIn(ctx, c, database.Peer{Node: "the primary", Address: r.source()})
+	if err != nil {
+		return err
+	}
+	there.Close()
+	ctx, cancel := mysqlbase.Soon(context.WithoutCancel(ctx), resetTime) // the threads must not stay stopped
+	defer cancel()
+	if err := c.Do(ctx, "SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1", "STOP SLAVE IO_THREAD"); err != nil {
+		return err
+	}
+	if err := c.awaitApplied(ctx); err != nil {
+		return errors.Join(err, c.Exec(ctx, "START SLAVE IO_THREAD"))
+	}
+	err = c.Do(ctx, "STOP SLAVE", "CHANGE MASTER TO "+options)
+	return errors.Join(err, c.startApplier(ctx, "START SLAVE"))
+}
+
+// awaitApplied waits briefly until the relay log is applied. The receiver is stopped.
+func (c *session) awaitApplied(ctx context.Context) error {
+	began := time.Now()
+	return mysqlbase.Until(ctx, func() (bool, error) {
+		f, err := c.facts(ctx)
+		if err != nil || !f.replica.left(f.set["gtid_slave_pos"]) {
+			return true, err
+		}
+		return time.Since(began) > applyTime, errors.New("the replica hasn't applied its relay log yet")
+	})
+}
