@@ -156,13 +156,15 @@ func TestWhatClientsWouldMissIsReported(t *testing.T) {
 	if i := slices.IndexFunc(all, func(s database.Setting) bool { return s.Pending }); i >= 0 {
 		t.Errorf("no restart would change %+v", all[i])
 	}
-	n.do("ALTER SYSTEM SET listen_addresses = 'localhost, 192.0.2.1'", "UPDATE pg_database SET datctype = 'no_such' WHERE datname = 'template1'")
-	for name, want := range map[string]string{"search_path": "shop,public", settings.AuthorityName: "on", settings.EverywhereName: "off", settings.LocalesName: "no_such"} {
+	n.do("UPDATE pg_database SET datctype = 'no_such' WHERE datname = 'template1'")
+	for name, want := range map[string]string{
+		"search_path": "shop,public", settings.AuthorityName: "on", settings.LocalesName: "no_such",
+	} {
 		if got := n.setting(name).Value; got != want {
 			t.Errorf("%s is %q, want %q", name, got, want)
 		}
 	}
-	n.do("UPDATE pg_database SET datctype = 'no_such' WHERE datname = 'postgres'", "ALTER SYSTEM SET listen_addresses = '127.0.0.1'")
+	n.do("UPDATE pg_database SET datctype = 'no_such' WHERE datname = 'postgres'")
 	must(t, n.process.stop(n.ctx()))
 	ctx := n.ctx()
 	if err := n.Start(ctx, database.Replica); err == nil || ctx.Err() != nil || !strings.Contains(err.Error(), "install the locales") {

@@ -302,14 +302,22 @@ var databaseArea = area{
 			may: []string{"durable", "proc"},
 			why: "it decides whose rights a file operation has, and knows no kind of server",
 		},
+		"internal/db/exposure": {why: "it is pure: it decides at which addresses a server is reachable"},
+		"internal/db/portfilter": {
+			may: []string{"internal/host/sockdiag"},
+			why: "it filters the sockets of a port, and knows no database",
+		},
 		"internal/db/dbkind": {why: "config reads it, and must link no driver"},
 	},
 	modules: []foreign{
 		{
 			"golang.org/x/sys/unix",
-			[]string{"database/local", "database/postgresql/internal/pgsql", "internal/db/confine"},
+			[]string{
+				"database/local", "database/postgresql/internal/pgsql", "internal/db/confine", "internal/db/portfilter",
+			},
 			"system calls are the adapters', and the clock is daemon's",
 		},
+		{"github.com/google/nftables", []string{"internal/db/portfilter"}, "nftables' types stop at their adapters"},
 		{
 			"github.com/go-sql-driver/mysql",
 			[]string{"database/internal/mysqlbase"},

@@ -35,6 +35,7 @@ supervise() {
 				"$lib"/ld-linux*.so.? --library-path "$lib:$lib/systemd" "$base/usr/bin/systemd-nspawn" \
 				--boot --directory="$home/root" --machine="$machine" --register=no --keep-unit \
 				--private-network --network-namespace-path=/proc/self/fd/9 --capability=CAP_IPC_LOCK \
+				--system-call-filter=pidfd_getfd \
 				--link-journal=no --resolv-conf=off --timezone=off --console=read-only --bind="$lab/shared:/mnt" \
 				--rlimit=NOFILE="1024:$(ulimit -Hn)" --rlimit=MEMLOCK="$(ulimit -Hl | sed 's/unlimited/infinity/; s/[0-9]$/&K/')"
 		) || code=$?

@@ -63,7 +63,7 @@ Run HAProxy on each client's machine, and connect to %s there:
   ssh root@CLIENT 'cat >>/etc/haproxy/haproxy.cfg && systemctl reload-or-restart haproxy' <%s
 
 Open port %d to the clients. A firewall on a member must also admit them to port %d, because it
-sees the translated port. The servers must listen on all addresses. See docs/clients.md.
+sees the translated port. See docs/clients.md.
 
 `, who, s.haproxyAddress(), shellPath(filepath.Join(dir, haproxyFile)), s.nodePort, s.Database.Port)
 	return b.String()

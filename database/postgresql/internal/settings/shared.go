@@ -38,9 +38,8 @@ var quotedList = regexp.MustCompile(`^(search_path|temp_tablespaces|\w+_librarie
 // These names stand for derived facts. The files and addresses behind them differ from node to
 // node, so the parameters themselves can't be compared.
 const (
-	AuthorityName  = "the check of clients' certificates"
-	EverywhereName = "listening on all addresses"
-	LocalesName    = "the list of missing locales"
+	AuthorityName = "the check of clients' certificates"
+	LocalesName   = "the list of missing locales"
 )
 
 // hidden is true where this session's own value hides the server's.
@@ -134,9 +133,6 @@ func derived(set database.Setting) []database.Setting {
 	switch value := set.Configured(); {
 	case set.Name == "ssl_ca_file":
 		return []database.Setting{{Name: AuthorityName, Value: onOff[value != ""]}}
-	case set.Name == "listen_addresses" && !loopback(value): // db init corrects loopback
-		all := slices.ContainsFunc(pgsql.SplitList(value), func(one string) bool { return one == "*" || one == "0.0.0.0" || one == "::" })
-		return []database.Setting{{Name: EverywhereName, Value: onOff[all]}}
 	}
 	return nil
 }
@@ -168,10 +164,9 @@ func missingLocales(ctx context.Context, c pgsql.Querier) (database.Setting, err
 
 // manual are the settings that the members should share, and that an operator must change.
 var manual = map[string]string{
-	"ssl":          "TLS needs this server's own key and certificate; set ssl, ssl_cert_file and ssl_key_file yourself",
-	AuthorityName:  "set ssl_ca_file yourself, or clients can't log in with certificates",
-	EverywhereName: "write listen_addresses = '*', and restart the server",
-	LocalesName:    "clients can't connect to a database whose locale is missing; install it, and restart the server",
+	"ssl":         "TLS needs this server's own key and certificate; set ssl, ssl_cert_file and ssl_key_file yourself",
+	AuthorityName: "set ssl_ca_file yourself, or clients can't log in with certificates",
+	LocalesName:   "clients can't connect to a database whose locale is missing; install it, and restart the server",
 }
 
 var (

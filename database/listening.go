@@ -1,0 +1,38 @@
+package database
+
+import (
+	"context"
+	"errors"
+)
+
+// Listening says where a server's settings make it listen. A list has addresses, host names, or "*".
+type Listening struct {
+	Name string // of the setting
+	// Running is the value in force.
+	Running []string
+	// Written is the value in the file that solevip writes, or nil.
+	Written []string
+	// Own is the value that the other files and the command line give, or nil.
+	Own []string
+	// Shared says that Written may be the operator's: both write that file, and solevip has not set
+	// the server up yet.
+	Shared bool
+	// Fixed says that there is no file in which solevip could change the setting.
+	Fixed bool
+	// BindsAny says that the server can bind an address that the node lacks, without ip_nonlocal_bind.
+	BindsAny bool
+	// ExtraPort is a second port to which the setting applies, or 0.
+	ExtraPort uint16
+}
+
+// ErrNoList says that a server can't listen on some list of addresses.
+var ErrNoList = errors.New("the server can't listen on a list of these addresses")
+
+// Listener is a [Server] whose listening addresses solevip can read and limit.
+type Listener interface {
+	// Listening reads the setting. It may be called at any time.
+	Listening(ctx context.Context) (Listening, error)
+	// PlanListening lists the steps after which the server's next start listens on these addresses
+	// only. They don't restart it. It may fail with [ErrNoList].
+	PlanListening(ctx context.Context, addresses []string) ([]Step, error)
+}
