@@ -13,9 +13,7 @@ import (
 	accounts "github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
-	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	pgrole "github.com/solevip/solevip/database/postgresql/internal/role"
-	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 )
 
 // account maintains the replication role, its password files and its lines in pg_hba.conf.
@@ -37,14 +35,6 @@ func (a *account) verifierOf(password string) string {
 		a.derived.Store(v)
 	}
 	return v.text
-}
-
-// hasOtherTLS reports whether a standby connects with other TLS parameters than the configured
-// ones.
-func (a *account) hasOtherTLS(f replstate.Facts) bool {
-	want := pgsql.ParseConninfo(a.conns.tlsParameters())
-	return f.Standby() && f.Source["user"] == pgrole.Name &&
-		slices.ContainsFunc([]string{"sslmode", "sslrootcert", "sslcert", "sslkey"}, func(name string) bool { return f.Source[name] != want[name] })
 }
 
 // runUnlogged runs statements in a session that leaves no text in a log, and fires no trigger.
@@ -151,15 +141,14 @@ func (a *account) accept(ctx context.Context, c *session) error {
 	return err
 }
 
-func (a *account) problems(ctx context.Context, c *session, f replstate.Facts) []database.Problem {
+func (a *account) problems(ctx context.Context, c *session) []database.Problem {
 	return a.accounts.Problems(func() (accounts.Standing, error) {
 		is, _, err := a.compare(ctx, c)
-		is.Differs = is.Differs || a.hasOtherTLS(f)
 		return is, err
 	})
 }
 
-func (r *replication) fixAccount(ctx context.Context, c *session, f replstate.Facts) error {
+func (r *replication) fixAccount(ctx context.Context, c *session) error {
 	tabled, err := pgrole.PasswordInTable(ctx, c)
 	if err != nil || !r.accounts.Shared() {
 		return nil // the check reports a server that doesn't answer, or isn't set up
@@ -167,10 +156,7 @@ func (r *replication) fixAccount(ctx context.Context, c *session, f replstate.Fa
 	if tabled == "" {
 		r.accounts.Fetch(ctx)
 	}
-	if err := r.account.accept(ctx, c); err != nil || !r.account.hasOtherTLS(f) || f.Receiver["status"] != "streaming" {
-		return err
-	}
-	return r.stream(ctx, database.Peer{Node: "the primary", Address: f.Follows()}, strings.HasPrefix(f.Source["application_name"], standbys.PartnerPrefix))
+	return r.account.accept(ctx, c)
 }
 
 // placePassword stores the password where the fewest backups include it, and returns the path for

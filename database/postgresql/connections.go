@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/access"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
+	"github.com/solevip/solevip/database/postgresql/internal/peertls"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	pgrole "github.com/solevip/solevip/database/postgresql/internal/role"
@@ -29,6 +30,7 @@ type connections struct {
 	// must not wait, so it has one too, unless the server is full. The server logs only steps.
 	steps, beats, checks, polls *pgsql.Pool
 	peers                       kept.Peers
+	ways                        peertls.Chooser
 	heartbeatPID                atomic.Uint32 // the backend that commits a heartbeat now, or 0
 	torn                        replstate.TornWatch
 }
@@ -180,7 +182,11 @@ func (cs *connections) readSettings(ctx context.Context) ([]database.Setting, er
 		return nil, err
 	}
 	defer c.Drop()
-	return settings.Read(ctx, c, cs.access(), cs.pg.programs)
+	all, err := settings.Read(ctx, c, cs.access(), cs.pg.programs)
+	if cs.accounts.TLS().Mode == accounts.Automatic {
+		ignoreSSL(all)
+	}
+	return all, err
 }
 
 func (cs *connections) access() access.Rules {
@@ -259,7 +265,7 @@ const (
 func (cs *connections) login(ctx context.Context, password string, peer database.Peer) (there *session, err error) {
 	refused := func(err error) bool { return pgsql.HasCode(err, errNoRule) || pgsql.HasCode(err, errBadPassword) }
 	err = cs.accounts.LogIn(ctx, peer, password, refused, func(password string) error {
-		conn, err := cs.pg.endpoint().ConnectPeer(ctx, pgrole.Name, password, peer.Address, cs.tlsParameters())
+		conn, err := cs.connectPeer(ctx, password, peer.Address)
 		if err == nil {
 			there = &session{Session: pgsql.Remote(conn)}
 		}
@@ -293,15 +299,4 @@ func (cs *connections) passwordAt(ctx context.Context, c *session, there *sessio
 	}
 	password, _ := cs.readPassword(ctx, c)
 	return cmp.Or(password, there.Conn().Password)
-}
-
-// tlsParameters returns the end of the connection string for another member's server.
-func (cs *connections) tlsParameters() (text string) {
-	t := cs.accounts.TLS()
-	for _, word := range []struct{ name, value string }{{"sslmode", string(t.Mode)}, {"sslrootcert", t.CA}, {"sslcert", t.Cert}, {"sslkey", t.Key}} {
-		if word.value != "" {
-			text += " " + word.name + "=" + word.value
-		}
-	}
-	return text
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/solevip/solevip/database"
@@ -99,11 +100,15 @@ func (r *replication) stream(ctx context.Context, primary database.Peer, synchro
 	if err != nil {
 		return err
 	}
-	source := strings.Replace(conninfo(primary, who), datadir.PasswordFile, path, 1) + r.conns.tlsParameters()
 	f, err := c.facts(ctx)
 	if err != nil {
 		return err
 	}
+	tls, err := r.conns.chooseReceiverTLS(ctx, there, primary.Address, f)
+	if err != nil {
+		return err
+	}
+	source := strings.Replace(conninfo(primary, who), datadir.PasswordFile, path, 1) + tls
 	slot, err := slots.Claim(ctx, c, there, f)
 	if err != nil {
 		return err
@@ -167,7 +172,7 @@ func (r *replication) chooseName(ctx context.Context, c, there *session) error {
 // old connection, perhaps under a synchronous standby's name. Others may need WAL from the archive.
 func (c *session) unconnected(ctx context.Context, f replstate.Facts, waited time.Duration) (done bool, err error) {
 	if f.AwaitsDelay() {
-		return true, cmp.Or(c.Do(ctx, "SELECT pg_terminate_backend(pid) FROM pg_stat_wal_receiver"), errDelayed)
+		return true, cmp.Or(c.terminateReceiver(ctx), errDelayed)
 	}
 	if waited > 2*replstate.RestoreTime && f.Settings["restore_command"] == autoconf.NoArchive && c.pg.data().ReloadsRestoreCommand() {
 		if err := c.resumeArchive(ctx); err != nil {
@@ -175,4 +180,13 @@ func (c *session) unconnected(ctx context.Context, f replstate.Facts, waited tim
 		}
 	}
 	return false, errors.New("the standby is not streaming; see the PostgreSQL log")
+}
+
+// terminateReceiver ends the WAL receiver by a signal, because pg_terminate_backend ignores that process.
+func (c *session) terminateReceiver(ctx context.Context) error {
+	r, err := c.Row(ctx, "SELECT pid FROM pg_stat_wal_receiver")
+	if receiver := c.pg.kernel().Child(r["pid"]); err == nil && receiver.Runs() {
+		return receiver.Signal(syscall.SIGTERM)
+	}
+	return err
 }

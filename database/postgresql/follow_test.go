@@ -49,7 +49,8 @@ func TestOldWriterReturns(t *testing.T) {
 			life := a.pg.data().Note().Life
 			b.takeOver()
 			b.do("INSERT INTO public.orders VALUES (5000000, 'b')")
-			must(t, os.WriteFile(a.pg.data().Path("server.key"), []byte("its own"), 0o600))
+			a.issue("server", "", "-newkey", "rsa:2048")
+			ownKey := a.file("server.key")
 			settings, err := os.ReadFile(a.pg.data().Path("postgresql.conf"))
 			must(t, err)
 
@@ -65,7 +66,7 @@ func TestOldWriterReturns(t *testing.T) {
 			if now, err := os.ReadFile(a.pg.data().Path("postgresql.conf")); string(now) != string(settings) {
 				t.Errorf("its settings are another server's: %v", err)
 			}
-			if key, err := os.ReadFile(a.pg.data().Path("server.key")); string(key) != "its own" {
+			if key, err := os.ReadFile(a.pg.data().Path("server.key")); string(key) != ownKey {
 				t.Errorf("its key: %q, %v", key, err)
 			}
 			if a.pg.data().Note().Life == life {

@@ -19,6 +19,7 @@ import (
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/database/postgresql/internal/peertls"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/test/kit/tier"
@@ -183,6 +184,7 @@ func TestABackupOfAnEarlierReleasesPartner(t *testing.T) {
 	must(t, err)
 	must(t, b.pg.data().Write(datadir.ExposedPasswordFile, datadir.PasswordLine(password)))
 	source := strings.Replace(conninfo(a.peer, old), datadir.PasswordFile, datadir.ExposedPasswordFile, 1)
+	source += peertls.Usual(b.conns.accounts.TLS()).Parameters()
 	b.do("ALTER SYSTEM SET primary_conninfo = "+pgsql.Quote(source), "SELECT pg_reload_conf()")
 	b.await("it connects as it used to", func() bool {
 		return b.get("SELECT conninfo LIKE '%passfile=solevip.pass%' FROM pg_stat_wal_receiver WHERE status = 'streaming'") == "true"

@@ -28,6 +28,7 @@ type installer struct {
 	pg       *instance
 	conns    *connections
 	account  *account
+	tls      *encryption
 	probe    *probe
 	process  *process
 	role     *role
@@ -118,6 +119,7 @@ func (in *installer) setup(ctx context.Context, p database.Plan) ([]database.Ste
 	if err != nil {
 		return nil, err
 	}
+	access = append(in.tls.setupSteps(ctx, c, p, f), access...) // the lines then ask for TLS
 	// An interrupted restart can leave the server a standby of nobody, where no account can be created.
 	if len(account) > 0 && !p.Managed && f.Standby() && f.Settings["primary_conninfo"] == "" && !in.pg.data().Recovering() {
 		promote := database.Step{Text: "promote the server, which is a standby without a primary", Do: in.startAsPrimary}

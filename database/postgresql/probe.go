@@ -41,6 +41,7 @@ type probe struct {
 	archive   *archive
 	logical   *logicalSlots
 	account   *account
+	tls       *encryption
 	reads     *runner.Lane
 
 	logins     logins.Probe
@@ -259,7 +260,7 @@ func (p *probe) examine(ctx context.Context) (database.State, error) {
 		state.Replay.Blocked = ""
 	}
 	state.Problems, err = p.problems(ctx, c, f)
-	state.Problems = append(state.Problems, p.account.problems(ctx, c, f)...)
+	state.Problems = append(state.Problems, p.account.problems(ctx, c)...)
 	if !f.Standby() {
 		if r, _ := c.Row(ctx, p.commits.Question(p.conns.heartbeatPID.Load())); r != nil {
 			state.Commits, state.Stall = p.commits.Read(r)
@@ -267,6 +268,7 @@ func (p *probe) examine(ctx context.Context) (database.State, error) {
 		checkSubscriptions(ctx, c, &state)
 	}
 	c.Close() // the queries of other nodes need it
+	state.Problems = append(state.Problems, p.tls.problems(ctx, f)...)
 	if f.Standby() {
 		state.Renamed = state.Acknowledges && p.nameOutdated(ctx, f)
 		state.Acknowledges = state.Acknowledges && !state.Renamed

@@ -83,7 +83,10 @@ func TestSetup(t *testing.T) {
 		want[1] = strings.Replace(want[1], "ALTER SYSTEM SET wal_log_hints = 'on'; ", "", 1)
 		want[2] = strings.Replace(want[2], "wal_log_hints, ", "", 1)
 	}
-	got := append([]string{}, setupSteps...)
+	if !strings.HasPrefix(setupSteps[0], "set ssl = on") {
+		t.Errorf("the first step: %s", setupSteps[0])
+	}
+	got := append([]string{}, setupSteps[1:]...)
 	got[0], _, _ = strings.Cut(got[0], " in /")
 	got[0] += " in HBA"
 	got[1] = regexp.MustCompile(`\d+MB`).ReplaceAllString(got[1], "LIMIT") // it depends on the disk

@@ -24,6 +24,7 @@ type replication struct {
 	archive  *archive
 	logical  *logicalSlots
 	account  *account
+	tls      *encryption
 	role     *role
 	rewinder *rewinder
 	accounts *accounts.Store
@@ -85,8 +86,18 @@ func (r *replication) fix(ctx context.Context) error {
 		if r.pg.autoconf().Draining() {
 			err = errors.Join(err, c.endDrain(ctx))
 		}
-		return errors.Join(err, c.requireSyncCommit(ctx), r.logical.fix(ctx, c, f), r.archive.retry(ctx, c), r.fixAccount(ctx, c, f))
+		return errors.Join(err, c.requireSyncCommit(ctx), r.logical.fix(ctx, c, f), r.archive.retry(ctx, c),
+			r.tls.fix(ctx, c, f), r.fixAccount(ctx, c), r.fixReceiverTLS(ctx, f))
 	})
+}
+
+// fixReceiverTLS reconnects a standby under the same name, if its TLS parameters are outdated.
+func (r *replication) fixReceiverTLS(ctx context.Context, f replstate.Facts) error {
+	if !r.tls.mustReconnect(ctx, f) {
+		return nil
+	}
+	defer r.tls.way.Expire()
+	return r.stream(ctx, database.Peer{Node: "the primary", Address: f.Follows()}, f.State().Acknowledges)
 }
 
 // resetAllRoles removes a setting with which nobody's commits wait for the standby.

@@ -106,7 +106,11 @@ func (rw *rewinder) rewind(ctx context.Context, l logs, primary database.Peer) e
 	failpoint.Reach("postgresql.rewind.own-files-restored")
 	// The primary kept writing while pages were copied. The server accepts no connections until it
 	// has replayed that WAL.
-	source := conninfo(primary, standbys.ReplicaPrefix+rw.pg.data().Note().Life) + rw.conns.tlsParameters()
+	tls, err := rw.conns.findReceiverTLS(ctx, password, primary.Address, there.Conn().Way)
+	if err != nil {
+		return err
+	}
+	source := conninfo(primary, standbys.ReplicaPrefix+rw.pg.data().Note().Life) + tls
 	if err := errors.Join(rw.pg.data().WritePassword(password), rw.pg.autoconf().Configure(autoconf.Set("primary_conninfo", source), autoconf.Set("primary_slot_name", ""), autoconf.Set("synchronous_standby_names", ""))); err != nil {
 		return err
 	}

@@ -97,6 +97,7 @@ func assemble(pg *instance) *Server {
 	names := &syncConfig{pg: pg, conns: conns}
 	archive := &archive{pg: pg, conns: conns}
 	account := &account{pg: pg, conns: conns, accounts: store}
+	tls := &encryption{pg: pg, conns: conns, accounts: store, reads: reads}
 
 	s := &Server{pg: pg, conns: conns, rehearser: &rehearser{pg: pg, conns: conns}}
 	s.probe = &probe{pg: pg, conns: conns, lifecycle: lifecycle, replicas: replicas, archive: archive, logical: logical, account: account, reads: reads}
@@ -108,6 +109,7 @@ func assemble(pg *instance) *Server {
 	s.replication = &replication{pg: pg, conns: conns, replicas: replicas, sync: names, archive: archive, logical: logical, account: account, role: s.role, rewinder: rewinder, accounts: store}
 	s.seeder = &seeder{pg: pg, conns: conns, probe: s.probe, process: s.process}
 	s.installer = &installer{pg: pg, conns: conns, account: account, probe: s.probe, process: s.process, role: s.role, accounts: store}
+	s.probe.tls, s.replication.tls, s.installer.tls = tls, tls, tls
 	s.lanes = []*runner.Lane{&names.releases, reads, &archive.retries, &s.role.checkpoints}
 	return s
 }

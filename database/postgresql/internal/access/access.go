@@ -96,7 +96,10 @@ func (a Rules) Plan(ctx context.Context, c pgsql.Querier, keepOpen bool) (Plan, 
 				Databases: strings.Split(r["databases"], "\n"), Users: strings.Split(r["users"], "\n"), Options: strings.Split(r["options"], "\n")})
 		}
 	}
-	lines, asks := hba.Lines(a.Accounts.Addresses(), all[1][0]["ssl"] == "on" || a.Accounts.TLS().Required(), operators)
+	// In the automatic mode the members don't go back to plain connections when somebody turns ssl off.
+	stays := a.Accounts.TLS().Mode == accounts.Automatic && hba.RequiresTLS(now)
+	tls := all[1][0]["ssl"] == "on" || a.Accounts.TLS().Required() || stays
+	lines, asks := hba.Lines(a.Accounts.Addresses(), tls, operators)
 	own := Plan{File: File{path, hba.With(now, lines)}}
 	if own.Changed = own.Text != now; asks != 0 && a.Accounts.TLS().Cert == "" {
 		own.Lockout = fmt.Sprintf("members can't connect: line %d of %s asks for a client certificate", asks, HBAName)

@@ -7,11 +7,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/solevip/solevip/database/postgresql/internal/peertls"
 )
 
 // Conn is one connection, for one goroutine at a time.
@@ -22,6 +26,8 @@ type Conn struct {
 	Interrupt func()
 	// Password is the one that its login offered.
 	Password string
+	// Way is how another member's server was reached.
+	Way peertls.Way
 
 	spare  bool // it counts against max_wal_senders, not against max_connections
 	born   time.Time
@@ -44,6 +50,14 @@ func Rejection(err error) *pgconn.PgError {
 		}
 	}
 	return nil
+}
+
+// Conclusive reports whether a login failed in the network or by the server's error, and not because
+// the client refused the server.
+func Conclusive(err error) bool {
+	_, answered := errors.AsType[*pgconn.PgError](err)
+	_, unreached := errors.AsType[net.Error](err)
+	return answered || unreached || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // Fault returns the server's message if a login failed for a reason other than a limit (class 53), or a

@@ -17,6 +17,8 @@ const (
 	turnTime = 200 * time.Millisecond
 	// spareTime is how long a connection of replication is kept until an ordinary one is tried again.
 	spareTime = 30 * time.Second
+	// weakTime is how long an unverified connection is kept until a verified one is tried again.
+	weakTime = 3 * time.Second
 	// mostStuck limits the connections that a hanging server is left with.
 	mostStuck = 2
 )
@@ -124,7 +126,7 @@ func (l *Lane) next(came time.Time, login Login) (c *Conn, changed <-chan struct
 		return nil, nil, errors.New("solevip has closed its connections")
 	case l.idle != nil:
 		c = l.lend()
-		if c.spare && time.Since(c.born) > spareTime {
+		if age := time.Since(c.born); c.spare && age > spareTime || c.Way.Weak() && age > weakTime {
 			c.born = time.Now()
 			l.begin(login)
 		}
@@ -173,7 +175,7 @@ func (l *Lane) begin(login Login) {
 func (l *Lane) keep(c *Conn, note func()) {
 	l.mu.Lock()
 	note()
-	if c != nil && !c.IsClosed() && c.TxStatus() == 'I' && l.ctx.Err() == nil && (l.idle == nil || l.idle.spare && !c.spare) {
+	if c != nil && !c.IsClosed() && c.TxStatus() == 'I' && l.ctx.Err() == nil && c.betterThan(l.idle) {
 		c, l.idle = l.idle, c
 	}
 	close(l.changed)
@@ -182,6 +184,16 @@ func (l *Lane) keep(c *Conn, note func()) {
 	if c != nil {
 		c.Drop()
 	}
+}
+
+func (c *Conn) betterThan(other *Conn) bool {
+	if other == nil {
+		return true
+	}
+	if c.Way.Weak() != other.Way.Weak() {
+		return other.Way.Weak()
+	}
+	return other.spare && !c.spare
 }
 
 func (l *Lane) takeBack(c *Conn) {

@@ -16,6 +16,7 @@ import (
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
+	"github.com/solevip/solevip/database/postgresql/internal/peertls"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/locate"
@@ -124,29 +125,55 @@ func Listens(socket string) bool {
 	return err == nil || errors.Is(err, syscall.EAGAIN) // the queue of a busy server is full
 }
 
-// ConnectPeer logs in to another node's server. The text tls ends the connection string. Its files
+// ConnectPeer logs in to another node's server. The files that the attempt names
 // are read with the rights of this server's user, who needs them too, and may own their directory.
 func (e Endpoint) ConnectPeer(ctx context.Context, user, password string, at netip.AddrPort,
-	tls string) (*kept.Conn, error) {
-	// The login doesn't send the password itself, with or without TLS.
-	text := fmt.Sprintf("host=%s port=%d user=%s dbname=postgres sslmode=prefer", at.Addr(), at.Port(), user) + tls
-	var config *pgconn.Config
-	err := confine.To(string(e.Processes)).Do(func() (err error) {
-		config, err = pgconn.ParseConfig(text)
-		return err
-	})
+	attempt peertls.Attempt) (*kept.Conn, error) {
+	config, err := e.peerConfig(user, password, at, attempt)
 	if err != nil {
-		return nil, fmt.Errorf("the server's address or a file of replication_tls can't be used: %w", err)
-	}
-	config.Password, config.RuntimeParams = password, parameters
-	config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
-		return poll.Redial(ctx, func(ctx context.Context) (net.Conn, error) {
-			return kept.Dialer.DialContext(ctx, network, address)
-		})
+		return nil, err
 	}
 	conn, err := kept.Connect(ctx, config)
 	if err != nil {
 		return nil, because(ctx, err)
 	}
 	return conn, nil
+}
+
+// TryReplication logs in to another node's server as a WAL receiver does, and out again.
+func (e Endpoint) TryReplication(ctx context.Context, user, password string, at netip.AddrPort,
+	attempt peertls.Attempt) error {
+	config, err := e.peerConfig(user, password, at, attempt)
+	if err != nil {
+		return err
+	}
+	config.RuntimeParams = map[string]string{"application_name": "solevip", "replication": "true"}
+	conn, err := pgconn.ConnectConfig(ctx, config)
+	if err != nil {
+		return because(ctx, err)
+	}
+	conn.Close(ctx)
+	return nil
+}
+
+func (e Endpoint) peerConfig(user, password string, at netip.AddrPort, a peertls.Attempt) (*pgconn.Config, error) {
+	text := fmt.Sprintf("host=%s port=%d user=%s dbname=postgres sslmode=prefer", at.Addr(), at.Port(), user)
+	var config *pgconn.Config
+	err := confine.To(string(e.Processes)).Do(func() (err error) {
+		config, err = pgconn.ParseConfig(text + a.Parameters)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("the server's address or a file of replication_tls can't be used: %w", err)
+	}
+	config.Password, config.RuntimeParams = password, parameters
+	if config.TLSConfig != nil {
+		config.TLSConfig.VerifyConnection = a.Verify
+	}
+	config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+		return poll.Redial(ctx, func(ctx context.Context) (net.Conn, error) {
+			return kept.Dialer.DialContext(ctx, network, address)
+		})
+	}
+	return config, nil
 }

@@ -52,7 +52,8 @@ SELECT name, CASE WHEN name = 'synchronous_commit'
 	'full_page_writes', 'wal_level', 'wal_log_hints', 'data_checksums', 'max_slot_wal_keep_size', 'wal_keep_size', 'restart_after_crash',
 	'recovery_min_apply_delay', 'wal_segment_size', 'listen_addresses', 'max_wal_senders', 'hba_file', 'hot_standby',
 	'wal_receiver_timeout', 'wal_retrieve_retry_interval', 'primary_slot_name', 'max_standby_streaming_delay', 'port', 'restore_command', 'archive_mode',
-	'max_connections', 'max_worker_processes', 'max_prepared_transactions', 'max_locks_per_transaction', 'effective_wal_level');
+	'max_connections', 'max_worker_processes', 'max_prepared_transactions', 'max_locks_per_transaction', 'effective_wal_level',
+	'ssl');
 SELECT status, conninfo, received_tli FROM pg_stat_wal_receiver;
 SELECT pid, backend_start AS since, application_name AS name, client_addr AS address, state, flush_lsn AS has FROM pg_stat_replication ORDER BY since;
 SELECT count(*) FILTER (WHERE wait_event = 'SyncRep') AS waiting, max(wait_event) FILTER (WHERE backend_type = 'startup') AS startup,
