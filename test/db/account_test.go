@@ -88,6 +88,11 @@ func (b *bed) logsIn(from, node, password string, tls bool) bool {
 	return false
 }
 
+// logsInAnyhow tries with TLS, and without.
+func (b *bed) logsInAnyhow(from, node, password string) bool {
+	return b.logsIn(from, node, password, true) || b.logsIn(from, node, password, false)
+}
+
 // isAdmitted repeats a login while the server is full: that refusal says nothing about the account.
 func (b *bed) isAdmitted(login func(context.Context) error) bool {
 	b.t.Helper()
@@ -104,10 +109,10 @@ func (b *bed) passwordIsPrivate(writer, partner string) {
 	b.t.Helper()
 	password := b.password(writer)
 	b.await("both servers accept the password from each other", func() bool {
-		return password != "" && b.logsIn(partner, writer, password, false) && b.logsIn(writer, partner, password, false)
+		return password != "" && b.logsInAnyhow(partner, writer, password) && b.logsInAnyhow(writer, partner, password)
 	})
 	for _, node := range b.servers {
-		if b.logsIn(toolHost, node, password, false) || b.logsIn("arb", node, password, false) {
+		if b.logsInAnyhow(toolHost, node, password) || b.logsInAnyhow("arb", node, password) {
 			b.t.Errorf("a machine that is no member logs in at %s", node)
 		}
 		if out, _ := b.ask(node, "db", "status", "-o=json"); strings.Contains(out, password) {
@@ -173,7 +178,7 @@ func passwordIsReplaced(b *bed, writer, partner string) {
 	b.passwordIsPrivate(writer, partner)
 	for _, node := range b.servers {
 		b.await("the former password is void on "+node, func() bool {
-			return !b.logsIn(toolHost, node, old, false) && !b.logsIn(lab.Other(node), node, old, false)
+			return !b.logsInAnyhow(toolHost, node, old) && !b.logsInAnyhow(lab.Other(node), node, old)
 		})
 		b.await("the account needs nothing more on "+node, func() bool {
 			out, _ := b.ask(node, "db", "status", "-o=json")
