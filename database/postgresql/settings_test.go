@@ -145,7 +145,8 @@ func TestAStartThatFailsForALimitNamesIt(t *testing.T) {
 func TestWhatClientsWouldMissIsReported(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
-	n := newNode(t, "a", "search_path = 'shop, public'", "ssl_ca_file = 'ca.crt'", "max_files_per_process = 100")
+	n := newNode(t, "a", "search_path = 'shop, public'", "ssl_ca_file = 'server.crt'",
+		"max_files_per_process = 100")
 	control, err := os.ReadFile(n.pg.o.Control)
 	must(t, err)
 	must(t, writeProgram(n.pg.o.Control, strings.Replace(string(control), " -D ", " -c max_files_per_process=200 -D ", 1)))

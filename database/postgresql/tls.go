@@ -70,18 +70,15 @@ func (e *encryption) waitsAfterFailure() bool {
 // problems reports a server without TLS, and a standby that connects in another way than it should.
 func (e *encryption) problems(ctx context.Context, f replstate.Facts) (out []database.Problem) {
 	if e.lacksTLS(f) {
-		p := database.Problem{Code: problem.BeingMended, Text: "ssl is off; solevip turns it on to encrypt replication"}
+		p := database.Problem{Code: problem.ReplicationUnprotected, Text: "ssl is off; solevip turns it on"}
 		if failure := e.failure.Load(); failure != nil {
-			p = database.Problem{
-				Code: problem.ReplicationAccount, Warns: true,
-				Text:   "ssl is off, and solevip can't turn it on: " + failure.err.Error(),
-				Remedy: "see the PostgreSQL log; correct that, or set ssl = on yourself",
-			}
+			p.Text, p.Warns = "ssl is off, and solevip can't turn it on: "+failure.err.Error(), true
+			p.Remedy = "see the PostgreSQL log; correct that, or set ssl = on yourself"
 		}
 		p.Mendable = !e.waitsAfterFailure()
 		out = append(out, p)
 	}
-	p := database.Problem{Code: problem.ReplicationAccount, Warns: true}
+	p := database.Problem{Code: problem.ReplicationUnprotected, Warns: true}
 	switch way, known := e.wayToPrimary(ctx, f); {
 	case !known || way.err != nil && f.Source["sslrootcert"] == peertls.IssuerFile:
 		return out

@@ -109,7 +109,7 @@ func (n *node) receivesWith(parameters ...string) {
 // tlsWarning returns the text of the warning about unprotected replication, or "".
 func (n *node) tlsWarning() string {
 	for _, p := range n.Look(n.ctx()).Problems {
-		if p.Code == problem.ReplicationAccount && p.Warns {
+		if p.Code == problem.ReplicationUnprotected && p.Warns {
 			return p.Text
 		}
 	}

@@ -54,6 +54,7 @@ var databaseArea = area{
 				"database/internal/logfile", "database/internal/poll", "database/internal/rehearsal",
 				"database/internal/setup", "database/internal/tool", "database/internal/unit",
 				"database/local", "internal/private", "proc", "internal/db/lag",
+				"database/internal/trust",
 			},
 			why: "it has what two adapters share, and knows neither",
 		},
@@ -74,6 +75,10 @@ var databaseArea = area{
 			may: []string{"database/internal/gauge", "internal/text/mask", "internal/private", "proc"},
 			why: "it runs programs, and knows no kind of server",
 		},
+		"database/internal/trust": {
+			may: []string{"database", "database/account", "internal/db/logincheck", "internal/db/servercert"},
+			why: "it knows the members' certificates, and no kind of server",
+		},
 		"database/internal/unit": {
 			may: []string{"database", "internal/host/systemctl"},
 			why: "it has what the units of all servers share, and knows no kind",
@@ -93,6 +98,7 @@ var databaseArea = area{
 				"database/internal/logfile", "durable", "database/internal/setup", "database/internal/unit",
 				"database/internal/mysqlbase", "database/internal/tool", "database/local", "internal/private",
 				"proc", "internal/db/lag", "database/keycopy",
+				"internal/db/servercert",
 			},
 			why: adapter,
 		},
@@ -104,6 +110,7 @@ var databaseArea = area{
 				"database/internal/logfile", "database/internal/setup", "database/internal/unit",
 				"database/internal/mysqlbase", "database/internal/tool", "database/local", "durable",
 				"internal/private", "proc", "internal/db/lag", "database/keycopy",
+				"internal/db/servercert",
 			},
 			why: adapter,
 		},
@@ -116,6 +123,7 @@ var databaseArea = area{
 				"database/internal/tool", "database/internal/unit", "database/local", "durable",
 				"internal/text/mask", "internal/private", "proc", "database/postgresql/internal/...",
 				"database/keycopy",
+				"internal/db/servercert",
 			},
 			why: adapter,
 		},
@@ -155,7 +163,10 @@ var databaseArea = area{
 			},
 			why: "it finds and runs programs, and has no connection",
 		},
-		"database/postgresql/internal/kept": {why: "it keeps connections, and knows no step"},
+		"database/postgresql/internal/kept": {
+			may: []string{"database/postgresql/internal/peertls"},
+			why: "it keeps connections, and knows no step",
+		},
 		"database/postgresql/internal/limits": {
 			may: []string{
 				"database/internal/poll", "database/postgresql/internal/autoconf",
@@ -183,8 +194,13 @@ var databaseArea = area{
 			},
 			why: "it tries logins, and decides nothing",
 		},
+		"database/postgresql/internal/peertls": {
+			may: []string{"database/account", "internal/db/logincheck"},
+			why: "it chooses how a server is verified, and opens no connection",
+		},
 		"database/postgresql/internal/pgsql": {
 			may: []string{
+				"database/postgresql/internal/peertls",
 				"internal/network/rawio", "internal/db/locate", "database/local", "database",
 				"database/internal/poll", "database/postgresql/internal/kept",
 				"database/postgresql/internal/postmaster",
@@ -220,6 +236,13 @@ var databaseArea = area{
 				"database/postgresql/internal/wal", "database/postgresql/internal/waldump", "durable",
 			},
 			why: "it saves what would be lost, and decides nothing",
+		},
+		"database/postgresql/internal/servertls": {
+			may: []string{
+				"database/postgresql/internal/datadir", "database/postgresql/internal/peertls",
+				"database/postgresql/internal/pgsql", "internal/db/servercert",
+			},
+			why: "it turns TLS on, and doesn't decide when",
 		},
 		"database/postgresql/internal/settings": {
 			may: []string{

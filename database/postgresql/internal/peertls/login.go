@@ -114,7 +114,7 @@ func (ch *Chooser) report(ctx context.Context, t Target, shown [][]byte) (f logi
 	case err != nil && known:
 		return last, nil
 	case err != nil:
-		return f, fmt.Errorf("its daemon doesn't report the server's certificate: %w", err)
+		return f, fmt.Errorf("the member's daemon doesn't report the server's certificate: %w", err)
 	case ch.reports == nil:
 		ch.reports = map[netip.AddrPort]logincheck.Facts{}
 	}
@@ -153,7 +153,7 @@ func fallBack(settings account.TLS, f logincheck.Facts, authentic bool, now time
 	switch issuer := findIssuer(leaf, known, now); {
 	case Bindable(leaf) && !authentic:
 		return way, Attempt{}, errors.New("the server doesn't prove itself by SCRAM with channel binding; " +
-			"its pg_hba.conf must ask the replication account for scram-sha-256")
+			"pg_hba.conf there must ask the replication account for scram-sha-256")
 	case !Bindable(leaf) && libpqBinds(leaf):
 		way.Method = Binding
 	case issuer != nil:
@@ -161,14 +161,14 @@ func fallBack(settings account.TLS, f logincheck.Facts, authentic bool, now time
 	case Bindable(leaf):
 		way.Method = Unverified
 	default:
-		return way, Attempt{}, errors.New("the server's certificate can't be verified: its signature allows no " +
-			"channel binding, and it has expired or its issuer is unknown; " + IssuerRemedy)
+		return way, Attempt{}, errors.New("the server's certificate can't be verified: the signature allows no " +
+			"channel binding, and the certificate has expired or has an unknown issuer; " + IssuerRemedy)
 	}
 	way.Served = leaf
 	parameters := " sslmode=require channel_binding=disable sslrootcert=''" + login + clientCertificate(settings)
 	return way, Attempt{parameters, func(s tls.ConnectionState) error {
 		if !bytes.Equal(s.PeerCertificates[0].Raw, leaf.Raw) {
-			return errors.New("the server's certificate is not the one that its daemon reports")
+			return errors.New("the server's certificate is not the one that the member's daemon reports")
 		}
 		return nil
 	}}, nil
