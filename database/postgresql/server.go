@@ -321,3 +321,13 @@ func (s *Server) PlanAdoption(ctx context.Context, wanted []database.Setting) (d
 func (s *Server) Detach(ctx context.Context, primary bool) ([]database.Step, error) {
 	return s.installer.detach(ctx, primary, database.OpenStep(s))
 }
+
+// Listening implements [database.Listener].
+func (s *Server) Listening(ctx context.Context) (database.Listening, error) {
+	return s.installer.listening(ctx)
+}
+
+// PlanListening implements [database.Listener].
+func (s *Server) PlanListening(ctx context.Context, addresses []string) ([]database.Step, error) {
+	return s.installer.planListening(ctx, addresses)
+}
