@@ -202,6 +202,9 @@ type Installer interface {
 	Logins(ctx context.Context) (logincheck.Facts, error)
 	// PlanAdoption lists the steps that give this server the primary's settings, without a restart.
 	PlanAdoption(ctx context.Context, wanted []database.Setting) (database.Adoption, error)
+	// Listening and PlanListening read and limit the server's addresses. The daemon also calls
+	// Listening, at any time.
+	database.Listener
 	// Detach lists the steps that make the server independent of solevip, without a restart.
 	// Afterwards only the primary accepts writes, also after a restart, and no commit waits.
 	Detach(ctx context.Context, writer bool) ([]database.Step, error)
