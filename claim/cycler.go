@@ -186,7 +186,7 @@ func (c *Cycler) gatherEvidence(s Situation, node string) Action {
 	if a, due := c.abandon(s, node); due && !c.stuck(s, node) {
 		return a
 	}
-	unclaimed := !s.Ending && !s.Record.Maintenance.On && s.Now >= c.silentAt(s, node)+Beat(c.TTL)
+	unclaimed := !s.Ending && !s.Record.Maintenance.On && s.Now >= c.expiresAt(s, node)+Beat(c.TTL)
 	reads := restores && w.reads.count == 0 || !restores && unclaimed
 	standbyHadTurn := waited >= standbyWaits*c.takeover(s, node) || !standbyMayTake(s.Record, node)
 	switch {
@@ -202,9 +202,10 @@ func (c *Cycler) gatherEvidence(s Situation, node string) Action {
 	return nil
 }
 
-// readable reports whether it is time to read the power of a silent node.
+// readable reports whether it is time to read the power of a silent node. A reading harms no machine
+// that is still reconnecting, so it doesn't wait for that.
 func (c *Cycler) readable(s Situation, node string) bool {
-	return c.silent(s, node) && s.Now >= c.watch(node).reads.at && c.awaited(s, node)
+	return s.Now >= c.expiresAt(s, node) && s.Now >= c.watch(node).reads.at && c.awaited(s, node)
 }
 
 // abandon closes the cycle of a member that stands still, so that its target may take groups again,
@@ -416,8 +417,12 @@ func (c *Cycler) takeover(s Situation, node string) time.Duration {
 	return TakeoverFrom(s.Record.Nodes[node], c.TTL, c.Margin)
 }
 
+func (c *Cycler) expiresAt(s Situation, node string) time.Duration {
+	return s.Pulses[node].ExpiresAt(c.TTL, c.Margin)
+}
+
 func (c *Cycler) silentAt(s Situation, node string) time.Duration {
-	return max(s.Pulses[node].ExpiresAt(c.TTL, c.Margin), c.reconnectedBy(s, node))
+	return max(c.expiresAt(s, node), c.reconnectedBy(s, node))
 }
 
 func (c *Cycler) reconnectedBy(s Situation, node string) time.Duration {

@@ -151,6 +151,8 @@ type Fence struct {
 	Epoch   uint64
 	// Restore says that the machine has probably booted since, so it must be switched on again.
 	Restore bool
+	// IfOff says that the suspect still has time to reconnect, so only a machine that is off may be fenced.
+	IfOff bool
 }
 
 // Revive gives the fenced machine of a suspect its power back, by the method that proved it off: the
@@ -213,6 +215,9 @@ func (Farewell) action() {}
 
 func (a Propose) String() string { return "propose " + a.Command.String() }
 func (a Fence) String() string {
+	if a.IfOff {
+		return fmt.Sprintf("fence %v for %s epoch %d if it is off", a.Suspect, a.Group, a.Epoch)
+	}
 	return fmt.Sprintf("fence %v for %s epoch %d", a.Suspect, a.Group, a.Epoch)
 }
 func (a Revive) String() string {

@@ -15,6 +15,7 @@ type linkStage struct {
 // aboutOutages are the verbs of stories in which nodes need time to reach the ledger. "reconnect 9s"
 // comes first, and is what the backend says. "cut-off" is that it reached none of its servers.
 // "reconnect-grace 30s" is the configuration's key. "reloaded" comes before the first beat.
+// "reads-off a" is a report of that node's fence device.
 func (s *story) aboutOutages(w []string) (err error) {
 	switch w[0] {
 	case "reconnect":
@@ -24,6 +25,8 @@ func (s *story) aboutOutages(w []string) (err error) {
 		s.link.Grace, err = time.ParseDuration(w[1])
 	case "reloaded":
 		s.link.shared.Outage.Reloaded = true
+	case "reads-off":
+		s.link.shared.NoteOff(w[1], s.link.shared.Pulses[w[1]].Node.Beat)
 	case "cut-off":
 		s.link.Losses++
 	default:

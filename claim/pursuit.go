@@ -15,6 +15,7 @@ import (
 type pursuit struct {
 	running   bool          // a fence is under way here
 	calledOff bool          // and was called off
+	ifOff     bool          // see [Fence.IfOff]
 	target    arbiter.Boot  // of the newest one
 	commanded arbiter.Boot  // the last suspect whose device got a command
 	proof     *Fenced       // an outcome that the ledger does not have yet
@@ -47,7 +48,7 @@ func (p *pursuit) next(now time.Duration, known *facts, owns, free bool) (Action
 		return nil, known.withTrouble(known.spared(now))
 	case !leased && now < known.heardBy():
 		return nil, becausef(problem.ReasonSuspectMayReconnect, "the ledger was unavailable until now; waiting to see whether %s renews its lease", suspect.Node)
-	case !leased && now < known.reconnectedBy():
+	case !leased && !known.needsNoWait(now) && now < known.reconnectedBy():
 		return nil, becausef(problem.ReasonSuspectMayReconnect, "%s is given time to reconnect to the cluster, and will be fenced unless it does", suspect.Node)
 	case known.sparesReturned(now).given():
 		return nil, known.sparesReturned(now)
@@ -82,8 +83,9 @@ func (p *pursuit) next(now time.Duration, known *facts, owns, free bool) (Action
 	case now-known.renewedAt > 2*Beat(known.cfg.TTL): // the intent was the first thing to be agreed after a pause
 		return nil, awaitingLedger
 	}
-	p.running, p.target = true, suspect
+	p.running, p.target, p.ifOff = true, suspect, now < known.reconnectedBy()
 	fence := Fence{Group: known.cfg.Group, Suspect: suspect, Epoch: group.Epoch, Restore: known.cutsNewBoot(suspect)}
+	fence.IfOff = p.ifOff
 	return fence, because(problem.ReasonFencing, "fencing "+suspect.Node)
 }
 

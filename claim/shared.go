@@ -18,6 +18,8 @@ type Shared struct {
 
 	quoted map[string]quotedBeat // by holder
 
+	offReports map[string]offReport // by node
+
 	indexed    arbiter.Record      // the fields below describe its groups
 	byIP       map[string][]string // the groups that have an IP, on any link
 	unrecorded []string            // see [arbiter.Record.Unrecorded]

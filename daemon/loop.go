@@ -243,6 +243,7 @@ func (l *eventLoop) tick(now time.Duration) {
 		}
 	}
 	l.fencer.ReadAhead(l.stepper.cluster(now), l.groups.wouldFence)
+	l.fencer.Awaited().Read(l.stepper.cluster(now), l.groups.wouldFence)
 	var batches []*advertBatch
 	for _, g := range l.groups.timers.TakeDue(now) {
 		if now >= g.wake {

@@ -90,6 +90,7 @@ type Shot struct {
 	beat        uint64 // see [Shot.SilentSince]
 	life        func(context.Context) Life
 	switchedOff bool
+	ifOff       bool
 }
 
 // WithGuard returns the shot with what [Shot.Allowed] asks.

@@ -186,6 +186,7 @@ func (n *Node) start() {
 	if removed := n.w.short && n == n.w.newcomer(); n.running && n.process == nil && !removed && !n.isPaused() {
 		n.file, n.old = n.newFile(), n.old && n.w.ledger.record.Version <= n.w.plan.older() && (n.w.plan.Upgrades || n.w.chance(50))
 		n.begin(false)
+		n.process.started = true
 	}
 }
 

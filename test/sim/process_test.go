@@ -46,6 +46,7 @@ type Process struct {
 
 	// The world's.
 	paused    bool
+	started   bool // and not by a reload
 	began     time.Duration
 	pushed    uint64 // the newest record that it was given
 	stopping  bool

@@ -133,6 +133,7 @@ func (a *Audit) entitled(p *Process, s fence.Shot, target *Node) {
 	if left := a.leases[lease{p.boot, epochOf{plain(s.Group), s.Epoch}}] - p.n.read(); left <= 0 {
 		a.w.fail("G3", "%v shoots %v for epoch %d of %s; its lease ended %v ago", p.boot, s.Boot, s.Epoch, s.Group, -left)
 	}
+	a.keepsGrace(p, s, target)
 	t := target.process
 	well := t != nil && !t.paused && !target.cutOut && !target.cutIn && t.boot.String() == s.Boot
 	if since := a.w.now - a.resumed; well && since < claim.Beat(a.w.plan.TTL) {

@@ -52,6 +52,7 @@ type Fencer struct {
 	paths     map[string]snapshot.FencePath // replaced and never changed, so snapshots can share it
 	orders    map[arbiter.Boot]bool         // the targets of operators' orders that are under way
 	readAhead map[string]uint64             // by node: the renewal after which an early reading was last considered
+	rereadAt  map[string]time.Duration      // see [AwaitedReader]
 	tests     Tests
 }
 
@@ -64,12 +65,15 @@ func New(
 		boot:    boot, devices: d, tracker: t, mailbox: m, listener: l,
 		log: log.With("component", "daemon"), deviceLog: log.With("component", "fence"),
 		paths: map[string]snapshot.FencePath{}, orders: map[arbiter.Boot]bool{}, readAhead: map[string]uint64{},
-		tests: Tests{},
+		rereadAt: map[string]time.Duration{}, tests: Tests{},
 	}
 }
 
 // Devices returns the fencer's devices. Any goroutine may call it.
 func (f *Fencer) Devices() *Devices { return f.devices }
+
+// Awaited returns the reader of the nodes that have time to reconnect.
+func (f *Fencer) Awaited() AwaitedReader { return AwaitedReader{f, f.rereadAt} }
 
 // Tests returns the fence tests that are under way.
 func (f *Fencer) Tests() Tests { return f.tests }
@@ -86,6 +90,9 @@ func (f *Fencer) Fence(a claim.Fence, permitted Permission, done Done) context.C
 	req := f.request(fence.Shot{
 		Target: a.Suspect.Node, Boot: a.Suspect.String(), Node: f.devices.Self, Epoch: a.Epoch, Group: a.Group,
 	}, f.tracker.Record()).SilentSince(f.tracker.Record().Nodes[a.Suspect.Node].Beat)
+	if a.IfOff {
+		req = req.IfOff()
+	}
 	ctx, stop := context.WithCancelCause(f.mailbox.Context())
 	intent := arbiter.Intent{Group: a.Group, Boot: f.boot, Epoch: a.Epoch, Suspect: a.Suspect}
 	authorize := func() error {

@@ -1,0 +1,54 @@
+package claim
+
+import "time"
+
+// The wait after an outage spares a machine that may still run. One that is off has nothing to lose, so
+// its device is read during that wait. A report of off is no evidence. It only allows one early fence,
+// which gives up at a device that reports on ([Fence.IfOff]).
+
+// offReport is a device's report that a node is off. It applies to one silence of that node, after one
+// outage.
+type offReport struct {
+	beat    uint64
+	outage  time.Duration // when it ended
+	refuted bool          // the early fence has failed
+}
+
+// currentReport returns the report about a node, if there is one that still applies.
+func (s *Shared) currentReport(node string) (offReport, bool) {
+	r, found := s.offReports[node]
+	return r, found && r.beat == s.Pulses[node].Node.Beat && r.outage == s.Outage.endedAt
+}
+
+// WantsPowerRead reports whether a report of off would end the wait for a node.
+func (s *Shared) WantsPowerRead(now time.Duration, node string, ttl, margin time.Duration) bool {
+	_, reported := s.currentReport(node)
+	return !reported && now < s.Outage.HeardBy(s.Pulses[node], ttl, margin)
+}
+
+// NoteOff takes a device's report that a node is off. The reading began after the given beat.
+func (s *Shared) NoteOff(node string, beat uint64) {
+	if s.offReports == nil {
+		s.offReports = map[string]offReport{}
+	}
+	s.offReports[node] = offReport{beat: beat, outage: s.Outage.endedAt}
+}
+
+// refuteOff makes a node wait out the rest of its time. A script may report off while it can't reach its
+// device, and a repeated command would hit the machine as soon as it can.
+func (s *Shared) refuteOff(node string) {
+	if r, reported := s.currentReport(node); reported {
+		r.refuted = true
+		s.offReports[node] = r
+	}
+}
+
+// needsNoWait reports whether the suspect's device reports off, or its watchdog must have reset it.
+func (f *facts) needsNoWait(now time.Duration) bool {
+	if f.cfg.Shared == nil {
+		return false
+	}
+	r, reported := f.cfg.Shared.currentReport(f.group.Suspect.Node)
+	resetAt, assumes := f.assumes()
+	return reported && !r.refuted || assumes && now >= resetAt
+}

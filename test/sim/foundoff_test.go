@@ -1,0 +1,72 @@
+package sim
+
+import (
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/fence"
+)
+
+// foundOffStories have a holder that is off while the other daemons have just started.
+var foundOffStories = []story{
+	{"a holder that is off is not waited for", under(fenced, unattended, graced), isOffAtTheStart},
+	{"a holder is switched on just after it was read off", under(fenced, unattended, graced), isOnAfterTheReading},
+}
+
+func TestFoundOffStories(t *testing.T) { playAll(t, foundOffStories, *seeds/8) }
+
+var foundOffMistakes = []mistake{
+	{name: "a holder that is off gets the grace", in: under(fenced, unattended, graced), play: isOffAtTheStart,
+		edits: []edit{{"claim/foundoff.go", "return reported &&", "return !planted && reported &&"}}},
+	{name: "an early fence cuts the power", in: under(fenced, unattended, graced), play: isOnAfterTheReading,
+		edits: []edit{{"fence/ifoff.go", "return r.shot.ifOff &&", "return !planted && r.shot.ifOff &&"}}},
+}
+
+// keepsGrace is that a daemon that has just started cuts no power of a machine that it has not heard yet.
+func (a *Audit) keepsGrace(p *Process, s fence.Shot, target *Node) {
+	since := a.w.now - p.began
+	if p.started && target.powered && a.stirred[target.name] < p.began && since < a.w.plan.Grace*99/100 {
+		a.w.fail("G3", "%v shoots %v, which has power, %v after its own start", p.boot, s.Boot, since)
+	}
+}
+
+// startWithoutHolder cuts the holder's power, restarts the other daemons, and returns when one of them has
+// taken g1.
+func (w *World) startWithoutHolder() (holder *Node, ok bool) {
+	if holder = w.begun(); w.Found != "" {
+		return nil, false
+	}
+	holder.cutPower()
+	for _, n := range w.nodes {
+		if n != holder {
+			n.kill("daemon killed")
+			w.after(time.Second, n.start)
+		}
+	}
+	for end := w.now + recovery; w.ledger.record.Groups["g1"].Holder.Node == holder.name && w.now < end && w.act(); {
+	}
+	return holder, w.Found == ""
+}
+
+func isOffAtTheStart(w *World) {
+	if _, ok := w.startWithoutHolder(); !ok {
+		return
+	}
+	w.runTo(w.now + w.plan.Grace/3)
+	if up := w.upOn("g1"); len(up) != 1 {
+		w.fail("liveness", "g1 is up on %v, although its previous holder is off", up)
+	}
+}
+
+// isOnAfterTheReading has a machine that gets power and never boots, so it is fenced after the grace.
+func isOnAfterTheReading(w *World) {
+	holder, ok := w.startWithoutHolder()
+	if !ok {
+		return
+	}
+	holder.powered = true
+	w.runTo(w.now + w.plan.Grace + fenceLimit)
+	if up := w.upOn("g1"); len(up) != 1 || w.audit.Shots != 1 {
+		w.fail("liveness", "g1 is up on %v after %d shots", up, w.audit.Shots)
+	}
+}
