@@ -39,6 +39,8 @@ type Config struct {
 
 	// Timing is computed from Ledger.
 	Timing Timing `mapstructure:"-"`
+	// Omitted says which times [WithDefaultTTL] changes.
+	Omitted Omitted `mapstructure:"-" json:"-"`
 	// Warnings lists what is allowed but doubtful, in the order of the file.
 	Warnings []Problem `mapstructure:"-"`
 }
@@ -66,6 +68,7 @@ func validateConfig(rep *report.Report, c *Config, o Options) {
 	validateBalancing(rep, c)
 	validateNotify(rep, c)
 	validateMetrics(rep, c)
+	noteOmitted(rep, c)
 }
 
 // resolveConfig fills in the secrets, and inspects the other files and the programs. It returns the

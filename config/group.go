@@ -29,7 +29,7 @@ type Group struct {
 	Name       string     `mapstructure:"name"`
 	Protection Protection `mapstructure:"protection" default:"fence" oneof:"vrrp lease fence"`
 	// Accept lists the kinds of evidence about a former holder that suffice for a claim.
-	Accept []string `mapstructure:"accept" computed:"released, new-boot, power-off-verified, operator-attested" hint:"write accept: [released, power-off-verified], with or without new-boot and operator-attested"`
+	Accept []string `mapstructure:"accept" computed:"released, new-boot-physical, power-off-verified, operator-attested" hint:"write accept: [released, power-off-verified], with or without new-boot and operator-attested"`
 	// NewBootAnywhere means that the file names new-boot. That evidence then also counts for a
 	// virtual machine, which may have been started elsewhere.
 	NewBootAnywhere bool `mapstructure:"-" json:"-"`
@@ -240,7 +240,12 @@ func validatePreempt(rep *report.Report, c *Config, g *Group, path string) {
 	}
 }
 
-const newBoot = "new-boot"
+const (
+	newBoot = "new-boot"
+	// newBootPhysical is the default's word for a reboot, which counts only on a physical machine. After
+	// validation it appears in [Group.Accept] as newBoot, without [Group.NewBootAnywhere].
+	newBootPhysical = "new-boot-physical"
+)
 
 var (
 	// requiredEvidence cannot be left out: it is certain, and a group without it could be blocked
@@ -254,7 +259,7 @@ var (
 
 // validateAccept fills in the evidence that suffices for a group.
 func validateAccept(rep *report.Report, c *Config, g *Group, path string) {
-	all := append(slices.Clone(defaultEvidence), watchdogAssumed, standbyDetached)
+	all := append(slices.Clone(defaultEvidence), newBootPhysical, watchdogAssumed, standbyDetached)
 	switch {
 	case rep.HasError(path):
 		return
@@ -263,7 +268,7 @@ func validateAccept(rep *report.Report, c *Config, g *Group, path string) {
 		return
 	case g.Protection == ProtectVRRP:
 		return
-	case !rep.Has(path) || slices.Equal(g.Accept, []string{standbyDetached}): // no list can spell out the default: see NewBootAnywhere
+	case !rep.Has(path) || slices.Equal(g.Accept, []string{standbyDetached}):
 		g.Accept = slices.Concat(defaultEvidence, g.Accept)
 		return
 	}
@@ -278,6 +283,12 @@ func validateAccept(rep *report.Report, c *Config, g *Group, path string) {
 		}
 	}
 	g.NewBootAnywhere = slices.Contains(g.Accept, newBoot)
+	if i := slices.Index(g.Accept, newBootPhysical); i >= 0 {
+		if g.Accept[i] = newBoot; g.NewBootAnywhere {
+			rep.Error(path, newBoot+" also counts on a virtual machine, and "+newBootPhysical+" doesn't",
+				"keep one of them")
+		}
+	}
 	if slices.Contains(g.Accept, watchdogAssumed) {
 		validateWatchdogEvidence(rep, c, g, path)
 	}

@@ -13,9 +13,10 @@ import (
 
 // Ledger configures how the nodes agree on the holder of each group.
 type Ledger struct {
-	Backend string        `mapstructure:"backend" default:"raft" oneof:"raft etcd remote"`
-	Etcd    *Etcd         `mapstructure:"etcd"`
-	TTL     time.Duration `mapstructure:"ttl" default:"3s" range:"600ms-60s"`
+	Backend string `mapstructure:"backend" default:"raft" oneof:"raft etcd remote"`
+	Etcd    *Etcd  `mapstructure:"etcd"`
+	// TTL is the shortest of the defaults if the file has none; see [DefaultTTL].
+	TTL time.Duration `mapstructure:"ttl" computed:"3s, 4s or 10s" range:"600ms-60s"`
 	// Margin is how long before a lease's deadline its addresses are down.
 	Margin time.Duration `mapstructure:"margin" computed:"50ms + ttl/60" range:"25ms-10s"`
 	// Failsafe lets a holder go on without the ledger while all its heirs promise not to take over.
@@ -37,6 +38,7 @@ const (
 // validateTiming fills in the ledger's times, and refuses those with which an election alone could
 // cost a lease.
 func validateTiming(rep *report.Report, c *Config) {
+	fillInTTL(rep, c)
 	l := &c.Ledger
 	if l.Margin == 0 {
 		l.Margin = defaultMargin(l.TTL)

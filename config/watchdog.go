@@ -71,11 +71,14 @@ func validateWatchdogs(rep *report.Report, c *Config) {
 	}
 }
 
+// watchdogTimeout returns the longest timeout that a ttl allows, which is also the default.
+func watchdogTimeout(ttl time.Duration) time.Duration { return (ttl / 2).Truncate(time.Second) }
+
 // validateWatchdogTimeout fills in a timeout, and limits it to half the ttl. The watchdog is fed
 // only while a beat covers it. With that limit the node survives an election, and is reset at most
 // one timeout after its lease ends.
 func validateWatchdogTimeout(rep *report.Report, c *Config, timeout *time.Duration, path string) {
-	most := (c.Timing.TTL / 2).Truncate(time.Second)
+	most := watchdogTimeout(c.Timing.TTL)
 	at := path + ".timeout"
 	switch {
 	case rep.HasError(at) || rep.HasError("ledger.ttl"):

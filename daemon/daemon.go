@@ -127,7 +127,7 @@ func newSession(o Options) *claim.Session {
 	s := claim.NewSession(o.Boot, confdiff.Encode(o.Shared), o.TTL, o.Margin)
 	s.Manual, s.Machine, s.UUID = o.RejoinManually, cmp.Or(o.Machine, o.Node), o.UUID
 	s.Succession = claim.Succession{Alone: o.Alone, Groups: map[string]string{}}
-	s.Nodes = o.nodeNames()
+	s.Nodes, s.Platform = o.nodeNames(), o.Platform
 	var err error
 	if s.Unreleased, err = identity.LoadReleases(o.StateDir); err != nil {
 		o.Log.Warn("could not read which groups were stopped at the last shutdown", "error", err)

@@ -98,10 +98,15 @@ func upCommand(p *place) *cobra.Command {
 			if err := guests.apply(c, &o); err != nil {
 				return err
 			}
+			if !c.Flags().Changed("ttl") && o.Protection == "fence" {
+				o.DefaultTTL, o.TTL = true, 10*time.Second
+			}
 			return up(c, o)
 		},
 	}
 	f.register(c)
+	ttl := c.Flags().Lookup("ttl")
+	ttl.Usage, ttl.DefValue = ttl.Usage+" (default: 3s, or 10s where a virtual machine is fenced)", "0"
 	guests.register(c)
 	debian.register(c)
 	c.Flags().StringVar(&f.program, "program", lab.Solevip, "the daemon to run: solevip or keepalived")

@@ -39,7 +39,7 @@ set -eu
 stage=${1:?usage: mariadb.sh promote|demote|check [client options]}
 shift
 solevip=${SOLEVIP:-solevip}    # with --run-dir, if yours is not /run/solevip
-patience=${PATIENCE:-10}       # seconds to wait for a server; keep it above the ttl
+patience=${PATIENCE:-12}       # seconds to wait for a server; keep it above the ttl, which is 10 on a VM
 node=${SOLEVIP_NODE:-$(printf '%s' "$*" | cksum | cut -d' ' -f1)} # called by hand: one name for each server
 files=${SOLEVIP_HOOK_FILES:-/run/solevip}/$SOLEVIP_GROUP.$node
 mkdir -p "${files%/*}" || true

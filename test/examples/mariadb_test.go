@@ -285,7 +285,7 @@ func (p *pair) hook(ctx context.Context, name, stage string, env ...string) *exe
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.Env = append([]string{"PATH=" + p.kind.client + ":" + os.Getenv("PATH"), "SOLEVIP_HOOK_FILES=" + filepath.Join(p.dir, "run"), "SOLEVIP_GROUP=db", "SOLEVIP_NODE=" + name,
-		"SOLEVIP_EPOCH=" + strconv.Itoa(p.epoch)}, env...)
+		"SOLEVIP_EPOCH=" + strconv.Itoa(p.epoch), "PATIENCE=10"}, env...)
 	return cmd
 }
 

@@ -70,7 +70,7 @@ func (c cluster) protectAddress() {
 		cp solevip writer /usr/sbin
 		cp solevip.service solevip-arbiter.service /lib/systemd/system
 		cp -r store/$(hostname) /etc/solevip
-		sed -i 's/ttl: 3s/ttl: 20s/' /etc/solevip/solevip.yaml
+		sed -i '/^metrics:/i ledger: {ttl: 20s}' /etc/solevip/solevip.yaml
 		journalctl --follow --output=short-precise >>$(hostname)/log 2>&1 &
 		[ $(hostname) = arb ] || systemctl enable --now solevip`, guest.Quote(c.Dir)))
 	c.sh("arb", guest.Quote("systemd-sysusers", filepath.Join(c.Dir, "solevip.sysusers"))+"; systemctl enable --now solevip-arbiter")

@@ -72,6 +72,9 @@ func TestFilesOfInitFence(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			need.Programs(t, "curl", "nsenter", "unshare", "fence_redfish")
 			t.Parallel()
+			if name != "script" { // one is enough to show the default, which is longer on a virtual host
+				flags += " --ttl 3s"
+			}
 			r := newRack(t)
 			t.Log(nstest.Run(t, fmt.Sprintf(`cd %s; PIN=%s PDU=https://%s/outlet
 				%s init --cluster orders --members db1=10.98.0.5,db2=10.98.0.6 --arbiters arb=10.98.0.7 \

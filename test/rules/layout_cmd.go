@@ -53,6 +53,10 @@ var cmdArea = area{
 			may: []string{parts + "hint", "internal/host/input", "internal/text/mask", "internal/text/printable"},
 			why: part,
 		},
+		parts + "autottl": {
+			may: []string{"arbiter", "claim", parts + "lineage", "config", "durable"},
+			why: part,
+		},
 		parts + "drainer": {
 			may: []string{"api", parts + "hint", "internal/host/sleep", "internal/host/systemctl"},
 			why: part,
@@ -66,6 +70,7 @@ var cmdArea = area{
 				parts + "wire/ledgers", parts + "wire/network", parts + "wire/startup", "config", "daemon",
 				"doctor", "fence", "internal/host/hardware", "internal/host/input", "raftnode", "vip", "vrrp",
 				"vrrp/conn", "watchdog", parts + "wire/failsafe",
+				parts + "autottl",
 			},
 			why: part,
 		},
@@ -78,6 +83,7 @@ var cmdArea = area{
 			may: []string{
 				"api", "arbiter", parts + "app", parts + "hint", parts + "keyrules", parts + "perm", "config",
 				"daemon", "hook", "internal/service", "proc",
+				parts + "autottl",
 			},
 			why: part,
 		},
@@ -95,6 +101,7 @@ var cmdArea = area{
 				"api", "arbiter", parts + "app", parts + "hint", parts + "journal", parts + "reload",
 				parts + "wire", parts + "wire/fencing", parts + "wire/services", parts + "wire/startup",
 				"config", "daemon", "internal/network/limit", "proc", "signals", parts + "readers",
+				parts + "autottl",
 			},
 			why: part,
 		},

@@ -200,7 +200,8 @@ func (r *routers) backToVRRP() {
 	commands := r.inOrder(r.blocks("Back to VRRP alone", 1)[0], 9)
 	// The edit must also remove the keys that other clusters have only for protection.
 	r.run(nspawn.Client, `mkdir other; cd other
-		solevip import ../db[12]/keepalived.conf --cluster web --members db1=10.0.0.5,db2=10.0.0.6 --etcd http://10.0.0.7:2379 --watchdog
+		solevip import ../db[12]/keepalived.conf --cluster web --members db1=10.0.0.5,db2=10.0.0.6 \
+			--etcd http://10.0.0.7:2379 --watchdog --machines physical
 		`+strings.Join(commands[:2], "\n"))
 	r.run(nspawn.Client, strings.Join(commands[:4], "\n"))
 	r.leave("VRRP", commands[4:])

@@ -138,5 +138,5 @@ func (s *site) initBesidePackage(steps manual.Steps) {
 		yes %s | {
 %s
 }`, runtime.GOARCH, nspawn.BMCPassword, steps.Init))
-	s.slowDown()
+	s.setTTL()
 }

@@ -3,6 +3,7 @@
 package systemd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -151,11 +152,18 @@ func (s *site) powerCuts() (n int) {
 	return n
 }
 
-// slowDown sets the ttl to SOLEVIP_TTL, for trials on an overloaded machine. By default the file stays as it is.
-func (s *site) slowDown() {
-	if ttl := os.Getenv("SOLEVIP_TTL"); ttl != "" {
-		s.run(nspawn.Client, fmt.Sprintf(`sed -i 's/ttl: 3s/ttl: %s/' orders/*/solevip.yaml`, ttl))
+// setTTL gives files without a ttl that of physical machines, so that the tests take as long on a virtual
+// host. SOLEVIP_TTL names another one, for trials on an overloaded machine, or is "default".
+func (s *site) setTTL() {
+	ttl := cmp.Or(os.Getenv("SOLEVIP_TTL"), "3s")
+	if ttl == "default" {
+		return
 	}
+	s.run(nspawn.Client, fmt.Sprintf(`for file in orders/*/solevip.yaml; do
+		grep -q '^ledger:' $file || sed -i '/^metrics:/i ledger:\n' $file
+		grep -q '^  ttl:' $file || sed -i '/^ledger:/a\  ttl: 3s' $file
+		sed -i 's/ttl: 3s/ttl: %s/' $file
+	done`, ttl))
 }
 
 // report logs what each node says now, and the end of its journal.

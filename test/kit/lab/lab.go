@@ -64,6 +64,8 @@ type Options struct {
 	// Defaults leaves reconnect_grace and then out of the file, whatever Grace and ThenOn say. Without
 	// it a test waits for no grace, and a fenced machine stays off.
 	Defaults bool `json:"defaults"`
+	// DefaultTTL leaves the ttl out of the members' file. TTL must then be the longest that they may choose.
+	DefaultTTL bool `json:"default_ttl"`
 
 	OwnEtcd       bool `json:"own_etcd"`       // the daemon of arb is an etcd at [EtcdURL], which keeps the members' ledger
 	ThreeArbiters bool `json:"three_arbiters"` // arb2 and arb3 vote in the embedded Raft, so two members are no quorum

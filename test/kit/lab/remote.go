@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"text/template"
+	"time"
 
 	"github.com/solevip/solevip/api"
 )
@@ -64,7 +65,13 @@ func (l *Lab) configureArbiters(arbiters []Node) error {
 		return err
 	}
 	defer f.Close()
-	return arbitersFile.Execute(f, map[string]any{"Cluster": hostName, "TLS": l.tls(l.path("pki")), "Nodes": arbiters, "TTL": l.TTL})
+	ttl := l.TTL
+	if l.DefaultTTL { // the arbiters' must be no longer than their tenants'
+		ttl = 3 * time.Second
+	}
+	return arbitersFile.Execute(f, map[string]any{
+		"Cluster": hostName, "TLS": l.tls(l.path("pki")), "Nodes": arbiters, "TTL": ttl,
+	})
 }
 
 // admit has the arbiters' authority make the certificates of the other cluster's nodes, by the command

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/perm"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/checks"
@@ -21,7 +20,6 @@ import (
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/doctor"
-	"github.com/solevip/solevip/internal/host/hardware"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/raftnode"
 	"github.com/solevip/solevip/vip"
@@ -134,14 +132,7 @@ func (e *hostExam) checkMachine(context.Context) []doctor.Finding {
 	} {
 		out = append(out, judge(e.wants)...)
 	}
-	boot := e.newBoot()
-	has := func(p config.Protection) bool {
-		return slices.ContainsFunc(ownGroups(e.conf, e.node), func(g config.Group) bool { return g.Protection == p })
-	}
-	if boot.Virtual && (has(config.ProtectFence) || has(config.ProtectLease)) {
-		out = append(out, doctor.PauseTolerance(e.conf.Timing.TTL, has(config.ProtectFence)))
-	}
-	return slices.Concat(out, boot.Judge(), doctor.LoneBMC(fencing.OnlyByBMC(e.conf)))
+	return slices.Concat(out, doctor.LoneBMC(fencing.OnlyByBMC(e.conf)))
 }
 
 func (e *hostExam) checkKernel(context.Context) []doctor.Finding {
@@ -229,16 +220,4 @@ func (e *hostExam) checkRoutes(context.Context) (out []doctor.Finding) {
 		out = append(out, doctor.Finding{Level: doctor.Problem, Code: p.Code, About: "group " + p.Group, What: p.What, Remedy: p.Hint})
 	}
 	return out
-}
-
-// newBoot is what a new boot of this machine would prove.
-func (e *hostExam) newBoot() doctor.NewBoot {
-	n := doctor.NewBoot{Virtual: hardware.Look(os.DirFS("/")).Virtual, Known: app.MachineID() != arbiter.UnknownMachine}
-	mine := func(decided bool) func(config.Group) bool {
-		return func(g config.Group) bool {
-			return g.MayHold(e.node) && decided == (g.NewBootAnywhere || !g.CountsNewBoot())
-		}
-	}
-	n.Undecided, n.Decided = fenced(e.conf, mine(false)), fenced(e.conf, mine(true))
-	return n
 }

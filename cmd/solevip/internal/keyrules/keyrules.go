@@ -21,6 +21,7 @@ import (
 // the ledger, so it must contain no secret. Older releases compare them too: a new key must leave
 // the result unchanged while it has its default.
 func Shared(c config.Config) map[string]string {
+	c = config.WithDefaultTTL(c, config.ShortTTL) // equal files agree while the nodes change their default
 	out := map[string]string{
 		"cluster.port":   fmt.Sprint(c.Cluster.Port),
 		"ledger.backend": c.Ledger.Backend,
@@ -87,8 +88,7 @@ func RestartOnly(file string, current, next config.Config, node string, held []s
 	if was, will := ledgerOf(current), ledgerOf(next); was != will && withLedger {
 		add("ledger", "move it with solevip ledger export --seal and solevip ledger import, then restart the daemons; see solevip ledger --help", "can't move from %s to %s while the cluster runs: the new ledger has no record of the current holders", was, will)
 	}
-	was, _ := current.Node(node)
-	if will, _ := next.Node(node); was.Watchdog != nil && (will.Watchdog == nil || *will.Watchdog != *was.Watchdog) {
+	if changesWatchdog(current, next, node) {
 		add("cluster.nodes."+node, restartHint, "the node's watchdog can't change in a reload: the current one may be armed")
 	}
 	old, coming := protections(current), protections(next)
@@ -105,6 +105,18 @@ func RestartOnly(file string, current, next config.Config, node string, held []s
 	}
 	slices.SortFunc(all, func(a, b config.Problem) int { return cmp.Compare(a.Key, b.Key) })
 	return all
+}
+
+// changesWatchdog reports whether a node's watchdog is removed or changed. A timeout that follows the
+// default ttl may change, because a reload never lengthens the running one.
+func changesWatchdog(current, next config.Config, node string) bool {
+	was, _ := current.Node(node)
+	will, _ := next.Node(node)
+	if was.Watchdog == nil || will.Watchdog == nil {
+		return was.Watchdog != nil
+	}
+	follows := slices.Contains(current.Omitted.Watchdogs, node) || slices.Contains(next.Omitted.Watchdogs, node)
+	return was.Watchdog.Device != will.Watchdog.Device || was.Watchdog.Timeout != will.Watchdog.Timeout && !follows
 }
 
 func protections(c config.Config) map[string]config.Protection {

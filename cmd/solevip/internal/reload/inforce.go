@@ -1,6 +1,7 @@
 package reload
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"reflect"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
+	"github.com/solevip/solevip/cmd/solevip/internal/autottl"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/internal/problem"
@@ -75,7 +77,8 @@ func (is InForce) TooSlow(file, node string, next config.Config) config.Errors {
 	if len(is.Conf.Groups) >= app.ManyGroups {
 		each = is.cost / time.Duration(len(is.Conf.Groups))
 	}
-	needs, has := parsesPerStart*each*time.Duration(groups), is.Conf.Timing.Slack()
+	running := config.WithDefaultTTL(is.Conf, cmp.Or(autottl.ReadRunning(is.RunDir).TTL, config.ShortTTL))
+	needs, has := parsesPerStart*each*time.Duration(groups), running.Timing.Slack()
 	if !is.Known || len(is.held) == 0 || needs < has {
 		return nil
 	}

@@ -23,8 +23,8 @@ Before a node takes over from a failed one, it fences that machine. Choose how:
   webhook        by a PDU or another device with an HTTP API
   script         by a program of your own, or an example for a hypervisor
   agent          by a fence agent of ClusterLabs, for PDUs and clouds
-  watchdog       the machine resets itself; not for shared storage or machines
-                 that may be paused
+  watchdog       the machine resets itself; not for shared storage or virtual
+                 machines
   lease          you have no such device; works for a database, but not for
                  shared storage
 
@@ -62,7 +62,8 @@ func (p *plan) addFlags(c *cobra.Command) {
 		}
 	}
 	f.BoolFunc("next-level", "separates two levels with the same kind of device", func(string) error { p.closed = len(p.levels); return nil })
-	f.StringVar(&p.watchdog, "watchdog", "", "arm the members' hardware watchdog, and count its reset as fencing")
+	f.StringVar(&p.watchdog, "watchdog", "",
+		"arm the members' hardware watchdog; with --machines physical, count its reset as fencing")
 	f.Lookup("watchdog").NoOptDefVal = defaultWatchdog
 }
 

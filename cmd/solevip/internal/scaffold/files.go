@@ -123,14 +123,8 @@ groups:
 
 func (s *setup) renderAccept(b *bytes.Buffer) {
 	var accept []string
-	// A list that names new-boot trusts it on every machine, so the machines must be known to be physical.
-	switch basic := "released, power-off-verified, operator-attested"; {
-	case s.acceptsWatchdog() && s.machines == physical:
-		accept = []string{basic, "new-boot", "watchdog-assumed"}
-	case s.acceptsWatchdog():
-		accept = []string{basic, "watchdog-assumed"}
-	case s.Protection == config.ProtectFence && s.machines == virtual:
-		accept = []string{basic}
+	if s.acceptsWatchdog() {
+		accept = []string{"released, power-off-verified, operator-attested, new-boot-physical, watchdog-assumed"}
 	}
 	if len(accept) > 0 && !s.acceptsDetached {
 		fmt.Fprintf(b, "    accept: [%s]  # what counts as fencing\n", strings.Join(accept, ", "))
@@ -155,6 +149,8 @@ func (s *setup) write(ctx context.Context, dir string) (_ *config.Config, err er
 	if err != nil {
 		return nil, err
 	}
+	// Clients' timeouts must outlast the ttl, so a machine counts as virtual unless it is known not to be.
+	conf = config.WithDefaultTTL(conf, config.DefaultTTL(conf, func(string) bool { return s.machines != physical }))
 	if dir, err = filepath.Abs(dir); err != nil {
 		return nil, err
 	}

@@ -97,27 +97,30 @@ func yamlList(texts []string) string {
 
 // render writes the section ledger. The function file returns the path of a node's file.
 func (l *ledger) render(b *bytes.Buffer, chosenTTL time.Duration, file func(string) string) {
-	const ttl = "  ttl: %s  # failover begins this long after the last lease renewal\n"
 	tls := "ca: " + file(ledgerCA)
 	if len(l.shared) > 0 || l.etcdTLS.Cert != "" {
 		tls += ", cert: " + file(ledgerCert) + ", key: " + file(ledgerKey)
 	}
+	if chosenTTL == 0 && !l.arbitersOnly && len(l.shared)+len(l.etcd) == 0 {
+		return
+	}
 	b.WriteString("\nledger:\n")
+	if chosenTTL != 0 && !l.arbitersOnly {
+		fmt.Fprintf(b, "  ttl: %s  # failover begins this long after the last lease renewal\n", chosenTTL)
+	}
 	switch {
 	case l.arbitersOnly:
 		fmt.Fprintf(b, "  ttl: %s  # at most the shortest ttl of the clusters that they serve\n", cmp.Or(chosenTTL, 1500*time.Millisecond))
 	case len(l.shared) > 0:
-		fmt.Fprintf(b, ttl+"  failsafe: true\n  backend: remote\n  arbiters: %s\n  tls: {%s}\n", cmp.Or(chosenTTL, 3*time.Second), yamlList(l.shared), tls)
-	case len(l.etcd) > 0: // with its defaults, etcd's elections take up to 2 s
-		fmt.Fprintf(b, ttl+"  failsafe: true\n  backend: etcd\n  etcd:\n    endpoints: %s\n", cmp.Or(chosenTTL, 4*time.Second), yamlList(l.etcd))
+		fmt.Fprintf(b, "  failsafe: true\n  backend: remote\n  arbiters: %s\n  tls: {%s}\n", yamlList(l.shared), tls)
+	case len(l.etcd) > 0:
+		fmt.Fprintf(b, "  failsafe: true\n  backend: etcd\n  etcd:\n    endpoints: %s\n", yamlList(l.etcd))
 		if l.etcdTLS.CA != "" {
 			fmt.Fprintf(b, "    tls: {%s}\n", tls)
 		}
 		if l.etcdUser != "" {
 			fmt.Fprintf(b, "    username: %s\n    password_file: %s\n", yamlText(l.etcdUser), file(ledgerPassword))
 		}
-	default:
-		fmt.Fprintf(b, ttl, cmp.Or(chosenTTL, 3*time.Second))
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/fencing"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/doctor"
 )
 
 // notes says what the new cluster will not survive, and what its devices need.
@@ -32,25 +31,24 @@ takes it. But the holder is not fenced. Its service may go on writing to shared 
 and a paused virtual machine may answer for a few seconds when it resumes.`)
 	add(len(fencing.OnlyByBMC(conf)) > 0, `A BMC loses power with its machine. If a holder loses all power, the group stays down until you run
 solevip fence confirm. To fail over then, add a switched PDU as a second level (--webhook, --script
-or --agent), or add --watchdog.`)
+or --agent), or add --watchdog --machines physical.`)
 	add(s.acceptsDetached, detachedTradeOff)
 	add(s.fencesDatabase() && !s.acceptsDetached, "If fencing fails, the database stays down. To avoid that, add --accept %s.\n%s", standbyDetached, detachedTradeOff)
 	add(len(s.async) > 0 && !s.ledger.elsewhere() && 2*(len(s.Nodes())-len(s.async)-1) <= len(s.Nodes()), `An asynchronous member votes. Without %s no failover is possible, and the primary serves only while every
 other member runs. To avoid that, add arbiters; see "An asynchronous member" in docs/database-replicas.md.`, strings.Join(s.async, " and "))
-	effect := "loses the group"
-	if s.Protection == config.ProtectFence {
-		effect = "is fenced"
-	}
-	add(len(s.Members) > 0 && s.machines != physical && conf.Timing.TTL < doctor.VirtualTTL, `The ttl is %v: a holder that pauses for longer %s. A snapshot or a live migration can pause
-a virtual machine that long, so use --ttl %v there. A failover after a crash takes about one ttl.`, conf.Timing.TTL, effect, doctor.VirtualTTL)
-	add(s.machines == virtual && conf.Timing.TTL >= doctor.VirtualTTL, `The ttl is %v, because a virtual machine that pauses for longer than the ttl %s.
-A failover after a crash takes about one ttl.`, conf.Timing.TTL, effect)
+	add(s.Protection == config.ProtectLease && s.machines == "" && conf.Timing.TTL < config.LongTTL,
+		`The ttl is %v: a holder that pauses for longer loses the group. A snapshot or a live migration can pause
+a virtual machine that long, so use --machines virtual there. A failover after a crash takes about one ttl.`,
+		conf.Timing.TTL)
+	add(s.Protection == config.ProtectFence && s.plan.watchdog != "" && s.evidence == nil && s.machines == "",
+		`The watchdog is armed, but its reset does not count as fencing, because a paused virtual machine is
+not reset. If the members are physical machines, give --machines physical to count it.`)
 	add(s.acceptsWatchdog(), `The watchdog counts as fencing: a failed holder is assumed to be reset after about %v,
 without a check. That is unsafe with shared storage, or if a machine may be paused.
 Each member needs %s (see wdctl); softdog does not count.`, conf.Timing.TTL*3/2, s.plan.watchdog)
-	add(s.acceptsWatchdog() && s.machines != physical && len(order) == 0, `A reboot does not count as fencing, because a hypervisor could run a machine twice. If a holder boots
-before the failover, run solevip fence confirm. To avoid that, add a power device, or give
---machines physical if that is true.`)
+	add(s.acceptsWatchdog() && s.machines != physical && len(order) == 0,
+		`A virtual machine's reboot does not count as fencing, because a hypervisor could run it twice. If a holder
+boots before the failover, run solevip fence confirm. To avoid that, add a power device.`)
 	add(len(s.plan.staysOff) > 0, "A fenced machine stays off, because a device can't power it on. A webhook needs {action} for that.")
 	for _, l := range s.plan.levels {
 		add(l.name == "agent", "Install the fence agent on every member. Debian's package is fence-agents.")

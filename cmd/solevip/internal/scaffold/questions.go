@@ -18,7 +18,6 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/fencing"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/doctor"
 	"github.com/solevip/solevip/internal/db/dbkind"
 	"github.com/solevip/solevip/keepalived"
 )
@@ -41,9 +40,9 @@ type setup struct {
 
 	imported *keepalived.Protected // the groups of an import, in place of the one above
 
-	machines  string        // physical, virtual, or "" if unknown
-	ttl       time.Duration // zero: the default
-	onlyArmed bool          // the watchdog's reset is no evidence
+	machines string        // physical, virtual, or "" if unknown
+	ttl      time.Duration // zero: the default
+	evidence *bool         // whether the watchdog's reset counts as fencing; nil if the user has not said
 
 	dir      string // to write to
 	terminal bool
@@ -62,8 +61,25 @@ const (
 // host is a node and its address.
 type host struct{ Name, Address string }
 
+// acceptsWatchdog reports whether a reset counts as fencing. Unless the user says so, it counts only on
+// physical machines: a paused virtual machine is not reset, and resumes with its services running.
 func (s *setup) acceptsWatchdog() bool {
-	return s.Protection == config.ProtectFence && s.plan.watchdog != "" && !s.onlyArmed
+	counts := s.machines == physical
+	if s.evidence != nil {
+		counts = *s.evidence
+	}
+	return s.Protection == config.ProtectFence && s.plan.watchdog != "" && counts
+}
+
+// hasOnlyWatchdog reports whether the members are fenced, and by nothing but their watchdog.
+func (s *setup) hasOnlyWatchdog() bool {
+	return s.Protection == config.ProtectFence && s.plan.watchdog != "" && len(s.plan.levels) == 0
+}
+
+// needsMachines reports whether to ask for the type of the machines. Otherwise the daemons find it out.
+func (s *setup) needsMachines() bool {
+	matters := s.plan.watchdog != "" || s.Protection == config.ProtectLease || s.nodePort != 0
+	return s.guided && matters || s.terminal && s.hasOnlyWatchdog()
 }
 
 // Nodes are the members and the arbiters.
@@ -95,8 +111,11 @@ func (s *setup) questions() []question {
 		{flag: "node-port", text: "unused TCP port for a database's clients, such as 5000; it is open only on the primary", parse: s.parseNodePort, needed: func() bool { return !s.VIP.IsValid() }},
 		{flag: "interface", text: "network interface on the members, such as eth0", parse: func(text string) error { s.Interface = text; return nil }, needed: func() bool { return s.VIP.IsValid() }},
 		{flag: "protection", intro: protectionMenu, text: "protection: fence, or its devices (ipmi, redfish, webhook, script, agent, watchdog), or lease if you have no device", suggested: "fence", parse: s.parseProtection, needed: func() bool { return s.Protection == "" }},
-		{flag: "watchdog-evidence", text: "count the watchdog's reset as fencing: yes, or no to only arm it", suggested: "yes", parse: s.parseEvidence, needed: func() bool { return s.guided && s.plan.watchdog != "" && len(s.plan.levels) > 0 }},
-		{flag: "machines", intro: machinesIntro, text: "type of the members' machines: physical or virtual", parse: s.parseMachines, needed: func() bool { return s.guided }},
+		{flag: "machines", intro: machinesIntro, text: "type of the members' machines: physical or virtual",
+			parse: s.parseMachines, needed: s.needsMachines},
+		{flag: "watchdog-evidence", text: "count the watchdog's reset as fencing: yes, or no to only arm it",
+			suggested: "yes", parse: s.parseEvidence,
+			needed: func() bool { return s.guided && s.acceptsWatchdog() && len(s.plan.levels) > 0 }},
 		{flag: "database", intro: databaseIntro, text: "database to fail over: " + strings.Join(dbkind.Names(), ", ") + " or " + none, suggested: none, parse: s.parseDatabase, needed: func() bool { return s.guided || s.nodePort != 0 }},
 		{flag: "accept", intro: "\n" + detachedTradeOff + "\n\n", text: "fail over when no fence device answers: " + standbyDetached + " or no", suggested: "no", parse: s.parseAccept, needed: func() bool { return s.guided && s.fencesDatabase() && !s.acceptsWatchdog() }},
 		{flag: "async", text: "members that never become the synchronous standby, such as one in another site", parse: s.parseAsync, needed: func() bool { return false }},
@@ -109,7 +128,8 @@ func (s *setup) addFlags(c *cobra.Command) {
 	for _, q := range s.questions() {
 		c.Flags().Var(new(listFlag), q.flag, q.text)
 	}
-	c.Flags().DurationVar(&s.ttl, "ttl", 0, "how long a holder may pause before a failover begins (default: 3s, 4s on etcd, 10s on virtual machines or with a watchdog)")
+	c.Flags().DurationVar(&s.ttl, "ttl", 0, "how long a holder may pause before a failover begins "+
+		"(default: 3s, 4s on etcd, 10s on virtual machines or with a watchdog)")
 	c.Flags().Uint8Var(&s.VRID, "vrid", 0, "VRRP router ID, unique on the network (default: the last byte of the virtual IP)")
 	s.plan.addFlags(c)
 	s.ledger.addFlags(c)
@@ -168,9 +188,13 @@ func (s *setup) complete(c *cobra.Command) error {
 	if !s.VIP.IsValid() && (s.Interface != "" || s.VRID != 0) {
 		return cli.UsageError(errors.New("--interface and --vrid need --vip; leave them out for only a --node-port"))
 	}
-	// A watchdog gets half the ttl. Many can't be set to a second, and a stall must not trigger one.
-	if s.machines == virtual || s.plan.watchdog != "" {
-		s.ttl = cmp.Or(s.ttl, doctor.VirtualTTL)
+	if s.hasOnlyWatchdog() && s.evidence == nil && s.machines != physical {
+		return cli.UsageError(hint.With(
+			errors.New("a watchdog alone fences only physical machines, because a paused virtual one is not reset"),
+			"give --machines physical if that is true; otherwise add a fence device, or give --protection lease"))
+	}
+	if s.machines == virtual && s.Protection == config.ProtectLease { // the default is long only with fencing
+		s.ttl = cmp.Or(s.ttl, config.LongTTL)
 	}
 	return nil
 }
@@ -271,20 +295,22 @@ func (s *setup) parseProtection(text string) (err error) {
 
 func (s *setup) parseEvidence(text string) error {
 	text = strings.ToLower(text)
-	s.onlyArmed = slices.Contains([]string{"no", "n", "false", "off"}, text)
+	yes := slices.Contains([]string{"yes", "y", "true", "on"}, text)
 	switch {
-	case !s.onlyArmed && !slices.Contains([]string{"yes", "y", "true", "on"}, text):
+	case !yes && !slices.Contains([]string{"no", "n", "false", "off"}, text):
 		return fmt.Errorf("write yes or no, not %q", text)
 	case s.plan.watchdog == "":
 		return errors.New("needs --watchdog")
 	}
+	s.evidence = &yes
 	return nil
 }
 
 const machinesIntro = `
 A holder that pauses for longer than the ttl counts as failed. Snapshots and
 live migrations pause virtual machines, so these get a ttl of 10s instead of 3s.
-A failover after a crash takes that long.
+A failover after a crash takes that long. A watchdog's reset counts as fencing
+only on physical machines.
 
 `
 

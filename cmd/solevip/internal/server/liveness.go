@@ -18,9 +18,13 @@ import (
 // no limit. After a failover without a fence, only this node's daemon can demote its server. The
 // limit is well beyond the lease, so that a restart never costs a group.
 func hangTimeout(conf config.Config, node string) time.Duration {
+	const pastLease = 5 * time.Second
 	ofUnit := app.WatchdogSec()
+	if ofUnit > 0 && conf.Omitted.TTL { // the unit's limit may have been chosen for the short default
+		return max(ofUnit, conf.Timing.TTL+min(ofUnit-config.ShortTTL, pastLease))
+	}
 	if ofUnit == 0 && slices.ContainsFunc(conf.Groups, func(g config.Group) bool { return g.MayHold(node) && g.FailsOverUnfenced() }) {
-		return conf.Timing.TTL + 5*time.Second
+		return conf.Timing.TTL + pastLease
 	}
 	return ofUnit
 }
