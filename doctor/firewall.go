@@ -234,14 +234,14 @@ func (t filter) obstacles(kind traffic) (out []Finding) {
 	return out
 }
 
-// closedNodePorts finds the node ports whose clients a table drops. It sees them after the translation.
+// closedNodePorts finds the node ports whose clients a table drops.
 func (t filter) closedNodePorts(n Node) (out []Finding) {
 	for _, p := range n.NodePorts {
-		if t.closed != "" && !t.lets(func(rule string) bool {
-			return passesPort(rule, p.Server) || strings.Contains(rule, "dnat") || strings.Contains(rule, "proto-dst")
-		}) {
-			what := fmt.Sprintf("chain %s of table %s %s drops packets by default, and no rule accepts the clients of node_port %d", t.closed, t.family, t.name, p.Port)
-			out = append(out, fault(Warning, problem.FirewallRule, "firewall", what, fmt.Sprintf("let TCP port %d in from the clients, to any address: the firewall sees the server's port", p.Server)))
+		if t.closed != "" && !t.lets(func(rule string) bool { return passesPort(rule, p.Port) }) {
+			what := fmt.Sprintf("chain %s of table %s %s drops packets by default, and no rule accepts node_port %d",
+				t.closed, t.family, t.name, p.Port)
+			remedy := fmt.Sprintf("let TCP port %d in from the clients", p.Port)
+			out = append(out, fault(Warning, problem.FirewallRule, "firewall", what, remedy))
 		}
 	}
 	return out

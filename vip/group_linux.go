@@ -200,8 +200,8 @@ func (t *groupTable) lookup(names []string) ([]*group, error) {
 func (t *groupTable) hasAddress(s subject.Key) bool { return t.byAddress[s] != nil }
 
 // guardPlan returns what the guard must cover.
-func (t *groupTable) guardPlan(b Balanced) guard.Plan {
-	p := guard.Plan{BalancedNAT: b.NAT}
+func (t *groupTable) guardPlan(b Balanced, unfiltered []uint16) guard.Plan {
+	p := guard.Plan{BalancedNAT: b.NAT, Unfiltered: unfiltered}
 	for _, m := range b.Marks {
 		p.BalancedMarks = append(p.BalancedMarks, guard.Mark(m))
 	}

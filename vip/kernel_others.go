@@ -131,3 +131,9 @@ func (NodePort) Taken(string) []problem.Problem { return nil }
 
 // Unserved finds nothing: see Kernel.
 func (NodePort) Unserved(string) []problem.Problem { return nil }
+
+// HasFirewall reports none: see Kernel.
+func HasFirewall() bool { return false }
+
+// FilterNodePort fails: see Kernel.
+func (*Kernel) FilterNodePort(uint16) (done bool, err error) { return false, errNotLinux }

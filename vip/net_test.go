@@ -51,6 +51,7 @@ type stage struct {
 	nodeFile, clientFile namespace
 	nft                  *nftables.Conn // see elements
 	opened               bool           // the node has had a Kernel
+	keepHeaders          bool           // for all its Kernels
 }
 
 func newStage(t testing.TB) *stage {
@@ -152,7 +153,7 @@ func (s *stage) kernel(change ...func(*Options)) *Kernel {
 }
 
 func (s *stage) tryKernel(change ...func(*Options)) (k *Kernel, err error) {
-	o := Options{Name: "test", Addresses: addrs, Clock: s.now}
+	o := Options{Name: "test", Addresses: addrs, Clock: s.now, keepHeaders: s.keepHeaders}
 	for _, c := range change {
 		c(&o)
 	}

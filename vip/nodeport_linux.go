@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/vip/internal/conns"
+	"github.com/solevip/solevip/vip/internal/guard"
 	"github.com/solevip/solevip/vip/internal/subject"
 )
 
@@ -24,6 +25,9 @@ func (p NodePort) addresses() []Address {
 }
 
 func hasNodePort(g *group) bool { return g.nodePort.Port != 0 }
+
+// HasFirewall reports whether nftables may have other filter chains than solevip's guards.
+func HasFirewall() bool { return guard.HasFirewall() }
 
 // nodePortConns returns the connections of the subjects that stand for node ports.
 func nodePortConns(subjects []subject.Key) (all []*conns.Group) {

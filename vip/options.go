@@ -31,6 +31,9 @@ type Options struct {
 	Ports map[string]uint16
 	// NodePorts has the node port of each group that has one. Addresses must list the group.
 	NodePorts map[string]NodePort
+	// Unfiltered lists the node ports that are translated before the host's firewall, as in release
+	// 0.5.0. The firewall sees their clients at the server's port, until [Kernel.FilterNodePort].
+	Unfiltered []uint16
 	// Clock is the node's clock: permits are measured with it.
 	Clock func() time.Duration
 	// Slew returns the fraction by which the rate of the kernel's timers now differs from that of
@@ -40,6 +43,8 @@ type Options struct {
 	Log *slog.Logger
 
 	shared bool // leave the tables open to changes by others, as kernels before 6.9 do
+	// keepHeaders uses no rule that rewrites a header, as newer kernels demand in a user namespace.
+	keepHeaders bool
 }
 
 // NodePort is a TCP port on all of the node's addresses, which leads to a local server's port while

@@ -8,6 +8,7 @@ const (
 
 // These concern a group's node_port.
 const (
-	NodePortTaken    Code = "node-port-taken"
-	NodePortUnserved Code = "node-port-unserved"
+	NodePortTaken      Code = "node-port-taken"
+	NodePortUnserved   Code = "node-port-unserved"
+	NodePortUnfiltered Code = "node-port-unfiltered"
 )

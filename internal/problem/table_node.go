@@ -30,6 +30,7 @@ var nodeRows = map[Code]Row{
 	ReasonHoldingWithTrouble: {Severity: Warning, Until: Retry},
 	NodePortTaken:            {Severity: BarsTakeover, Until: HostCheck},
 	NodePortUnserved:         {Severity: BarsTakeover, Until: HostCheck},
+	NodePortUnfiltered:       {Severity: Warning, Until: Order},
 	RouteWaiting:             {Severity: Warning, Until: Retry},
 	AdvertsUnheard:           {Severity: Warning, Until: Packets},
 	AdvertsUnsent:            {Severity: Warning, Until: Retry},

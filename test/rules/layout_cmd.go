@@ -109,6 +109,7 @@ var cmdArea = area{
 			may: []string{parts + "server", "daemon", "signals", "test/kit/simnet"},
 			why: "it is the real daemon but for its network",
 		},
+		parts + "unfiltered": {may: []string{"durable", "internal/host/sleep", "vip"}, why: part},
 		parts + "wire": {
 			may: []string{
 				"api/page", "arbiter", "cert", "claim", parts + "app", parts + "keyrules", parts + "perm",
@@ -180,7 +181,7 @@ var cmdArea = area{
 		parts + "wire/network": {
 			may: []string{
 				"api", "arbiter", "claim", parts + "hint", parts + "wire/startup", "config", "daemon",
-				"metrics", "vip", "vrrp", "vrrp/conn",
+				"metrics", "vip", "vrrp", "vrrp/conn", parts + "lineage", parts + "reload", parts + "unfiltered",
 			},
 			why: section,
 		},

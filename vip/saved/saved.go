@@ -15,10 +15,11 @@ import (
 
 // token matches what decides where a table ends. Strings and comments may contain braces.
 var token = regexp.MustCompile(
-	`(?m)^[ \t]*(table[ \t]+(?:inet|arp)[ \t]+solevip_\w+[ \t]*\{)|\binclude[ \t]+"([^"]+)"|"[^"]*"|#.*|[{}]`)
+	`(?m)^[ \t]*(table[ \t]+(?:inet|arp|ip6?)[ \t]+solevip_\w+[ \t]*\{)|\binclude[ \t]+"([^"]+)"|"[^"]*"|#.*|[{}]`)
 
-// guardMark is a set of every guard. A user's table may have a name like the guard's.
-const guardMark = "guarded4"
+// guardMark matches a set or chain that each of the guard's tables has. A user's table may have a
+// name like the guard's.
+var guardMark = regexp.MustCompile(`guarded4|copysyn`)
 
 // Ruleset says where the files of a ruleset are.
 type Ruleset struct {
@@ -58,7 +59,7 @@ func (r Ruleset) removeGuard(text string, parents []string) string {
 			if depth != 0 || table < 0 {
 				continue
 			}
-			if body := text[table:to]; strings.Contains(body, guardMark) {
+			if body := text[table:to]; guardMark.MatchString(body) {
 				replace(table, to, strings.Repeat("\n", strings.Count(body, "\n"))) // nft's errors name lines
 			}
 			table = -1

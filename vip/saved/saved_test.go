@@ -13,7 +13,9 @@ const (
 	guard = "table inet solevip_orders { # progname solevip\n\tflags owner\n\n" +
 		"\tset guarded4 {\n\t\ttype ipv4_addr\n\t\telements = { 10.0.0.100 }\n\t}\n\n" +
 		"\tchain input {\n\t\tip daddr @guarded4 drop\n\t}\n}\n" +
-		"table arp solevip_orders {\n\tchain output {\n\t\tarp saddr ip @guarded4 drop\n\t}\n}\n"
+		"table arp solevip_orders {\n\tchain output {\n\t\tarp saddr ip @guarded4 drop\n\t}\n}\n" +
+		"table ip solevip_orders {\n\tflags owner\n\n\tchain copysyn {\n\t}\n}\n" +
+		"table ip6 solevip_orders {\n\tflags owner\n\n\tchain copysyn {\n\t}\n}\n"
 )
 
 func removeGuard(text string, files map[string]string) string {
@@ -78,7 +80,7 @@ func FuzzRemoveGuardKeepsLinesAndOtherText(f *testing.F) {
 	f.Add("}" + guard + "\"")
 	f.Fuzz(func(t *testing.T, text string) {
 		got := removeGuard(text, nil)
-		if strings.Count(got, "\n") != strings.Count(text, "\n") || got != text && !strings.Contains(text, guardMark) {
+		if strings.Count(got, "\n") != strings.Count(text, "\n") || got != text && !guardMark.MatchString(text) {
 			t.Errorf("%q became %q", text, got)
 		}
 	})

@@ -40,6 +40,12 @@ func (b *batch) deleteTable(t *nftables.Table) {
 	b.add(unix.NFT_MSG_DELTABLE, 0, t, nlraw.AppendAttr(nil, unix.NFTA_TABLE_NAME, text(t.Name)))
 }
 
+// removeTable deletes a table if it exists. A creation without flags leaves an existing table as it is.
+func (b *batch) removeTable(t *nftables.Table) {
+	b.add(unix.NFT_MSG_NEWTABLE, netlink.Create, t, nlraw.AppendAttr(nil, unix.NFTA_TABLE_NAME, text(t.Name)))
+	b.deleteTable(t)
+}
+
 // addSet creates a set unless it exists. From Linux 6.2 an existing set must have the same flags
 // and fields, so these can't change between releases.
 func (b *batch) addSet(s *nftables.Set) {
@@ -106,17 +112,33 @@ func (b *batch) deleteRule(c *nftables.Chain, handle uint64) {
 	b.add(unix.NFT_MSG_DELRULE, 0, c.Table, body)
 }
 
-// encode encodes an expression. The library does that, except for the load of a connection's
-// address, where it omits the direction.
+// encode encodes an expression. The library does that, except where it would omit an attribute.
 func encode(t *nftables.Table, e expr.Any) ([]byte, error) {
-	ct, is := e.(*expr.Ct)
-	if !is || ct.Key != unix.NFT_CT_DST_IP && ct.Key != unix.NFT_CT_DST_IP6 {
-		return expr.Marshal(byte(t.Family), e)
+	switch e := e.(type) {
+	case *expr.Ct:
+		switch e.Key {
+		case unix.NFT_CT_SRC_IP, unix.NFT_CT_SRC_IP6, unix.NFT_CT_DST_IP, unix.NFT_CT_DST_IP6:
+			return namedExpression("ct", trackedAddress(e)), nil
+		}
+	case *expr.Payload:
+		if e.CsumFlags != 0 && e.CsumType == expr.CsumTypeNone {
+			b, err := expr.MarshalExprData(byte(t.Family), e)
+			b = nlraw.AppendAttr(b, unix.NFTA_PAYLOAD_CSUM_FLAGS, number(e.CsumFlags))
+			return namedExpression("payload", b), err
+		}
 	}
+	return expr.Marshal(byte(t.Family), e)
+}
+
+func namedExpression(name string, attributes []byte) []byte {
+	return append(nlraw.AppendAttr(nil, unix.NFTA_EXPR_NAME, text(name)), nested(unix.NFTA_EXPR_DATA, attributes)...)
+}
+
+// trackedAddress encodes the load of a connection's address, with its direction.
+func trackedAddress(ct *expr.Ct) []byte {
 	b := nlraw.AppendAttr(nil, unix.NFTA_CT_KEY, number(uint32(ct.Key)))
 	b = nlraw.AppendAttr(b, unix.NFTA_CT_DREG, number(ct.Register))
-	b = nlraw.AppendAttr(b, unix.NFTA_CT_DIRECTION, func(b []byte) []byte { return append(b, byte(ct.Direction)) })
-	return append(nlraw.AppendAttr(nil, unix.NFTA_EXPR_NAME, text("ct")), nested(unix.NFTA_EXPR_DATA, b)...), nil
+	return nlraw.AppendAttr(b, unix.NFTA_CT_DIRECTION, func(b []byte) []byte { return append(b, byte(ct.Direction)) })
 }
 
 // These constants come from nft (include/datatype.h, expression.h). nft stores them with its sets,

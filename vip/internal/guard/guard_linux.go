@@ -19,6 +19,9 @@ import (
 type Options struct {
 	Table string // the name of both tables; see TableName
 	Own   bool   // lock the tables against other processes, if the kernel can
+	// KeepHeaders uses no rule that rewrites a header, even if the kernel allows that.
+	KeepHeaders bool
+
 	Clock func() time.Duration
 	Log   *slog.Logger
 	// OnFormer gets the result of [Guard.Former] while the earlier rules still apply. It may be nil.
@@ -34,6 +37,7 @@ type Plan struct {
 	BalancedMarks []Mark
 	BalancedNAT   []netip.Addr // IPVS writes these into the replies of real servers
 	NodePorts     []NodePort   // their addresses must be in Guarded
+	Unfiltered    []uint16     // these node ports are translated before the host's firewall
 }
 
 // NodePort is a TCP port that leads to a server's port while [subject.OfNodePort] is live.
@@ -57,9 +61,10 @@ type Guard struct {
 	live     *liveSets
 	ports    *Ports
 
-	configured Plan
-	former     []subject.Key // see Former
-	onFormer   func([]subject.Key)
+	configured  Plan
+	keepHeaders bool
+	former      []subject.Key // see Former
+	onFormer    func([]subject.Key)
 
 	tracking  func() bool   // reports whether the kernel tracks any connection
 	guardsNAT bool          // the rules for translated connections are installed
@@ -76,7 +81,8 @@ func Dial(o Options) (*Guard, error) {
 	b := &baseline{conn: c, layout: l}
 	return &Guard{
 		log: o.Log, clock: o.Clock, onFormer: o.OnFormer, conn: c, layout: l, baseline: b,
-		live: &liveSets{conn: c, layout: l, baseline: b, clock: o.Clock},
+		keepHeaders: o.KeepHeaders,
+		live:        &liveSets{conn: c, layout: l, baseline: b, clock: o.Clock},
 		ports: &Ports{
 			conn: c, layout: l, baseline: b, narrowed: map[uint16][]uint16{}, holds: map[uint16][]netip.Addr{},
 			refusals: map[string][]uint64{}, standbys: map[uint16]netip.AddrPort{},
@@ -225,7 +231,7 @@ func (g *Guard) update(p Plan) error {
 	g.addContent(&b)
 	if err := g.conn.commit(&b); err != nil {
 		if len(p.NodePorts) > 0 {
-			err = fmt.Errorf("%w; node_port needs connection tracking and NAT: CONFIG_NFT_CT, CONFIG_NFT_NAT, CONFIG_NFT_REJECT_INET", err)
+			err = fmt.Errorf("%w; %s", err, nodePortNeeds)
 		}
 		return fmt.Errorf("nftables table %s: %w (the kernel needs nftables for inet and arp with fib: CONFIG_NF_TABLES_INET, "+
 			"CONFIG_NF_TABLES_ARP, CONFIG_NFT_FIB_INET; to remove another program's table of that name: nft delete table inet %[1]s; nft delete table arp %[1]s)",
@@ -277,6 +283,7 @@ func (g *Guard) replace(p Plan) error {
 // use prepares all parts for tables that are about to be rewritten with a plan.
 func (g *Guard) use(p Plan) {
 	g.layout.use(p)
+	g.layout.rewrites = len(p.NodePorts) > 0 && !g.keepHeaders && g.conn.mayRewrite()
 	g.baseline.invalidate()
 	g.ports.forgetTemporary()
 }
@@ -308,12 +315,8 @@ func (g *Guard) claimTables(fill func(*batch)) error {
 
 // addTables queues the empty tables. Tables that exist keep their content.
 func (g *Guard) addTables(b *batch) {
-	var flags uint32
-	if g.layout.owned {
-		flags = tableOwner | tablePersist
-	}
-	b.addTable(g.layout.inet, flags)
-	b.addTable(g.layout.arp, flags)
+	b.addTable(g.layout.inet, g.layout.tableFlags())
+	b.addTable(g.layout.arp, g.layout.tableFlags())
 }
 
 // addContent queues the sets, chains and rules of both tables. Live elements stay as they are.
@@ -326,6 +329,7 @@ func (g *Guard) addContent(b *batch) {
 	for _, s := range all {
 		b.addSet(s)
 	}
+	g.layout.replaceCopyTables(b)
 	for _, c := range g.chains() {
 		b.emptyChain(c) // not the whole table: the NAT chains must work until guardNAT runs
 	}
@@ -400,11 +404,12 @@ func (g *Guard) DissolvePool() error { return g.live.dissolve() }
 // OnlyCluster reports whether no other cluster has tables in this network namespace.
 func (g *Guard) OnlyCluster() (bool, error) { return g.conn.onlyCluster() }
 
-// Remove deletes both tables.
+// Remove deletes the tables.
 func (g *Guard) Remove() error {
 	var b batch
 	b.deleteTable(g.layout.inet)
 	b.deleteTable(g.layout.arp)
+	g.layout.removeCopyTables(&b)
 	g.baseline.invalidate()
 	if err := g.conn.commit(&b); err != nil && !errors.Is(err, ErrGone) {
 		return fmt.Errorf("delete nftables table %s: %w", g.Table(), err)

@@ -24,8 +24,7 @@ type layout struct {
 	arpInput, arpOutput                *nftables.Chain
 	translatedIn, translatedOut        *nftables.Chain
 	balancedIn, balancedOut            *nftables.Chain
-	refuseIn, refuseOut, refuseUnbound *nftables.Chain // for node ports
-	redirectIn, redirectOut            *nftables.Chain
+	nodePortLayout
 
 	four, six, local, gates sets // in inet: IPv4, IPv6, link-local IPv6, links of virtual MACs
 	targets, localTargets   sets // in inet: six and local again, for neighbour discovery
@@ -104,13 +103,7 @@ func newLayout(name string, own bool) *layout {
 	l.arpFour = of(l.arp, nftables.TypeIPAddr, "guarded4", "live4", "")
 	l.arpGates = of(l.arp, nftables.TypeIFName, "gated", "open", "")
 
-	chain := func(t *nftables.Table, name string, hook uint32, priority int32) *nftables.Chain {
-		return &nftables.Chain{
-			Table: t, Name: name, Type: nftables.ChainTypeFilter,
-			Hooknum:  nftables.ChainHookRef(nftables.ChainHook(hook)),
-			Priority: nftables.ChainPriorityRef(nftables.ChainPriority(priority)),
-		}
-	}
+	chain := baseChain
 	// These chains run before connection tracking (-200) and NAT (-100), so a dropped packet leaves
 	// no trace there.
 	l.prerouting = chain(l.inet, "prerouting", unix.NF_INET_PRE_ROUTING, -310)
@@ -121,16 +114,26 @@ func newLayout(name string, own bool) *layout {
 	l.translatedOut = chain(l.inet, "translatedout", unix.NF_INET_POST_ROUTING, afterNAT)
 	l.balancedIn = chain(l.inet, "balancedin", unix.NF_INET_LOCAL_IN, beforeIPVS)
 	l.balancedOut = chain(l.inet, "balancedout", unix.NF_INET_FORWARD, afterNAT)
-	l.refuseIn = chain(l.inet, "refusein", unix.NF_INET_PRE_ROUTING, beforeDNAT)
-	l.refuseOut = chain(l.inet, "refuseout", unix.NF_INET_LOCAL_OUT, beforeDNAT)
-	l.refuseUnbound = chain(l.inet, "refuseunbound", unix.NF_INET_PRE_ROUTING, afterDNAT)
-	l.redirectIn = chain(l.inet, "redirectin", unix.NF_INET_PRE_ROUTING, beforeDNAT)
-	l.redirectOut = chain(l.inet, "redirectout", unix.NF_INET_LOCAL_OUT, beforeDNAT)
-	l.redirectIn.Type, l.redirectOut.Type = nftables.ChainTypeNAT, nftables.ChainTypeNAT
+	l.nodePortLayout = newNodePortLayout(l.inet)
 	// The arp family has its own hook numbers. The library's ChainHookOutput is for inet.
 	l.arpInput = chain(l.arp, "input", nfARPIn, 0)
 	l.arpOutput = chain(l.arp, "output", nfARPOut, 0)
 	return l
+}
+
+func baseChain(t *nftables.Table, name string, hook uint32, priority int32) *nftables.Chain {
+	return &nftables.Chain{
+		Table: t, Name: name, Type: nftables.ChainTypeFilter,
+		Hooknum:  nftables.ChainHookRef(nftables.ChainHook(hook)),
+		Priority: nftables.ChainPriorityRef(nftables.ChainPriority(priority)),
+	}
+}
+
+func (l *layout) tableFlags() uint32 {
+	if l.owned {
+		return tableOwner | tablePersist
+	}
+	return 0
 }
 
 func (l *layout) use(p Plan) {
@@ -148,13 +151,23 @@ func (l *layout) chains() []*nftables.Chain {
 		all = append(all, l.balancedOut)
 	}
 	if len(l.plan.NodePorts) > 0 {
-		all = append(all, l.nodePortChains()...)
+		all = append(append(all, l.nodePortChains()...), l.copy4, l.copy6)
 	}
 	return all
 }
 
-func (l *layout) nodePortChains() []*nftables.Chain {
-	return []*nftables.Chain{l.refuseIn, l.refuseOut, l.refuseUnbound, l.redirectIn, l.redirectOut}
+// removeCopyTables queues the removal of the tables that copy SYNs, if they exist.
+func (l *layout) removeCopyTables(b *batch) {
+	b.removeTable(l.copy4.Table)
+	b.removeTable(l.copy6.Table)
+}
+
+// replaceCopyTables queues those tables anew, if the plan needs them. They have no state to adopt.
+func (l *layout) replaceCopyTables(b *batch) {
+	if l.removeCopyTables(b); len(l.plan.NodePorts) > 0 {
+		b.addTable(l.copy4.Table, l.tableFlags())
+		b.addTable(l.copy6.Table, l.tableFlags())
+	}
 }
 
 // natChains lists the chains for translated connections. One sees packets that end on this node.

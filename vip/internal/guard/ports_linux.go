@@ -149,7 +149,7 @@ func (p *Ports) dropSYNs(name string, addrs []netip.Addr, port uint16, exceptLoc
 	if err := p.commit(p.layout.input, &b); err != nil {
 		return err
 	}
-	added, err := p.baseline.recordAppended(p.layout.input, len(addrs))
+	added, err := p.baseline.recordAppended(p.layout.input, len(b.messages))
 	p.refusals[name] = append(p.refusals[name], added...)
 	return err
 }

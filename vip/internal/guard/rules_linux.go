@@ -14,8 +14,9 @@ import (
 	"github.com/solevip/solevip/vip/internal/subject"
 )
 
-// ruleWriter queues the rules for a layout. Every rule of the guard is in this file, or in
-// screenrules_linux.go. nft must be able to list each one, and to load that listing again.
+// ruleWriter queues the rules for a layout. Every rule of the guard is in this file, in
+// screenrules_linux.go or in nodeport_linux.go. nft must be able to list each one, and to load that
+// listing again.
 type ruleWriter struct {
 	layout *layout
 	batch  *batch
@@ -28,7 +29,7 @@ func (w ruleWriter) addRules() {
 
 	for _, p := range w.layout.plan.NodePorts { // first, because they exempt resets from the rules below
 		for _, a := range subject.OfNodePort(p.Port) {
-			w.addNodePortRules(p, a)
+			nodePortWriter{w}.addNodePortRules(p, a)
 		}
 	}
 
@@ -153,37 +154,6 @@ func (w ruleWriter) addBalancedRules() {
 	}
 }
 
-// addNodePortRules translates a port of all local addresses to a guarded address, so that all other
-// rules apply to its connections. While that address is not live, every segment gets a reset.
-func (w ruleWriter) addNodePortRules(p NodePort, a netip.Addr) {
-	family, kind, source := w.sourceField(a)
-	toPort := slices.Concat(family, tcpPort(header.TCPTargetPort, p.Port), local())
-	accept := []expr.Any{&expr.Verdict{Kind: expr.VerdictAccept}}
-	for _, c := range []*nftables.Chain{w.layout.refuseIn, w.layout.refuseOut} {
-		// An outgoing connection may have the same number as its ephemeral port.
-		w.batch.addRule(c, slices.Concat(toPort, []expr.Any{&expr.Ct{Register: firstRegister, Key: expr.CtKeyDIRECTION}, equal([]byte{reply})}, accept))
-		w.reset(c, toPort, closed(kind, source, constant(a)))
-		// NAT skips a segment outside the window, and the kernel's reset would end a healthy connection.
-		w.drop(c, toPort, trackedBits(expr.CtKeySTATE, expr.CmpOpNeq, expr.CtStateBitINVALID))
-	}
-	nat := &expr.NAT{Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: firstRegister, RegProtoMin: secondRegister, Specified: true}
-	if a.Is6() {
-		nat.Family = unix.NFPROTO_IPV6
-	}
-	for _, c := range []*nftables.Chain{w.layout.redirectIn, w.layout.redirectOut} {
-		w.batch.addRule(c, slices.Concat(toPort, []expr.Any{
-			&expr.Immediate{Register: firstRegister, Data: a.AsSlice()},
-			&expr.Immediate{Register: secondRegister, Data: binary.BigEndian.AppendUint16(nil, p.Server)}, nat,
-		}))
-	}
-	// The guard opens a moment before the address is added.
-	w.batch.addRule(w.layout.refuseUnbound, slices.Concat(addressedTo(a), local(), accept))
-	w.reset(w.layout.refuseUnbound, addressedTo(a), tcpPort(header.TCPTargetPort, p.Server))
-	// A reset acknowledges no commit, and no other node can send it for this one.
-	w.batch.addRule(w.layout.output, slices.Concat(family, []expr.Any{source, equal(a.AsSlice())},
-		tcpPort(header.TCPSourcePort, p.Server), tcpBits(header.TCPFlags, header.RST, expr.CmpOpNeq, 0), accept))
-}
-
 // sourceField returns the match for an address's family, that family's sets, and the expression
 // that loads a packet's source.
 func (w ruleWriter) sourceField(a netip.Addr) ([]expr.Any, sets, expr.Any) {
@@ -294,24 +264,25 @@ func (w ruleWriter) addNarrowRule(port uint16) {
 	))
 }
 
-// addSYNRules queues one rule for each address, which stops connection attempts to a port.
+// addSYNRules queues the rules that stop connection attempts to a port of some addresses.
 func (w ruleWriter) addSYNRules(port uint16, addrs []netip.Addr, exceptLocal bool) {
 	to := tcpPort(header.TCPTargetPort, port)
-	syn := tcpBits(header.TCPFlags, header.SYN|header.ACK, expr.CmpOpEq, header.SYN)
 	if exceptLocal {
-		const loopback = 1 // its index in every namespace
-		to = append([]expr.Any{
-			&expr.Meta{Key: expr.MetaKeyIIF, Register: firstRegister},
-			&expr.Cmp{Op: expr.CmpOpNeq, Register: firstRegister, Data: binary.NativeEndian.AppendUint32(nil, loopback)},
-		}, to...)
+		to = append(fromNetwork(), to...)
 	}
 	for _, a := range addrs {
 		if subject.IsNodePort(a) {
-			w.reset(w.layout.input, addressedTo(a), to, syn)
+			w.reset(w.layout.input, addressedTo(a), to, connectionAttempt())
+			nodePortWriter{w}.refuseUntranslatedSYNs(a)
 		} else {
-			w.drop(w.layout.input, addressedTo(a), to, syn)
+			w.drop(w.layout.input, addressedTo(a), to, connectionAttempt())
 		}
 	}
+}
+
+// add queues a rule that consists of these parts.
+func (w ruleWriter) add(c *nftables.Chain, parts ...[]expr.Any) {
+	w.batch.addRule(c, slices.Concat(parts...))
 }
 
 // drop queues a rule that counts and drops the packets that satisfy all matches.

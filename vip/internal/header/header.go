@@ -10,6 +10,7 @@ import (
 // These are the offsets of fields within their header, in bytes.
 const (
 	IP4Source, IP4Target = 12, 16
+	IP4Checksum          = 10
 	IP6Source, IP6Target = 8, 24
 
 	NDTarget = 8 // RFC 4861 sections 4.3 and 4.4

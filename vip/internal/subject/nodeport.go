@@ -14,5 +14,11 @@ func OfNodePort(port uint16) []netip.Addr {
 	return []netip.Addr{netip.AddrFrom4(four), netip.AddrFrom16(six)}
 }
 
+// NodePortOf returns the node port that an address stands for.
+func NodePortOf(a netip.Addr) uint16 {
+	b := a.As16()
+	return uint16(b[14])<<8 | uint16(b[15])
+}
+
 // IsNodePort reports whether an address stands for a node port.
 func IsNodePort(a netip.Addr) bool { return nodePorts4.Contains(a) || nodePorts6.Contains(a) }

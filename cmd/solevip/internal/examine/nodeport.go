@@ -59,7 +59,7 @@ func (e *hostExam) checkNodePorts() (out []doctor.Finding) {
 		p := ports[group]
 		if e.wants.NodePorts = append(e.wants.NodePorts, doctor.NodePort(p)); len(found) == 0 {
 			out = append(out, doctor.Finding{Level: doctor.OK, About: fmt.Sprint("port ", p.Port),
-				What: fmt.Sprintf("leads to the database server while this node holds %s; this node's firewall sees its clients at port %d", group, p.Server)})
+				What: "leads to the database server while this node holds " + group})
 		}
 	}
 	return out

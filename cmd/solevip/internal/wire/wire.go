@@ -138,6 +138,7 @@ func (w *Wiring) nodeOptions(boot arbiter.Boot) daemon.Options {
 // addGroups opens the kernel on a member, and builds each group's sockets, checks and database.
 func (w *Wiring) addGroups(o *daemon.Options) (err error) {
 	w.Databases = databases.NewBuilder(w.env, w.certs) // first, because the guard needs the ports
+	oldPorts := network.LoadUnfiltered(w.env)          // also on an arbiter, which may become a member
 	var kernel network.Kernel
 	switch {
 	case o.Arbiter:
@@ -147,9 +148,10 @@ func (w *Wiring) addGroups(o *daemon.Options) (err error) {
 		if err := daemon.LockMemory(); err != nil {
 			w.env.Log.Warn("this process may be swapped out, and then lose its leases", "error", err)
 		}
-		if kernel, err = network.OpenKernel(w.env); err != nil {
+		if kernel, err = network.OpenKernel(w.env, oldPorts.Numbers()); err != nil {
 			return err
 		}
+		network.WatchUnfiltered(w.env, o, oldPorts, kernel)
 		o.Kernel, w.clients = kernel, clients.Start(w.env, w.certs, kernel.Clients())
 		startup.AddProblems(o, kernel.WaitingRoutes)
 		ports := network.NodePorts(w.env.Conf, w.env.Node)

@@ -19,7 +19,7 @@ import (
 )
 
 // OpenKernel sets up the guard for every group that this node may hold.
-func OpenKernel(env *startup.Env) (Kernel, error) {
+func OpenKernel(env *startup.Env, unfiltered []uint16) (Kernel, error) {
 	addresses, links := map[string][]vip.Address{}, map[string][]vip.Link{}
 	routes, rules := map[string][]vip.Route{}, map[string][]vip.Rule{}
 	for _, g := range env.Conf.Groups {
@@ -55,7 +55,11 @@ func OpenKernel(env *startup.Env) (Kernel, error) {
 	if name == "" {
 		name = "default"
 	}
-	k, err := vip.Open(vip.Options{Name: name, Addresses: addresses, Links: links, Routes: routes, Rules: rules, Balanced: balanced(env), Ports: heldPorts(env), NodePorts: NodePorts(env.Conf, env.Node), Clock: daemon.Clock, Slew: daemon.Slew, Log: env.Log.With("component", "vip")})
+	k, err := vip.Open(vip.Options{
+		Name: name, Addresses: addresses, Links: links, Routes: routes, Rules: rules, Balanced: balanced(env),
+		Ports: heldPorts(env), NodePorts: NodePorts(env.Conf, env.Node), Unfiltered: unfiltered,
+		Clock: daemon.Clock, Slew: daemon.Slew, Log: env.Log.With("component", "vip"),
+	})
 	if err != nil {
 		err = fmt.Errorf("kernel: %w", err)
 		if errors.Is(err, fs.ErrPermission) {
