@@ -43,6 +43,7 @@ type Copier struct {
 
 const (
 	answerWithin  = 15 * time.Second // for the answers of both servers, and for a reload
+	reloadPause   = 250 * time.Millisecond
 	restartWithin = 10 * time.Minute
 )
 
@@ -129,13 +130,15 @@ func (c Copier) load(ctx context.Context, load Load, primary logincheck.Facts) e
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	return poll.Until(ctx, func() (bool, error) {
+	for {
 		own, err := c.Server.Logins(ctx)
 		if err == nil && !own.Serves(primary.Cert) {
 			err = errors.New("the server has not loaded the new files; see its log")
 		}
-		return err == nil, err
-	})
+		if err == nil || !poll.Sleep(ctx, reloadPause) {
+			return err
+		}
+	}
 }
 
 // Plan returns the step of db init, if one is needed. With replaced, a rebuild follows, whose start

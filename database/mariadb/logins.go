@@ -7,6 +7,7 @@ import (
 
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/internal/db/logincheck"
+	"github.com/solevip/solevip/internal/db/servercert"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -21,13 +22,17 @@ func (in *installer) logins(ctx context.Context) (logincheck.Facts, error) {
 	defer c.Close()
 	f, err := in.host.Logins(ctx, c)
 	f.Ephemeral = f.Chain != nil && f.Cert.Path == ""
-	if f.Reload = in.host.ClientCommand("mariadb", reloadTLS); f.ReplaceInPlace() {
-		return f, err
-	}
 	// The files stay with the option file, because the server doesn't start without them.
 	options, dir := in.optionFile.path(), in.o.Data
 	if options != "" {
 		dir = filepath.Dir(options)
+	}
+	cert, key := filepath.Join(dir, servercert.CertName), filepath.Join(dir, servercert.KeyName)
+	if f.Cert.Path == cert && f.Key.Path == key {
+		f.SpareCert, f.SpareKey = cert, key
+	}
+	if f.Reload = in.host.ClientCommand("mariadb", reloadTLS); f.ReplaceInPlace() {
+		return f, err
 	}
 	f.NewCert, f.NewKey = filepath.Join(dir, "server-cert.pem"), filepath.Join(dir, "server-key.pem")
 	f.NewNeedsRoot = options != "" && !logincheck.DataDir(in.o.Data).SharesOwner(dir)

@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/keycopy"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/locate"
@@ -276,6 +277,11 @@ func (s *Server) Settings(ctx context.Context) ([]database.Setting, error) {
 // Logins returns what clients rely on to log in, for db init and doctor.
 func (s *Server) Logins(ctx context.Context) (logincheck.Facts, error) {
 	return s.installer.logins(ctx)
+}
+
+// LoadKeys implements [keycopy.Server].
+func (s *Server) LoadKeys(ctx context.Context, _ keycopy.Load) error {
+	return s.installer.loadKeys(ctx)
 }
 
 // PlanAdoption implements [database.Configurable].

@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/database"
 	accounts "github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/runner"
+	"github.com/solevip/solevip/database/keycopy"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/install"
 	"github.com/solevip/solevip/internal/db/confine"
@@ -310,6 +311,11 @@ func (s *Server) Setup(ctx context.Context, p database.Plan) ([]database.Step, e
 // Logins returns what clients rely on to log in, for db init and doctor.
 func (s *Server) Logins(ctx context.Context) (logincheck.Facts, error) {
 	return s.installer.logins(ctx)
+}
+
+// LoadKeys implements [keycopy.Server].
+func (s *Server) LoadKeys(ctx context.Context, l keycopy.Load) error {
+	return s.installer.loadKeys(ctx, l)
 }
 
 // PlanAdoption implements [database.Configurable].

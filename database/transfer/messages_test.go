@@ -23,3 +23,14 @@ func TestOnlyPeersGetSettings(t *testing.T) {
 		t.Errorf("a route that the peer lacks: %v", err)
 	}
 }
+
+func TestSourceOfKeysLearnsWhoAsks(t *testing.T) {
+	asks, stranger := pair(t, nil)
+	var got []string
+	if err := stranger.GetKeys(t.Context(), "db1", "orders", &got); err == nil || got != nil {
+		t.Errorf("a node of another cluster got %q", got)
+	}
+	if err := asks.GetKeys(t.Context(), "db1", "orders", &got); !slices.Equal(got, []string{"orders", "db2"}) {
+		t.Errorf("a peer got %q, %v", got, err)
+	}
+}

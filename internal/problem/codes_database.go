@@ -70,6 +70,7 @@ const (
 	SettingsDiffer         Code = "database-settings-differ"
 	VersionsDiffer         Code = "database-versions-differ"
 	LoginsDiffer           Code = "database-logins-differ"
+	KeysNotCopied          Code = "database-keys-not-copied"
 	VersionUntested        Code = "database-version-untested"
 	SlowSetting            Code = "database-slow-setting"
 	DurabilityWaived       Code = "database-durability-waived"

@@ -7,7 +7,7 @@ var commandRows = sameRow(Row{Severity: Warning, Until: Rerun},
 	PeerRejects, PortBlocked, AdvertsUnanswered, FenceDeviceFails, FirewallRule, AddressUnanswered,
 	AddressUnmanaged, OwnAddressMissing, InterfaceDown, OtherManager, KernelSetting, Unsupported, ClockSlewed,
 	StateDiskSlow, StateInMemory, NewBootUndecided, LoneBMC, TTLShortForVM, PowerButton, UnitSetting, LoginsDiffer,
-	VersionUntested, AutomaticUpdates,
+	KeysNotCopied, VersionUntested, AutomaticUpdates,
 )
 
 // fenceRows are the causes of a failed fence, or of a failed check of a device. Only a test that

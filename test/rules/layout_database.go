@@ -318,7 +318,10 @@ var databaseArea = area{
 			may: []string{"database", "database/local", "internal/host/systemctl", "proc"},
 			why: "it finds a server without a login, for the drivers and the wiring",
 		},
-		"internal/db/logincheck": {why: "it compares what clients rely on, and knows no driver and no transport"},
+		"internal/db/logincheck": {
+			may: []string{"internal/db/servercert"},
+			why: "it compares what clients rely on, and knows no driver and no transport",
+		},
 		"internal/db/servercert": {why: "it makes certificates, and reads no file"},
 		"internal/db/failpoint":  {why: leaf},
 		"internal/db/confine": {

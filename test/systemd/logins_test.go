@@ -21,10 +21,10 @@ import (
 type verifying struct {
 	prepare  map[string]string // by member, before db init
 	trust    string            // gives the clients the files of db1
-	warnings int
-	clients  []string // each logs in at the VIP, and verifies the server
-	byName   string   // a client that also verifies the VIP's address, with /mnt/company.crt
-	install  string   // loads /mnt/HOST.crt and /mnt/HOST.key
+	warnings int               // of doctor after db init, which copies generated files by itself
+	clients  []string          // each logs in at the VIP, and verifies the server
+	byName   string            // a client that also verifies the VIP's address, with /mnt/company.crt
+	install  string            // loads /mnt/HOST.crt and /mnt/HOST.key
 }
 
 const (
@@ -38,8 +38,7 @@ var verifyings = map[nspawn.Database]verifying{
 	nspawn.MySQL: {
 		trust: "install -m 644 /var/lib/mysql/ca.pem /var/lib/mysql/public_key.pem /mnt",
 		// The machines share an image, and so at first their keys.
-		prepare:  map[string]string{"db2": "rm /var/lib/mysql/*.pem; systemctl restart mysql"},
-		warnings: 2,
+		prepare: map[string]string{"db2": "rm /var/lib/mysql/*.pem; systemctl restart mysql"},
 		clients: []string{
 			mysqlAtVIP + "--ssl-mode=DISABLED --server-public-key-path=/mnt/public_key.pem",
 			mysqlAtVIP + "--ssl-mode=VERIFY_CA --ssl-ca=/mnt/ca.pem",
@@ -66,17 +65,17 @@ var verifyings = map[nspawn.Database]verifying{
 	nspawn.PostgreSQL: {
 		prepare: map[string]string{"db2": `make-ssl-cert generate-default-snakeoil --force-overwrite
 			systemctl reload postgresql@15-main`},
-		trust:    "cp /etc/ssl/certs/ssl-cert-snakeoil.pem /mnt/ca.pem",
-		warnings: 1,
-		clients:  []string{psqlAtVIP + "sslmode=verify-ca&sslrootcert=/mnt/ca.pem'"},
-		byName:   psqlAtVIP + "sslmode=verify-full&sslrootcert=/mnt/company.crt'",
+		trust:   "cp /etc/ssl/certs/ssl-cert-snakeoil.pem /mnt/ca.pem",
+		clients: []string{psqlAtVIP + "sslmode=verify-ca&sslrootcert=/mnt/ca.pem'"},
+		byName:  psqlAtVIP + "sslmode=verify-full&sslrootcert=/mnt/company.crt'",
 		install: `cd /; psql() { runuser -u postgres -- psql -Atc "$1"; }
 			cp /mnt/$(hostname).crt $(psql 'show ssl_cert_file'); cp /mnt/$(hostname).key $(psql 'show ssl_key_file')
 			systemctl reload postgresql@15-main`,
 	},
 }
 
-// TestVerifyingClients pastes the commands with which doctor makes the members look alike to clients.
+// TestVerifyingClients begins with the packages' certificates, or with an operator's on MariaDB. It
+// pastes the commands with which doctor makes the members look alike to clients.
 func TestVerifyingClients(t *testing.T) {
 	tier.Long(t)
 	for _, e := range engines {

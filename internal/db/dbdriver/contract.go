@@ -15,6 +15,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/database/keycopy"
 	"github.com/solevip/solevip/internal/db/logincheck"
 )
 
@@ -198,8 +199,11 @@ type Installer interface {
 	// time, to report drift.
 	Settings(ctx context.Context) ([]database.Setting, error)
 	// Logins returns what clients rely on to log in, such as the certificate that the server serves.
-	// Only db init and doctor ask for it, also through the daemon.
+	// Other members ask for it too, through the daemon.
 	Logins(ctx context.Context) (logincheck.Facts, error)
+	// LoadKeys puts the files into force that package keycopy has given a replica. Unlike the other
+	// methods it acts at once, and the daemon calls it too, after a rebuild or a rewind.
+	LoadKeys(ctx context.Context, l keycopy.Load) error
 	// PlanAdoption lists the steps that give this server the primary's settings, without a restart.
 	PlanAdoption(ctx context.Context, wanted []database.Setting) (database.Adoption, error)
 	// Listening and PlanListening read and limit the server's addresses. The daemon also calls

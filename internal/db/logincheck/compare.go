@@ -20,6 +20,8 @@ type Group struct {
 	// ReplicationVerifies says that the members check each other's certificates. A copied certificate
 	// or CA could then stop replication, so no fix copies one.
 	ReplicationVerifies bool
+	// MakesCertificates says that db init makes a certificate for a server that has none.
+	MakesCertificates bool
 	// Members are those that have answered. A member of release 0.4.0 doesn't.
 	Members []Member
 }
@@ -78,8 +80,12 @@ func (g Group) Compare(now time.Time) (out []Warning) {
 		return []Warning{{Code: problem.NotChecked, Node: g.Primary, What: what, Remedy: "try again when it does"}}
 	}
 	for _, m := range c.members {
+		missing, uncopied := c.uncopied(m)
 		certificate, copiesCA := c.certificate(m)
-		found := []Warning{certificate, c.rsaKeys(m), c.listening(m)}
+		if missing.Certificate {
+			certificate, copiesCA = Warning{}, m.Cert.Maker == MySQL
+		}
+		found := []Warning{uncopied, certificate, c.rsaKeys(m, missing), c.listening(m)}
 		if !copiesCA {
 			found = append(found, c.clientCA(m))
 		}
@@ -126,6 +132,8 @@ func (c comparison) certificate(m member) (w Warning, copiesCA bool) {
 			bad.Subject, bad.NotBefore.Format(time.DateOnly), bad.NotAfter.Format(time.DateOnly)))
 	case !hasModel:
 		return Warning{}, false
+	case c.MakesCertificates && m.lacksCertificate() && model.Cert.Maker == Solevip:
+		return Warning{}, false // the status says how this server gets its certificate, too
 	case len(m.chain) == 0:
 		const what = "clients that require TLS can't log in on %s: the server has no certificate, unlike %s"
 		return c.replace(m, model, fmt.Sprintf(what, m.Node, model.Node))
@@ -170,11 +178,14 @@ func (c comparison) clientCA(m member) Warning {
 	return w.copy(m, model, "CA file", []transfer{{model.CA, m.CA.Path, public}}, m.Reload)
 }
 
-func (c comparison) rsaKeys(m member) Warning {
+func (c comparison) rsaKeys(m member, copied Copy) Warning {
 	model := c.members[0]
 	var files []transfer
 	replaceable := true
 	for i, own := range m.RSAKeys[:min(len(m.RSAKeys), len(model.RSAKeys))] {
+		if slices.ContainsFunc(copied.RSAKeys, func(n int) bool { return own.sharesFiles(m.RSAKeys[n]) }) {
+			continue
+		}
 		if want := model.RSAKeys[i]; want.Served != "" && want.Served != own.Served {
 			files = append(files, transfer{want.Private, own.Private.Path, private},
 				transfer{want.Public, own.Public.Path, public})

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"github.com/solevip/solevip/internal/db/servercert"
 )
 
 // Maker is the program that has generated a file by itself. It is empty for an operator's file.
@@ -61,7 +63,7 @@ func likelyMaker(all chain) Maker {
 		return "" // solevip keeps the key when it issues a certificate for a new member's address
 	case !selfSigned(c):
 		return ""
-	case slices.Equal(c.Subject.Organization, []string{"solevip"}):
+	case servercert.IsOwn(c):
 		return Solevip
 	case len(c.Subject.Names) == 1 && c.BasicConstraintsValid && !c.IsCA && c.KeyUsage == 0 &&
 		len(c.DNSNames) <= 1 && len(c.IPAddresses) == 0:

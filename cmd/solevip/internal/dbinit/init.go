@@ -45,6 +45,8 @@ type Init struct {
 	Align func(ctx context.Context, writer string) (steps []database.Step, notes []string, err error)
 	// CheckLogins returns warnings about clients that could not log in after a move. It may be nil.
 	CheckLogins func(ctx context.Context, primary string) []string
+	// PlanKeys returns the steps that copy the primary's generated certificate and keys. It may be nil.
+	PlanKeys func(ctx context.Context, p database.Plan, primary string) ([]database.Step, error)
 	// CheckCopy refuses a copy that this server can't use. It may be nil.
 	CheckCopy func(ctx context.Context, primary string) error
 	// Attach is asked only where the server was detached.
@@ -127,6 +129,12 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 		}
 		plan.steps, plan.Warnings, differs = append(plan.steps, steps...), notes, len(notes) > 0
 	}
+	if i.PlanKeys != nil && !p.Data {
+		steps, err := i.PlanKeys(ctx, p, d.Writer)
+		if plan.steps = append(plan.steps, steps...); err != nil {
+			plan.Warnings = append(plan.Warnings, "certificates were not compared with the primary's: "+err.Error())
+		}
+	}
 	if p.Replaced || !p.Managed {
 		plan.explains = len(plan.steps)
 	}
@@ -142,7 +150,7 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 	}
 	i.inspect(ctx, &plan, p, d)
 	if i.CheckLogins != nil {
-		plan.Warnings = append(plan.Warnings, i.CheckLogins(ctx, cmp.Or(d.Writer, p.Node))...)
+		plan.Warnings = append(plan.Warnings, i.CheckLogins(ctx, d.Writer)...)
 	}
 	if vouches {
 		plan.steps = append(plan.steps, i.vouch(d.Writer))

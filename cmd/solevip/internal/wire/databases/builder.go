@@ -87,6 +87,7 @@ func (b *Builder) ForGroup(g config.Group, kernel *vip.Kernel) (*daemon.Database
 	if err = cmp.Or(err, b.env.Excluded().OfDatabase(g.Name)); err != nil {
 		s.driver, s.options.Server = nil, unreachable{why: &database.LoginError{Message: err.Error(), NotFound: true}}
 	} else {
+		s.options.CopyKeys = b.keyCopy(g, s.driver)
 		b.env.OnStop("database of "+g.Name, func() error { s.driver.Stop(); return nil })
 	}
 	b.servers[g.Name] = s

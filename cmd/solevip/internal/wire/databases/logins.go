@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/internal/db/dbdriver"
 	"github.com/solevip/solevip/internal/db/logincheck"
 )
@@ -27,10 +26,7 @@ func Logins(ctx context.Context, conf config.Config, self string, g config.Group
 	ctx, cancel := context.WithTimeout(ctx, loginsWithin)
 	defer cancel()
 	out := logincheck.Group{Name: g.Name, VIPs: vipsOf(conf, g.Name)}
-	if t := g.Database.ReplicationTLS; t != nil {
-		verifies := account.Mode(t.Mode) == account.VerifyCA || account.Mode(t.Mode) == account.VerifyFull
-		out.ReplicationVerifies = verifies || t.CAFile != "" || t.CertFile != ""
-	}
+	out.ReplicationVerifies, out.MakesCertificates = usesOwnCA(g), makesCertificates(g)
 	facts, errs := make([]logincheck.Facts, len(g.Members)), make([]error, len(g.Members))
 	peers, unusable := peerClient(conf, self)
 	var all sync.WaitGroup

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
@@ -14,6 +15,7 @@ import (
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/database/keycopy"
 	"github.com/solevip/solevip/database/transfer"
 	"github.com/solevip/solevip/internal/db/dbdriver"
 	"github.com/solevip/solevip/internal/db/dbkind"
@@ -60,6 +62,7 @@ func (b *Builder) transferOptions() transfer.Options {
 			return fmt.Errorf(noDatabase, b.env.Node, group)
 		},
 		Origin: answer(b, dbdriver.Driver.Describe), Settings: answer(b, dbdriver.Driver.Settings), Contents: answer(b, dbdriver.Driver.Contents),
+		Keys: b.sendKeys,
 		Logins: func(ctx context.Context, group string) (any, error) {
 			if s := b.servers[group]; s.driver != nil {
 				return loginFacts(ctx, s.driver, vipsOf(b.env.Conf, group))
@@ -82,6 +85,33 @@ func answer[T any](b *Builder, ask func(dbdriver.Driver, context.Context) (T, er
 		}
 		return nil, fmt.Errorf(noDatabase, b.env.Node, group)
 	}
+}
+
+// keyCopy returns the function that the keeper calls after a rebuild, or nil.
+func (b *Builder) keyCopy(g config.Group, server keycopy.Server) func(context.Context, string) error {
+	if !copiesKeys(b.env.Conf, g) {
+		return nil
+	}
+	return func(ctx context.Context, primary string) error {
+		copied, err := copierOf(b.peers, primary, g.Name, server).Run(ctx)
+		if !copied.IsEmpty() {
+			b.env.Log.Info("copied the primary's generated files", "group", g.Name, "files", copied.String())
+		}
+		return err
+	}
+}
+
+// sendKeys answers a member of the group, and no other node.
+func (b *Builder) sendKeys(ctx context.Context, group, node string) (any, error) {
+	s := b.servers[group]
+	if s.driver == nil {
+		return nil, fmt.Errorf(noDatabase, b.env.Node, group)
+	}
+	if !slices.ContainsFunc(s.options.Peers, func(p database.Peer) bool { return p.Node == node }) {
+		return nil, fmt.Errorf("%s is not a member of group %s", node, group)
+	}
+	b.env.Log.Info("sending the server's generated certificate and keys", "group", group, "to", node)
+	return keycopy.Collect(ctx, s.driver)
 }
 
 // watchSettings compares each server's settings with the other members', for the status.
