@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"os/exec"
 	"regexp"
 	"slices"
 	"strconv"
@@ -40,6 +41,9 @@ func (h *Host) Listening(ctx context.Context, path string) (database.Listening, 
 		return l, err
 	}
 	options, err := relaysync.OptionsOf(ctx, h.lastMet().ID, h.kind.Sections...)
+	if errors.Is(err, exec.ErrNotFound) { // the operator's files stay unknown
+		err = nil
+	}
 	l.Written, l.Own = splitAddresses(written), ownAddresses(options, written)
 	return l, err
 }
