@@ -146,8 +146,16 @@ var cmdArea = area{
 			},
 			why: section,
 		},
+		parts + "wire/listening": {
+			may: []string{
+				parts + "app", "config", "database", "durable", "vip", "internal/db/exposure", "internal/db/locate",
+				"internal/db/portfilter", "internal/host/sleep", "internal/host/systemctl",
+			},
+			why: "it applies one policy for the commands and the daemon, and knows no kind of server",
+		},
 		parts + "wire/databases": {
 			may: []string{
+				parts + "wire/listening",
 				"internal/db/logincheck", "internal/db/locate", "durable", "cmd/solevip/internal/app",
 				parts + "wire/certs", parts + "wire/startup", "config", "daemon", "database",
 				"database/account", "database/transfer", "internal/db/dbdriver", "internal/db/dbkind",
