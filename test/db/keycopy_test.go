@@ -116,7 +116,7 @@ func (b *bed) verifyingLogins(node string) error {
 	return err
 }
 
-func (b *bed) verifies(node, when string) {
+func (b *bed) admitsVerifyingClients(node, when string) {
 	b.t.Helper()
 	var last error
 	if b.awaited("", func() bool {
@@ -132,7 +132,7 @@ func (b *bed) verifies(node, when string) {
 func keysSurviveMoves(b *bed, primary, replica string) {
 	b.trustKeysOf(primary)
 	for _, node := range b.servers {
-		b.verifies(node, "after db init")
+		b.admitsVerifyingClients(node, "after db init")
 	}
 	if old, _ := filepath.Glob(b.file(replica, "data", "solevip-old-*")); len(old) == 0 && b.isMySQL() {
 		b.t.Error("the replica's old files are gone")
@@ -149,7 +149,7 @@ func keysSurviveMoves(b *bed, primary, replica string) {
 		b.t.Errorf("doctor: %s", out)
 	}
 	b.t.Log(b.mustAsk(replica, "db", "init", group, "--yes"))
-	b.verifies(replica, "after a second db init")
+	b.admitsVerifyingClients(replica, "after a second db init")
 	if _, err := os.Stat(mark); err != nil {
 		b.t.Errorf("db init has replaced the data: %v", err)
 	}
@@ -163,22 +163,22 @@ func keysSurviveMoves(b *bed, primary, replica string) {
 	b.takenBy(replica)
 	b.giveOwnKeys(third)
 	b.rebuild(third)
-	b.verifies(third, "after a rebuild")
+	b.admitsVerifyingClients(third, "after a rebuild")
 	b.whole()
 	b.shell(third, "/srv/server stop")
-	b.verifies(third, "after a restart")
+	b.admitsVerifyingClients(third, "after a restart")
 	b.whole()
 	b.switchover(third)
 	b.takenBy(third)
-	b.verifies(third, "as the primary")
+	b.admitsVerifyingClients(third, "as the primary")
 }
 
 func keysFollowBackup(b *bed, primary, standby string) {
 	b.trustKeysOf(primary)
-	b.verifies(standby, "after db init")
+	b.admitsVerifyingClients(standby, "after db init")
 	b.giveOwnKeys(standby)
 	b.rebuild(standby)
-	b.verifies(standby, "after a rebuild")
+	b.admitsVerifyingClients(standby, "after a rebuild")
 	b.whole()
 	b.switchover(standby)
 	b.takenBy(standby)
@@ -192,5 +192,5 @@ func keysFollowRewind(b *bed, primary, standby string) {
 	b.discardKeys(primary)
 	b.must(b.PowerOn(primary))
 	b.rejoins(primary, standby)
-	b.verifies(primary, "after a rewind")
+	b.admitsVerifyingClients(primary, "after a rewind")
 }
