@@ -28,6 +28,10 @@ const (
 // IssuerFile is the WAL receiver's copy of [Way.Issuer], in the data directory.
 const IssuerFile = "solevip-primary-issuer.crt"
 
+// noFile keeps libpq from using ~/.postgresql. It would verify against a root.crt there, and it fails
+// if the server was started with the HOME of another user.
+const noFile = "none"
+
 // Way is how one server is reached.
 type Way struct {
 	Method Method
@@ -61,12 +65,15 @@ func (w Way) Parameters() string {
 			text += " channel_binding=disable"
 		}
 		text += parameter("sslrootcert", w.settings.CA)
-	case Binding: // no such file exists; libpq would otherwise verify against ~/.postgresql/root.crt
-		text = " sslmode=require channel_binding=require sslrootcert=none"
+	case Binding:
+		text = " sslmode=require channel_binding=require sslrootcert=" + noFile
 	case Issuer:
 		text = " sslmode=verify-ca channel_binding=disable sslrootcert=" + IssuerFile
 	case Unverified:
-		text = " sslmode=require sslrootcert=none"
+		text = " sslmode=require sslrootcert=" + noFile
+	}
+	if w.Method != Configured && w.Method != Plain && w.settings.Cert == "" {
+		return text + " sslcert=" + noFile
 	}
 	return text + clientCertificate(w.settings)
 }
