@@ -56,15 +56,16 @@ func (p NodePort) Taken(group string) []problem.Problem {
 	}}
 }
 
-// Unserved reports a server that listens only on single addresses. It ignores one that is down, or
-// listens only on loopback, which db init corrects.
+// Unserved reports a server that doesn't listen on the port's private address. It ignores one that
+// is down, or listens only on loopback, which db init corrects.
 func (p NodePort) Unserved(group string) []problem.Problem {
 	own := slices.DeleteFunc(conns.Listeners(p.Server), netip.Addr.IsLoopback)
-	if len(own) == 0 || slices.ContainsFunc(own, netip.Addr.IsUnspecified) {
+	target := subject.OfNodePort(p.Port)[0]
+	if len(own) == 0 || slices.ContainsFunc(own, netip.Addr.IsUnspecified) || slices.Contains(own, target) {
 		return nil
 	}
 	return []problem.Problem{{
-		Code: problem.NodePortUnserved, Group: group, Remedy: "set listen_addresses (PostgreSQL) or bind_address to *, and restart the server",
-		What: fmt.Sprintf("node_port %d of %s needs a database server that listens on all addresses, not only on %v", p.Port, group, own[0]),
+		Code: problem.NodePortUnserved, Group: group, Remedy: "run solevip db init on that node; it restarts the server",
+		What: fmt.Sprintf("node_port %d of %s needs a database server that also listens on %v", p.Port, group, target),
 	}}
 }

@@ -40,8 +40,8 @@ func (in *installer) logins(ctx context.Context) (f logincheck.Facts, err error)
 		spare = pg.o.Data
 	}
 	f.Data, f.SpareCert, f.SpareKey = data, filepath.Join(spare, spareCert), filepath.Join(spare, spareKey)
-	f.Listen, f.ListenSetting = pgsql.SplitList(set["listen"]), "listen_addresses"
-	f.Handshake(ctx, func(ctx context.Context, config *tls.Config) error { return pg.handshake(ctx, f.Listen, config) })
+	listen := pgsql.SplitList(set["listen"])
+	f.Handshake(ctx, func(ctx context.Context, config *tls.Config) error { return pg.handshake(ctx, listen, config) })
 	if f.Owner, err = data.Owner(); pg.o.Control == "" {
 		f.Restart = problem.Command("systemctl", "restart", pg.o.Unit)
 	}

@@ -293,5 +293,5 @@ func TestOperatingANodePort(t *testing.T) {
 	_, err = b.do(standby, "ALTER SYSTEM SET listen_addresses = '"+zoneAddress[standby]+"'")
 	b.must(err)
 	b.signalServer(standby, syscall.SIGINT)
-	b.tells(primary, "needs a database server that listens on all addresses")
+	b.tells(primary, "needs a database server that also listens on 247.86.")
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"strings"
 
 	"github.com/go-sql-driver/mysql"
 
@@ -14,7 +13,7 @@ import (
 )
 
 const (
-	loginVariables = `SHOW GLOBAL VARIABLES WHERE variable_name IN ('ssl_cert', 'ssl_key', 'ssl_ca', 'bind_address',
+	loginVariables = `SHOW GLOBAL VARIABLES WHERE variable_name IN ('ssl_cert', 'ssl_key', 'ssl_ca',
 		'require_secure_transport') OR variable_name LIKE '%sha2%key_path'`
 	loadedRSAKeys = "SHOW GLOBAL STATUS LIKE '%rsa_public_key'"
 )
@@ -41,13 +40,6 @@ func (h *Host) Logins(ctx context.Context, c *Session) (f logincheck.Facts, err 
 				Public: data.Read(values[key.plugin+"_public_key_path"]),
 			})
 		}
-	}
-	f.ListenSetting = "bind_address"
-	for address := range strings.SplitSeq(values["bind_address"], ",") {
-		if address = strings.TrimSpace(address); address == "" || address == "::" { // both accept IPv4, too
-			address = "*"
-		}
-		f.Listen = append(f.Listen, address)
 	}
 	if h.o.Control == "" {
 		f.Restart = problem.Command("systemctl", "restart", h.o.Unit)

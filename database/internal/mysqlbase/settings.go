@@ -47,10 +47,9 @@ var untracked = regexp.MustCompile(`^((character_set|collation|lc)_\w+|\w+_stora
 
 // The names of facts that are no variables of the server.
 const (
-	tlsName        = "TLS"
-	zoneName       = "the machine's time zone"
-	authorityName  = "the check of clients' certificates"
-	everywhereName = "listening on all addresses"
+	tlsName       = "TLS"
+	zoneName      = "the machine's time zone"
+	authorityName = "the check of clients' certificates"
 )
 
 // manual are the settings that both servers should share, and that a person must change.
@@ -58,7 +57,6 @@ var manual = map[string]string{
 	tlsName:                    "TLS needs this server's own key and certificate; set ssl_cert and ssl_key yourself",
 	zoneName:                   "set it with timedatectl set-timezone, and restart the server",
 	authorityName:              "set ssl_ca yourself, or accounts that require a certificate can't log in",
-	everywhereName:             "set bind_address = * in the server's option file, and restart the server",
 	"require_secure_transport": "set it yourself, once TLS works on both servers",
 }
 
@@ -94,9 +92,6 @@ func (h *Host) Settings(ctx context.Context, explicitQuery string) ([]database.S
 		values[zoneName] = zone["zone"]
 	}
 	values[authorityName] = OnOff(values["ssl_ca"]+values["ssl_capath"] != "")
-	if addresses := slices.DeleteFunc(strings.Split(values["bind_address"], ","), Loopback); len(addresses) > 0 { // the setup mends loopback
-		values[everywhereName] = OnOff(slices.ContainsFunc(addresses, func(a string) bool { return a == "" || a == "*" || a == "0.0.0.0" || a == "::" }))
-	}
 	out := []database.Setting{drift.Version(series.FindString(values["version"]))}
 	newerName := strings.NewReplacer("slave", "replica", "master", "source", "tx_", "transaction_") // some variables have two names
 	for _, name := range slices.Sorted(maps.Keys(values)) {

@@ -85,7 +85,7 @@ func (g Group) Compare(now time.Time) (out []Warning) {
 		if missing.Certificate {
 			certificate, copiesCA = Warning{}, m.Cert.Maker == MySQL
 		}
-		found := []Warning{uncopied, certificate, c.rsaKeys(m, missing), c.listening(m)}
+		found := []Warning{uncopied, certificate, c.rsaKeys(m, missing)}
 		if !copiesCA {
 			found = append(found, c.clientCA(m))
 		}
@@ -202,29 +202,6 @@ func (c comparison) rsaKeys(m member, copied Copy) Warning {
 		return w.then(m, change, m.Restart)
 	}
 	return w.copy(m, model, "RSA key pair", files, m.Restart)
-}
-
-// listening skips a server that listens only on loopback, because db init corrects that.
-func (c comparison) listening(m member) Warning {
-	local := func(name string) bool {
-		a, err := netip.ParseAddr(name)
-		return err == nil && a.IsLoopback() || name == "localhost"
-	}
-	if !slices.ContainsFunc(m.Listen, func(name string) bool { return !local(name) }) {
-		return Warning{}
-	}
-	for _, vip := range c.VIPs {
-		accepts := func(name string) bool {
-			a, err := netip.ParseAddr(name) // a host name may stand for the VIP
-			return err != nil && !local(name) || a == vip || a.IsUnspecified() && a.Is4() == vip.Is4()
-		}
-		listens := func(m member) bool { return slices.ContainsFunc(m.Listen, accepts) }
-		if other, found := c.first(listens); found && !listens(m) {
-			w := Warning{What: fmt.Sprintf("%s doesn't listen on %s, unlike %s", m.Node, vip, other.Node)}
-			return w.then(m, "set "+m.ListenSetting+" = '*' in the server's configuration", m.Restart)
-		}
-	}
-	return Warning{}
 }
 
 // CacheAdvice is no warning, because only the clients can follow it, and the server can't see

@@ -107,7 +107,6 @@ func TestWhatLocksClientsOut(t *testing.T) {
 	rsa := func(key string) Facts {
 		return serving().with(func(f *Facts) { f.RSAKeys = []RSAKey{{key, file("/d/pub.pem"), file("/d/priv.pem")}} })
 	}
-	listening := func(on ...string) Facts { return serving().with(func(f *Facts) { f.Listen = on }) }
 	named := func(names ...string) Facts { return serving(root.server(names...)) }
 	for _, row := range []struct {
 		name     string
@@ -163,10 +162,6 @@ func TestWhatLocksClientsOut(t *testing.T) {
 		{"other CAs that nobody uses", one.with(trusting(east, true)), two.with(trusting(west, true)), nil},
 		{"one RSA key", rsa("a"), rsa("a"), nil},
 		{"two RSA keys", rsa("a"), rsa("b"), []string{"db2", "RSA", "-m 600 /dev/stdin /d/priv.pem", "&& restart"}},
-		{"only one listens on the VIP", listening("10.0.0.1", vip), listening("10.0.0.2"),
-			[]string{"db2", "doesn't listen"}},
-		{"only one listens on IPv4", listening("::"), listening("*"), []string{"db1", "doesn't listen"}},
-		{"loopback, before db init", listening("*"), listening("localhost"), nil},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			got := pair(row.db1, row.db2).Compare(now)

@@ -1,5 +1,5 @@
 // Package logincheck finds what would keep a client that works on one member from logging in at
-// another: certificates, RSA keys and listen addresses. Package drift compares the plain settings,
+// another: certificates and RSA keys. Package drift compares the plain settings,
 // such as the TLS versions. This comparison runs only for db init and doctor, so it costs an idle
 // daemon nothing. It also decides which generated files package keycopy gives to a replica. It
 // changes nothing: its fixes are commands for the operator, and no private key is in its facts.
@@ -44,10 +44,6 @@ type Facts struct {
 	RSAKeys []RSAKey `json:"rsa_keys,omitempty"`
 	// CachesLogins says that a login without TLS or an RSA key works only after one with either.
 	CachesLogins bool `json:"caches_logins,omitempty"`
-
-	// Listen has the server's addresses. An asterisk stands for all of both families.
-	Listen        []string `json:"listen,omitempty"`
-	ListenSetting string   `json:"listen_setting,omitempty"`
 
 	Data  DataDir `json:"-"`
 	Owner string  `json:"owner,omitempty"` // the server's system user
