@@ -15,11 +15,12 @@ import (
 
 // token matches what decides where a table ends. Strings and comments may contain braces.
 var token = regexp.MustCompile(
-	`(?m)^[ \t]*(table[ \t]+(?:inet|arp|ip6?)[ \t]+solevip_\w+[ \t]*\{)|\binclude[ \t]+"([^"]+)"|"[^"]*"|#.*|[{}]`)
+	`(?m)^[ \t]*(table[ \t]+(?:inet|arp|ip6?)[ \t]+(?:listen_)?solevip_[\w.-]+[ \t]*\{)` +
+		`|\binclude[ \t]+"([^"]+)"|"[^"]*"|#.*|[{}]`)
 
-// guardMark matches a set or chain that each of the guard's tables has. A user's table may have a
-// name like the guard's.
-var guardMark = regexp.MustCompile(`guarded4|copysyn`)
+// guardMark matches a part of each table that solevip creates. A user's table may have a name like
+// the guard's.
+var guardMark = regexp.MustCompile(`guarded4|copysyn|listen_solevip_`)
 
 // Ruleset says where the files of a ruleset are.
 type Ruleset struct {

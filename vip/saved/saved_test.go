@@ -36,6 +36,7 @@ func TestRemoveGuard(t *testing.T) {
 		{"as nft listed it", own + guard + own, nil, own + own},
 		{"indented by hand", strings.ReplaceAll(guard, "\n}", "\n\t}") + own, nil, own},
 		{"with a brace in a comment", strings.ReplaceAll(guard, "drop\n", "drop # }\n") + own, nil, own},
+		{"of a server that starts", "table inet listen_solevip_my-db.1 {\n\tchain input {\n\t}\n}\n" + own, nil, own},
 		{"of two clusters", guard + own + strings.ReplaceAll(guard, "orders", "web_1a"), nil, own},
 		{
 			"in Red Hat's reload", `flush ruleset; include "/etc/sysconfig/nftables.conf";`,
