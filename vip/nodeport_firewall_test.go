@@ -76,7 +76,9 @@ func (s portStage) connectFrom(source, sourcePort, host, port string) pair {
 	s.t.Helper()
 	client, err := s.dialFrom(source, sourcePort, host, port)
 	s.must(err)
-	server := must(s.server.Accept())
+	s.must(s.server.(*net.TCPListener).SetDeadline(time.Now().Add(patience)))
+	server, err := s.server.Accept()
+	s.must(errors.Join(err, s.server.(*net.TCPListener).SetDeadline(time.Time{})))
 	s.t.Cleanup(func() { server.Close() })
 	return pair{source + " to " + host, client, server}
 }
@@ -160,6 +162,8 @@ func TestNodePortAmongOtherRules(t *testing.T) {
 		open(s)
 	})
 	playNodePort(t, "serves one client port at two addresses", func(t *testing.T, s portStage) {
+		// Older kernels choose the socket before any NAT has changed the source port.
+		s.onNode("sh", "-c", "echo 0 >/proc/sys/net/ipv4/ip_early_demux")
 		open(s)
 		s.exchange(
 			s.connectFrom("10.99.0.2", "20000", "10.99.0.1", "5000"),
