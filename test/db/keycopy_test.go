@@ -26,6 +26,7 @@ func TestGeneratedKeysAreCopied(t *testing.T) {
 		scenario{name: "three members", o: options{third: true}, befall: keysSurviveMoves})
 	playOn(t, 0, onAll, generatedKeys{fromBackups{}}, scenario{name: "rebuild_command", befall: keysFollowBackup})
 	playOn(t, 0, onPostgreSQL, generatedKeys{builtIn{}}, scenario{name: "rewind", befall: keysFollowRewind})
+	playOn(t, 0, onPostgreSQL, builtIn{}, scenario{name: "ssl was off", befall: ownCertificateNamesVIP})
 }
 
 type generatedKeys struct{ manager }
@@ -92,6 +93,8 @@ func (b *bed) trustKeysOf(node string) {
 		script = `cp ssl/ssl-cert-snakeoil.pem "$1/ca.pem"`
 	case b.isMySQL():
 		script = `cp data/ca.pem data/client-*.pem data/public_key.pem "$1"`
+	}
+	if !b.isPostgreSQL() {
 		b.mustDo(node, "CREATE USER pinned IDENTIFIED BY 'secret'", "CREATE USER certified REQUIRE X509")
 		b.whole()
 	}
@@ -100,7 +103,8 @@ func (b *bed) trustKeysOf(node string) {
 
 // verifyingLogins logs in at a member in each way that relies on the trusted files.
 func (b *bed) verifyingLogins(node string) error {
-	script := `mariadb --no-defaults -h "$1" -u app --ssl-verify-server-cert --ssl-ca=ca.pem -e 'DO 1'`
+	script := `mariadb --no-defaults -h "$1" -u app --ssl-verify-server-cert --ssl-ca=ca.pem -e 'DO 1'
+		mariadb --no-defaults -h "$1" -u pinned -psecret -e 'DO 1'` // from 11.4 on, this one verifies too
 	switch e := b.engine.(type) {
 	case postgreSQL:
 		script = e.programs() + `/psql -c '' "host=db1 hostaddr=$1 user=app dbname=postgres` +
@@ -193,4 +197,12 @@ func keysFollowRewind(b *bed, primary, standby string) {
 	b.must(b.PowerOn(primary))
 	b.rejoins(primary, standby)
 	b.admitsVerifyingClients(primary, "after a rewind")
+}
+
+func ownCertificateNamesVIP(b *bed, primary, standby string) {
+	b.shell(primary, `cp /srv/data/server.crt "$0/ca.pem"`, b.Dir)
+	b.switchover(standby)
+	b.takenBy(standby)
+	b.shell(primary, `"$0/psql" -c '' "host=$1 user=app dbname=postgres sslmode=verify-full sslrootcert=$2/ca.pem"`,
+		b.engine.(postgreSQL).programs(), lab.VIP.String(), b.Dir)
 }
