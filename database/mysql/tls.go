@@ -47,6 +47,7 @@ func (r *replication) fixConnectedTLS(ctx context.Context, c session, f facts) e
 }
 
 // needsCertificate reports whether the server has none, or a generated one at the end of its ten years.
+// A new certificate replaces ssl_ca too, so an operator's CA for clients forbids it.
 func (db connections) needsCertificate(f facts) bool {
 	path, known := f.set["ssl_cert"]
 	if !known || !db.host.Trust.Wanted() {
@@ -55,14 +56,16 @@ func (db connections) needsCertificate(f facts) bool {
 	if path == "" {
 		return f.set["ssl_ca"] == ""
 	}
-	file := logincheck.DataDir(db.o.Data).Read(path)
+	data := logincheck.DataDir(db.o.Data)
+	file := data.Read(path)
 	if len(file.Certificates) == 0 {
 		return false
 	}
 	c, err := x509.ParseCertificate(file.Certificates[0])
 	return err == nil && strings.HasSuffix(c.Issuer.CommonName, generatedCA) &&
 		strings.HasSuffix(c.Subject.CommonName, "_Auto_Generated_Server_Certificate") &&
-		time.Until(c.NotAfter) < renewBefore
+		time.Until(c.NotAfter) < renewBefore &&
+		(f.set["ssl_ca"] == "" || data.Read(f.set["ssl_ca"]).Maker == logincheck.MySQL)
 }
 
 func (db connections) certificateProblems(f facts) []database.Problem {
