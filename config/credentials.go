@@ -2,6 +2,7 @@ package config
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/solevip/solevip/config/internal/report"
@@ -67,6 +68,19 @@ func resolveTLS(rs *resolver, section string, t TLS) {
 	if rs.o.Machine.Doubtful != nil && t.Cert != "" && rs.rep.Count(report.Error) == before {
 		rs.rep.Add(report.Warning, section+".cert", problem.FileDoubtful, rs.o.Machine.Doubtful(section, t))
 	}
+}
+
+// ReadPassword returns the present content of PasswordFile, which may have changed since the
+// configuration was read.
+func (d Database) ReadPassword() (string, error) { return rereadPassword(d.PasswordFile) }
+
+func rereadPassword(file string) (string, error) {
+	rep := new(report.Report)
+	password := newResolver(rep, Options{}).password("", file, "", maxPassword)
+	if file == "" || rep.Count(report.Error) > 0 {
+		return "", fmt.Errorf("%q can't be used as a password file", file)
+	}
+	return password.Reveal(), nil
 }
 
 // validatePassword allows at most one of password_file and password_env below a path, or exactly

@@ -23,16 +23,17 @@ func TestRefusedLogins(t *testing.T) {
 	t.Parallel()
 	playOn(t, onAll, 0, builtIn{}, scenario{name: "the daemon's password changes", befall: passwordChanges})
 	playOn(t, onAll, 0, builtIn{}, scenario{name: "a restart after a password change", befall: restartAfterPasswordChange})
+	playOn(t, onAll, 0, builtIn{}, scenario{name: "the password file changes first", befall: passwordFileChangesFirst})
 	playOn(t, onPostgreSQL, 0, builtIn{}, scenario{name: "a daemon without a login stops", befall: lockedOutDaemonStops})
 	playOn(t, onPostgreSQL, 0, builtIn{}, scenario{name: "CONNECT is revoked", befall: connectIsRevoked})
 }
 
-// changePassword gives the daemons an account with a password_file, and then changes the password
-// in the database only. The function that it returns follows the status's advice.
-func (b *bed) changePassword(primary, standby string) (repair func()) {
+// requirePassword gives the daemons an account with a password_file. It returns that file, and the
+// statement that changes the password to "second".
+func (b *bed) requirePassword(primary, standby string) (file, change string) {
 	b.t.Helper()
 	b.load.eased.Store(true)
-	change := "ALTER USER manager@localhost IDENTIFIED BY 'second'"
+	change = "ALTER USER manager@localhost IDENTIFIED BY 'second'"
 	if b.isPostgreSQL() {
 		change = "ALTER ROLE manager PASSWORD 'second'"
 		b.mustDo(primary, "CREATE ROLE manager LOGIN SUPERUSER PASSWORD 'first'")
@@ -47,12 +48,20 @@ func (b *bed) changePassword(primary, standby string) (repair func()) {
 		b.mustDo(primary, "CREATE USER manager@localhost IDENTIFIED BY 'first'", "GRANT ALL ON *.* TO manager@localhost WITH GRANT OPTION")
 	}
 	b.catchesUp(primary, standby)
-	file := filepath.Join(filepath.Dir(b.ConfigFile()), "database.pass")
+	file = filepath.Join(filepath.Dir(b.ConfigFile()), "database.pass")
 	b.must(os.WriteFile(file, []byte("first\n"), 0o600))
 	mapping := b.engine.mapping()
 	b.reconfigure(mapping, strings.TrimSuffix(mapping, ", username: postgres")+", username: manager, password_file: "+file)
 	b.needsNobody()
 	b.heartbeats(primary, 2)
+	return file, change
+}
+
+// changePassword changes the password of such an account in the database only. The function that it
+// returns follows the status's advice.
+func (b *bed) changePassword(primary, standby string) (repair func()) {
+	b.t.Helper()
+	file, change := b.requirePassword(primary, standby)
 	b.mustDo(primary, change)
 	return func() {
 		b.must(os.WriteFile(file, []byte("second\n"), 0o600))
@@ -119,6 +128,28 @@ func passwordChanges(b *bed, primary, standby string) {
 
 	repair()
 	untouched("after the repair")
+}
+
+func passwordFileChangesFirst(b *bed, primary, standby string) {
+	const kept = "keeps its previous password"
+	untouched := b.untouched(primary)
+	file, change := b.requirePassword(primary, standby)
+	b.must(os.WriteFile(file, []byte("second\n"), 0o600))
+	for _, node := range []string{standby, primary, primary} {
+		b.mustAsk(node, "reload")
+		b.tells(node, kept)
+		b.needsNobody()
+	}
+	b.mustDo(primary, change)
+	for _, node := range b.servers {
+		b.await(node+" uses the new password", func() bool {
+			out, err := b.ask(node, "status")
+			return err == nil && !strings.Contains(out, kept) && !strings.Contains(out, "password_file")
+		})
+	}
+	b.needsNobody()
+	b.heartbeats(primary, 2)
+	untouched("after the change")
 }
 
 func restartAfterPasswordChange(b *bed, primary, standby string) {

@@ -35,6 +35,8 @@ type server struct {
 	driver    dbdriver.Driver // nil if it can't be used
 	options   *daemon.Database
 	inherited bool // despite err, it is managed where the previous daemon had it
+
+	keptPassword bool // the daemon logs in with the previous process's password
 }
 
 // NewBuilder locates this node's servers, and puts their ports into the configuration.
@@ -48,6 +50,7 @@ func NewBuilder(env *startup.Env, store *certs.Store) *Builder {
 				s.Place = cmp.Or(locate.ReadRecord(recordOf(g)).Place, at.Place) // an inherited primary may be healthy
 				s.inherited = s.Data != ""
 			}
+			s.keptPassword = choosePassword(env, g, s.Place)
 			b.servers[g.Name], g.Database.Port = s, cmp.Or(s.Port, g.Database.Port)
 		}
 	}
@@ -100,6 +103,9 @@ func (b *Builder) Follow(reload func(context.Context)) {
 		g, _ := b.env.Conf.Group(name)
 		if s.err != nil || g.Database.Control == "" {
 			b.env.Go("search for the database of "+name, func(ctx context.Context) { s.follow(ctx, g, b.env.Log, reload) })
+		}
+		if s.driver != nil && g.Database.PasswordFile != "" {
+			b.env.Go("password of "+name, func(ctx context.Context) { followPassword(ctx, s, g, b.env.Log, reload) })
 		}
 	}
 }
