@@ -21,10 +21,17 @@ type Etcd struct {
 	Dedicated bool `mapstructure:"dedicated" default:"false"` // only solevip uses it, and may compact it
 	QuotaMiB  int  `mapstructure:"quota_mib" range:"1-1048576"`
 
+	// Insecure allows a new ledger in an etcd that anybody may write to.
+	Insecure bool `mapstructure:"insecure" default:"false"`
+
 	PasswordFile string `mapstructure:"password_file"`
 	PasswordEnv  string `mapstructure:"password_env"`
 	Password     Secret `mapstructure:"-"`
 }
+
+// ReadPassword returns the present content of PasswordFile, which may have changed since the
+// configuration was read.
+func (e Etcd) ReadPassword() (string, error) { return rereadPassword(e.PasswordFile) }
 
 // validateEtcd requires ledger.etcd exactly with backend etcd, and validates its keys.
 func validateEtcd(rep *report.Report, c *Config) {

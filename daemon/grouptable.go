@@ -400,7 +400,8 @@ func (t *groupTable) unrenewed() (ends time.Duration, waits bool) {
 
 // pendingWork says what an exit of this process would interrupt, or "". orders are the targets of
 // operators' fences.
-func (t *groupTable) pendingWork(cl *snapshot.Cluster, orders []arbiter.Boot) string {
+// regains says that the next process will reach the ledger, and needs no promises.
+func (t *groupTable) pendingWork(cl *snapshot.Cluster, orders []arbiter.Boot, regains bool) string {
 	if len(orders) > 0 {
 		return orders[0].Node + " is being fenced at an operator's request"
 	}
@@ -414,7 +415,7 @@ func (t *groupTable) pendingWork(cl *snapshot.Cluster, orders []arbiter.Boot) st
 			return g.o.Name + " is not in a stable state: " + g.services.state.Busy
 		case g.tasks.posts > 0:
 			return "the post hook of " + g.o.Name + " is running"
-		case g.machine.Holds() && g.protected() && cl.Renewal.Asking: // a new process would not know its heirs
+		case g.machine.Holds() && g.protected() && cl.Renewal.Asking && !regains: // a new process has no heirs yet
 			return g.o.Name + " is in failsafe mode"
 		case is.Up && left < cl.TTL*3/4:
 			return fmt.Sprintf("the lease of %s has only %v left of %v", g.o.Name, left.Round(time.Millisecond), cl.TTL)

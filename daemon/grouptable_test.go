@@ -58,15 +58,16 @@ func TestADaemonLeavesWhenNothingIsCutOff(t *testing.T) {
 	o := Group{Name: "db", Protection: arbiter.ProtectFence, Member: true}
 	g := newGroup(0, o, claim.Config{Group: o.Name, Self: cl.Boot, Protection: o.Protection, TTL: cl.TTL})
 	table.add(g)
-	if why := table.pendingWork(cl, []arbiter.Boot{snapshottest.Boot("db2")}); !strings.Contains(why, "at an operator's request") {
+	orders := []arbiter.Boot{snapshottest.Boot("db2")}
+	if why := table.pendingWork(cl, orders, false); !strings.Contains(why, "at an operator's request") {
 		t.Errorf("while it carries out an order: %q", why)
 	}
 	g.tasks.posts = 1
-	if why := table.pendingWork(cl, nil); why != "the post hook of db is running" {
+	if why := table.pendingWork(cl, nil, false); why != "the post hook of db is running" {
 		t.Errorf("while a hook runs: %q", why)
 	}
 	g.tasks.posts = 0
-	if why := table.pendingWork(cl, nil); why != "" {
+	if why := table.pendingWork(cl, nil, false); why != "" {
 		t.Errorf("at rest: %q", why)
 	}
 }

@@ -92,6 +92,7 @@ func (ls *listener) listen() {
 
 // heard gives an advert to its virtual router.
 func (ls *listener) heard(now time.Duration, r *router, h vrrp.Heard) {
+	h = r.admitFormerAuth(now, h)
 	if !r.fsm.Takes(h) { // such an advert does not show an active router
 		ls.stepper.route(now, r, h)
 		return

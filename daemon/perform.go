@@ -229,6 +229,7 @@ func (s *stepper) awaitStuck(now time.Duration, g *group, stuck *proc.Hanging) {
 
 // route hands an event to a virtual router's machine, and performs its actions.
 func (s *stepper) route(now time.Duration, r *router, e vrrp.Event) {
+	r.expireFormerAuth(now)
 	actions := r.fsm.Step(now, e)
 	r.wake = never
 	if at, ok := r.fsm.Wake(); ok {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/alert"
 	"github.com/solevip/solevip/daemon/internal/fencer"
@@ -54,12 +55,19 @@ type leaving struct {
 	prepared   *rundir.ReloadState // the reload state that is on the disk
 	preparing  bool
 	unprepared chan error // why it can't be written
+
+	// Until then the next process is known to reach the ledger, so failsafe mode is no obstacle.
+	regainsUntil time.Duration
 }
 
 // leave implements [Daemon.Leave]. It alone runs on the caller's goroutine.
 func (rl *reload) leave(ctx context.Context, keep []string) error {
 	if refusal, err := mailbox.Ask(ctx, rl.mailbox, rl.refusal); err != nil || refusal != nil {
 		return cmp.Or(err, refusal)
+	}
+	regainsUntil, err := rl.tryNext(ctx)
+	if err != nil {
+		return err
 	}
 	if rl.workers.files != nil { // before anything is done for the successor
 		h, err := mailbox.Ask(ctx, rl.mailbox, func(now time.Duration) rundir.ReloadState {
@@ -75,7 +83,7 @@ func (rl *reload) leave(ctx context.Context, keep []string) error {
 	if l, may := rl.o.Ledger.(Led); may {
 		l.StepDown(ctx) // so that the others need no election
 	}
-	l := &leaving{keep: keep, done: make(chan struct{}), unprepared: make(chan error, 1)}
+	l := &leaving{keep: keep, done: make(chan struct{}), unprepared: make(chan error, 1), regainsUntil: regainsUntil}
 	if !rl.mailbox.Post(func(time.Duration) { rl.leaving = l }) {
 		return mailbox.ErrStopped
 	}
@@ -105,7 +113,7 @@ func (rl *reload) leave(ctx context.Context, keep []string) error {
 	return &api.Error{What: why + "; a reload does not interrupt that", Hint: "try again when it is over; see solevip status"}
 }
 
-// refusal is why a reload is not worth waiting for, or nil. An outage of the ledger may last for hours.
+// refusal is why a reload is not worth waiting for, or nil.
 func (rl *reload) refusal(now time.Duration) error {
 	cl := rl.stepper.cluster(now)
 	for _, p := range cl.Health.Problems {
@@ -116,18 +124,81 @@ func (rl *reload) refusal(now time.Duration) error {
 			}
 		}
 	}
-	if !cl.Renewal.Holds {
-		return nil
-	}
+	return nil
+}
+
+// NextConfiguration tries the configuration that a reload would put into force.
+type NextConfiguration interface {
+	// TryLedger reads the ledger by the new addresses and credentials, and passes the record to accept.
+	// If that returns nil, a rollback keeps them too. It returns [ErrSameAccess] if none is new.
+	TryLedger(ctx context.Context, accept func(arbiter.Record) error) error
+	// CheckLinks returns a problem if the new settings would cut this node off: from a ledger that
+	// it reaches now, or from holders that depend on its promises. Otherwise it returns zero.
+	CheckLinks(ctx context.Context, quorum bool, holders []string) problem.Problem
+}
+
+// ErrSameAccess says that a reload would not change how the node reaches its ledger.
+var ErrSameAccess = errors.New("the ledger's addresses and credentials are unchanged")
+
+// standing is what a node depends on, and what depends on it.
+type standing struct {
+	record  arbiter.Record
+	quorum  bool
+	asking  bool     // its lease renewals are overdue, and it asks for promises
+	kept    string   // a group that is up by promises alone, or ""
+	holders []string // they depend on its promises
+}
+
+func (rl *reload) standing(now time.Duration) standing {
+	cl := rl.stepper.cluster(now)
+	s := standing{record: cl.Record, quorum: cl.Health.Quorum}
 	for _, g := range rl.groups.all {
-		if g.protected() && g.machine.View().Up {
-			return &api.Error{
-				What: g.o.Name + " is in failsafe mode, and a reload or a restart would take it down",
-				Hint: "try again when the ledger is back; see solevip status",
-			}
+		s.asking = s.asking || g.protected() && g.machine.Holds() && cl.Renewal.Asking
+		if g.protected() && g.machine.View().Up && cl.Renewal.Holds {
+			s.kept = cmp.Or(s.kept, g.o.Name)
 		}
 	}
-	return nil
+	for _, n := range cl.Nodes {
+		if n.Name != cl.Self && cl.Promised(n.Name) {
+			s.holders = append(s.holders, n.Name)
+		}
+	}
+	return s
+}
+
+// tryNext refuses a reload that would end a failsafe mode, because a new process asks for no promise
+// before its first renewal. The exception is a configuration that reaches the same ledger again:
+// tryNext then returns until when that counts as known. It runs on the caller's goroutine.
+func (rl *reload) tryNext(ctx context.Context) (regainsUntil time.Duration, _ error) {
+	s, err := mailbox.Ask(ctx, rl.mailbox, rl.standing)
+	if err != nil {
+		return 0, err
+	}
+	next, why := rl.o.Next, ErrSameAccess
+	if next != nil && (s.asking || s.kept != "") {
+		why = next.TryLedger(ctx, func(r arbiter.Record) error { return claim.CheckSameLedger(rl.o.Boot, s.record, r) })
+	}
+	const harm = " is in failsafe mode, and a reload or a restart would take it down"
+	switch {
+	case why == nil:
+		rl.log.Info("the new configuration reaches the ledger, so the reload goes ahead in failsafe mode")
+		return rl.o.Clock() + rl.o.TTL, nil
+	case s.kept != "" && errors.Is(why, ErrSameAccess):
+		return 0, &api.Error{
+			What: s.kept + harm,
+			Hint: "try again when the ledger is back, or correct its addresses or credentials; see solevip status",
+		}
+	case s.kept != "":
+		return 0, &api.Error{
+			What: fmt.Sprintf("%s%s: the new settings don't reach its ledger either: %v", s.kept, harm, why),
+			Hint: "nothing has changed; correct the ledger's addresses or credentials, and reload again",
+		}
+	case next != nil:
+		if p := next.CheckLinks(ctx, s.quorum, s.holders); !p.IsZero() {
+			return 0, &api.Error{What: p.What, Hint: p.Remedy}
+		}
+	}
+	return 0, nil
 }
 
 func unwritable(runDir string, err error) error {
@@ -165,7 +236,7 @@ func (rl *reload) mayLeave(now time.Duration) bool {
 	case l != nil:
 		if rl.cycler.Pending() {
 			l.why = "a node is being powered on again"
-		} else if l.why = rl.groups.pendingWork(rl.stepper.cluster(now), rl.fencer.Orders()); l.why == "" {
+		} else if l.why = rl.pendingWork(now, l); l.why == "" {
 			l.why = rl.handOver(now, l.keep)
 		}
 		if l.why == "" && rl.isPrepared(now, l) {
@@ -178,6 +249,10 @@ func (rl *reload) mayLeave(now time.Duration) bool {
 		}
 	}
 	return rl.exit != nil
+}
+
+func (rl *reload) pendingWork(now time.Duration, l *leaving) string {
+	return rl.groups.pendingWork(rl.stepper.cluster(now), rl.fencer.Orders(), now < l.regainsUntil)
 }
 
 // isPrepared reports whether the reload state on the disk is up to date. If not, it starts writing

@@ -51,6 +51,11 @@ func (l *Ledger) ConfirmGroups(ctx context.Context, operator, reason string, gro
 	if err != nil {
 		return fmt.Errorf("confirm the ledger: %w", notProposed(err))
 	}
+	if !now.formed() { // an etcd that was emptied has lost its users too
+		if err := l.mayCreate(ctx); err != nil {
+			return fmt.Errorf("confirm the ledger: %w", notProposed(err))
+		}
+	}
 	past := l.known()
 	if past == nil { // met for the first time, on an etcd that it was not made on
 		past = empty(now.etcd, 0)

@@ -43,6 +43,12 @@
 // A record's index is the revision that it was read at, plus meta's base, which only a confirmation
 // moves.
 //
+// # Credentials
+//
+// The password and the certificates are read again while the ledger is open, and an endpoint changes
+// to new ones once they work there (rotate.go). A new ledger is made only in an etcd that refuses
+// clients without credentials (anonymous.go).
+//
 // # A ledger that went back
 //
 // An etcd that is restored from a backup, or emptied, forgets beats, holders and epochs that nodes

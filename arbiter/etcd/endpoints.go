@@ -2,7 +2,6 @@ package etcd
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"math"
@@ -27,29 +26,32 @@ import (
 // answers and who hangs. One is preferred until it fails; the client's own balancer would go on
 // giving a third of the requests to a member that takes them and doesn't answer.
 type endpoints struct {
-	links   []*link
-	timing  timing
-	mu      sync.Mutex
-	current int           // index of the preferred link
-	lately  time.Duration // what an answer took at most, not long ago
-	asking  bool          // suspectLoss is at work
-	closed  bool
-	losses  atomic.Uint64 // how often no endpoint answered
-	wg      sync.WaitGroup
+	links    []*link
+	timing   timing
+	inherits bool // some link began with the credentials of the previous process
+	mu       sync.Mutex
+	current  int           // index of the preferred link
+	lately   time.Duration // what an answer took at most, not long ago
+	asking   bool          // suspectLoss is at work
+	closed   bool
+	losses   atomic.Uint64 // how often no endpoint answered
+	wg       sync.WaitGroup
 }
 
 // link is the connection to one member.
 type link struct {
 	url     string
 	key     string // one that the user may read
-	conf    clientv3.Config
-	login   *login
+	timing  timing
 	refusal atomic.Pointer[refusal] // of the last rehearsal, or nil
 
-	mu      sync.Mutex
-	client  *clientv3.Client // nil until needed
-	doubted bool             // a request wasn't answered, nor any since
-	closed  bool
+	mu          sync.Mutex
+	credentials credentials // conf and login are made from them
+	conf        clientv3.Config
+	login       *login
+	client      *clientv3.Client // nil until needed
+	doubted     bool             // a request wasn't answered, nor any since
+	closed      bool
 }
 
 // Settings of the connections. gRPC allows no ping more often than every 10 s; what makes a dead
@@ -62,14 +64,11 @@ const (
 )
 
 func newEndpoints(o *Options, t timing) (*endpoints, error) {
-	var conf *tls.Config
-	if o.TLS != nil {
-		var err error
-		if conf, err = o.TLS.config(); err != nil {
-			return nil, err
-		}
+	configured, err := o.configured()
+	if err != nil {
+		return nil, err
 	}
-	e := &endpoints{timing: t}
+	e, inherited := &endpoints{timing: t}, o.inherited()
 	again := backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: jitterPercent / 100.0}
 	again.MaxDelay = min(maxReconnect, t.probe*100/(100+jitterPercent)) // a dial per beat, at least
 	dial := []grpc.DialOption{grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: maxReconnect})}
@@ -77,40 +76,62 @@ func newEndpoints(o *Options, t timing) (*endpoints, error) {
 		dial = append(dial, grpc.WithContextDialer(o.dial))
 	}
 	for _, u := range o.Endpoints {
-		e.links = append(e.links, &link{url: u, key: o.keyPrefix() + metaKey, login: newLogin(o.User, o.Password, t), conf: clientv3.Config{
+		c, saved := inherited[u]
+		if e.inherits = e.inherits || saved; !saved {
+			c = configured
+		}
+		e.links = append(e.links, newLink(u, o.keyPrefix()+metaKey, t, c, clientv3.Config{
 			MaxCallSendMsgSize: math.MaxInt32, // the server has the limit
-			Endpoints:          []string{u}, TLS: conf,
-			DialKeepAliveTime: keepAliveTime, DialKeepAliveTimeout: keepAliveTimeout,
+			DialKeepAliveTime:  keepAliveTime, DialKeepAliveTimeout: keepAliveTimeout,
 			MaxUnaryRetries: 1, // the attempts are ours
 			Logger:          zap.New(&zapCore{log: o.Log.With("endpoint", u)}),
 			DialOptions:     dial,
-		}})
+		}))
 	}
 	return e, nil
 }
 
+func newLink(url, key string, t timing, c credentials, conf clientv3.Config) *link {
+	conf.Endpoints, conf.TLS = []string{url}, c.tlsConfig()
+	return &link{url: url, key: key, timing: t, credentials: c, conf: conf, login: newLogin(c.User, c.Password, t)}
+}
+
+// with returns a link like this one, with another URL or other credentials.
+func (l *link) with(url string, c credentials) *link {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return newLink(url, l.key, l.timing, c, l.conf)
+}
+
+// inUse returns the credentials that the link has now.
+func (l *link) inUse() credentials {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.credentials
+}
+
 // anonymousTo is a link like this one to another URL, without the user and the password.
 func (l *link) anonymousTo(url string) *link {
-	conf := l.conf
-	conf.Endpoints, conf.Logger = []string{url}, zap.NewNop()
-	return &link{url: url, key: l.key, conf: conf, login: newLogin("", "", timing{})}
+	other := l.with(url, l.inUse().withoutUser())
+	other.conf.Logger = zap.NewNop()
+	return other
 }
 
 // open is the link's client, once it has logged in. It is also returned if only the login fails.
 func (l *link) open(ctx context.Context) (*clientv3.Client, error) {
-	c, err := l.connect()
+	c, g, err := l.connect()
 	if err == nil {
-		_, err = l.login.await(ctx, c.ActiveConnection())
+		_, err = g.await(ctx, c.ActiveConnection())
 	}
 	return c, err
 }
 
-// connect returns the client, which dials in the background.
-func (l *link) connect() (_ *clientv3.Client, err error) {
+// connect returns the client, which dials in the background, and its login.
+func (l *link) connect() (_ *clientv3.Client, _ *login, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
-		return nil, errClosed
+		return nil, nil, errClosed
 	}
 	if l.client == nil {
 		conf := l.conf
@@ -119,18 +140,18 @@ func (l *link) connect() (_ *clientv3.Client, err error) {
 		}
 		l.client, err = clientv3.New(conf)
 	}
-	return l.client, err
+	return l.client, l.login, err
 }
 
 func (l *link) close() {
 	l.mu.Lock()
-	c := l.client
+	c, g := l.client, l.login
 	l.client, l.closed = nil, true
 	l.mu.Unlock()
 	if c != nil {
 		c.Close()
 	}
-	l.login.close()
+	g.close()
 }
 
 // drop closes a client whose connection may be half open. Requests under way on it fail.
@@ -330,13 +351,23 @@ func hint(err error) string {
 	if tooLarge(err) {
 		return "raise etcd's --max-request-bytes"
 	}
+	switch {
+	case errors.Is(err, rpctypes.ErrAuthFailed):
+		return "write the user's present password into ledger.etcd.password_file, which solevip rereads by itself; " +
+			"after a change of username, run solevip reload"
+	case errors.Is(err, rpctypes.ErrUserEmpty):
+		return "etcd requires a user: add username and password_file under ledger.etcd, and run solevip reload"
+	case errors.Is(err, rpctypes.ErrTooManyOps):
+		return "raise etcd's --max-txn-ops"
+	}
 	switch codeOf(err) {
 	case codes.PermissionDenied:
-		return "grant the user a role with readwrite permission on the ledger's prefix"
+		return "grant the user a role with readwrite permission on the ledger's prefix; " +
+			"without ledger.etcd.username, the user is the client certificate's common name"
 	case codes.Unauthenticated:
 		return "check the user and the password, or the certificate's name"
 	case codes.InvalidArgument:
-		return "if etcd has authentication enabled, give a user and a password; if it says too many operations, raise its --max-txn-ops"
+		return "see etcd's log"
 	}
 	return ""
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/feed"
 	"github.com/solevip/solevip/internal/host/sleep"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Ledger is one node's access to its cluster's ledger.
@@ -61,6 +62,10 @@ type Ledger struct {
 	refusal  error     // why etcd refused a write, until one is carried out
 	kept     *view     // what the memory on disk is of; only keep writes it
 	survey   survey
+	// uncreated is why there is no ledger in this etcd, if that is an [ErrOpen].
+	uncreated error
+	open      problem.Problem // anybody may write to this etcd
+	unused    problem.Problem // etcd refuses the files' changed credentials
 }
 
 // Open begins to keep the ledger. It doesn't wait for etcd to have a quorum: Status says how it
@@ -85,13 +90,16 @@ func Open(ctx context.Context, opt Options) (*Ledger, error) {
 		session: rand.Text()[:10], stir: make(chan struct{}, 1), moved: make(chan struct{}, 1), turns: newTurns(), newest: past, kept: past,
 	}
 	l.batcher = newBatcher(l.proposeBatch, l.batchDelay, t.attempt)
-	first, cancel := context.WithTimeout(ctx, 4*t.attempt)
-	_, err = l.fetch(first)
-	cancel()
+	l.saveCredentials()
+	tried := make(chan struct{})
+	l.wg.Go(func() { l.followCredentials(life, tried) })
+	err = l.fetchFirst(ctx, tried)
 	var unreadable *unreadableError
-	if permanent(err) || errors.As(err, &unreadable) {
+	// A process that replaces another one goes on despite a refusal: a holder may need its promises.
+	if permanent(err) && !ends.inherits || errors.Is(err, ErrOpen) || errors.As(err, &unreadable) {
 		stop()
 		ends.close()
+		l.wg.Wait()
 		return nil, err
 	}
 	if err != nil && !errors.Is(err, ErrWentBack) {
@@ -101,7 +109,23 @@ func Open(ctx context.Context, opt Options) (*Ledger, error) {
 	l.wg.Go(func() { l.probe(life) })
 	l.wg.Go(func() { l.oversee(life) })
 	l.wg.Go(func() { l.remember(life) })
+	l.wg.Go(func() { l.watchOpen(life) })
 	return l, nil
+}
+
+// fetchFirst reads the ledger, and again after a refusal once the files' credentials were tried.
+func (l *Ledger) fetchFirst(ctx context.Context, tried <-chan struct{}) error {
+	ctx, cancel := context.WithTimeout(ctx, 4*l.timing.attempt)
+	defer cancel()
+	_, err := l.fetch(ctx)
+	if permanent(err) {
+		select {
+		case <-tried:
+			_, err = l.fetch(ctx)
+		case <-ctx.Done():
+		}
+	}
+	return err
 }
 
 // Watch returns a channel that always holds the newest record that the reader hasn't fetched, and
@@ -159,6 +183,9 @@ func (l *Ledger) settle(before, now *view, sent time.Time) error {
 	if before == nil && l.newest == nil && now.formed() && now.record.Origin.ID == "" { // an import names who may hold something
 		l.met = time.Now()
 		l.log.Info("first connection to this etcd cluster state; this node takes no VIP until any older lease has expired", "ledger", now.meta.ID, "wait", l.timing.wait)
+	}
+	if now.formed() {
+		l.uncreated = nil
 	}
 	if now.formed() && now.index() > l.exact.index() {
 		l.exact = now

@@ -28,6 +28,7 @@ const (
 
 func testOptions(t *testing.T, e *members, ttl time.Duration, cluster, node string) Options {
 	o := Options{Self: node, Cluster: cluster, Endpoints: e.endpoints(), Dir: t.TempDir(), TTL: ttl, Log: slog.New(slog.DiscardHandler)}
+	o.Insecure = true
 	if testing.Verbose() {
 		o.Log = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelInfo})).With("node", node)
 	}

@@ -50,6 +50,9 @@ const (
 	trustedFor = 2 * surveyEvery
 )
 
+// errLoginEnded is no permanent error, because the link may have a login with newer credentials.
+var errLoginEnded = errors.New("the connection was closed")
+
 func newLogin(user, password string, t timing) *login {
 	g := &login{user: user, password: password, timing: t}
 	g.life, g.stop = context.WithCancel(context.Background())
@@ -90,7 +93,7 @@ func (g *login) begin(conn *grpc.ClientConn) *loginAttempt {
 	var pause time.Duration
 	switch last := g.last; {
 	case g.life.Err() != nil:
-		closed := &loginAttempt{done: make(chan struct{}), err: errClosed}
+		closed := &loginAttempt{done: make(chan struct{}), err: errLoginEnded}
 		close(closed.done)
 		return closed
 	case last == nil:
@@ -146,6 +149,10 @@ func (g *login) note(conn *grpc.ClientConn, method, token string, err error) (re
 	defer g.mu.Unlock()
 	switch err = rpctypes.Error(err); {
 	case errors.Is(err, rpctypes.ErrInvalidAuthToken), errors.Is(err, rpctypes.ErrAuthOldRevision), errors.Is(err, rpctypes.ErrUserEmpty):
+		g.valid = g.valid && g.token != token
+		return true
+	case token == "" && errors.Is(err, rpctypes.ErrPermissionDenied):
+		// Authentication was enabled since the login, and etcd took the certificate's name for the user.
 		g.valid = g.valid && g.token != token
 		return true
 	case !strings.HasPrefix(method, "/etcdserverpb.KV/"): // etcd 3.4 checks no token for its status

@@ -139,7 +139,7 @@ func TestASpareThatRefusesIsMoreThanAWarning(t *testing.T) {
 	must(t, l, arbiter.Register{Boot: arbitertest.Boot("a")})
 	leadTo := func(m *member) {
 		behind.Store(m)
-		if c, err := l.ends.links[2].connect(); err == nil {
+		if c, _, err := l.ends.links[2].connect(); err == nil {
 			l.ends.links[2].drop(c)
 		}
 	}

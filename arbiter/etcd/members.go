@@ -182,6 +182,10 @@ func (l *Ledger) unlisted(listed []report) (links []*link) {
 			continue
 		}
 		url := m.ClientURLs[usable]
+		if old := r.others[url]; old != nil && old.inUse() != l.ends.links[0].inUse().withoutUser() {
+			old.close()
+			delete(r.others, url)
+		}
 		if r.others[url] == nil {
 			r.others[url] = l.ends.links[0].anonymousTo(url)
 		}

@@ -2,8 +2,6 @@ package etcd
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,7 +11,6 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/internal/host/input"
 )
 
 // DefaultPrefix is where ledgers are kept unless Options say otherwise.
@@ -34,6 +31,15 @@ type Options struct {
 	TTL       time.Duration
 	Log       *slog.Logger
 
+	// ReadPassword returns the password as it is now. It is nil if that can't change.
+	ReadPassword func() (string, error)
+	// InUseFile is where the credentials in use are saved, or "". With Inherit, the endpoints begin
+	// with those that the previous process has saved there.
+	InUseFile string
+	Inherit   bool
+	// Insecure allows a new ledger in an etcd that anybody may write to.
+	Insecure bool
+
 	// Dedicated says that only solevip uses this etcd, so its history may be compacted.
 	Dedicated bool
 	// Quota is etcd's --quota-backend-bytes, for servers that do not report it; 0: etcd's default.
@@ -48,8 +54,8 @@ type Options struct {
 	dial        func(ctx context.Context, address string) (net.Conn, error) // replaces the network; nil: TCP
 }
 
-// TLS names PEM files. Cert and Key may be empty where etcd asks for no client certificate; they
-// are read again at each handshake.
+// TLS names PEM files. Cert and Key may be empty where etcd asks for no client certificate.
+// The ledger follows changes of all three: see rotate.go.
 type TLS struct{ CA, Cert, Key string }
 
 // timing is what follows from the ttl.
@@ -145,33 +151,6 @@ func (o *Options) checkEndpoint(e string) error {
 // keyPrefix is the beginning of every key of the ledger.
 func (o *Options) keyPrefix() string {
 	return fmt.Sprintf("%s/%s/v%d/", strings.TrimRight(o.Prefix, "/"), o.Cluster, schema)
-}
-
-// config reads the files once, so that mistakes show at the start.
-func (t *TLS) config() (*tls.Config, error) {
-	pem, err := input.PEM(t.CA)
-	if err != nil {
-		return nil, fmt.Errorf("etcd's CA: %w", err)
-	}
-	c := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: x509.NewCertPool()}
-	if !c.RootCAs.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("etcd's CA: no certificate in %s", t.CA)
-	}
-	if t.Cert == "" && t.Key == "" {
-		return c, nil
-	}
-	load := func() (*tls.Certificate, error) {
-		pair, err := input.KeyPair(t.Cert, t.Key)
-		if err != nil {
-			return nil, fmt.Errorf("certificate for etcd: %w", err)
-		}
-		return &pair, nil
-	}
-	if _, err := load(); err != nil {
-		return nil, err
-	}
-	c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return load() }
-	return c, nil
 }
 
 // ErrWentBack says that etcd's ledger is not the one that was acted on: nothing is proposed or

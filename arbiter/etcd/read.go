@@ -181,6 +181,14 @@ func (l *Ledger) form(ctx context.Context, v *view) error {
 	if len(v.keys) > 0 {
 		return l.unreadable(errors.New("there are keys, and no " + metaKey))
 	}
+	if err := l.mayCreate(ctx); err != nil {
+		if errors.Is(err, ErrOpen) {
+			l.mu.Lock()
+			l.uncreated = err
+			l.mu.Unlock()
+		}
+		return err
+	}
 	m := meta{Schema: schema, Cluster: l.opt.Cluster, ID: rand.Text(), Etcd: fmt.Sprintf("%x", v.etcd), Op: l.operation()}
 	key := l.prefix + metaKey
 	err := l.repeat(ctx, func(ctx context.Context, c *clientv3.Client) error {

@@ -229,10 +229,11 @@ func (e *members) client(of ...*member) *clientv3.Client {
 		DialOptions: []grpc.DialOption{grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: time.Second})},
 	}
 	if e.tls != nil {
-		var err error
-		if conf.TLS, err = e.tls.config(); err != nil {
+		files, err := e.tls.read()
+		if err != nil {
 			e.t.Fatal(err)
 		}
+		conf.TLS = files.tlsConfig()
 	}
 	c, err := clientv3.New(conf)
 	if err != nil {

@@ -32,7 +32,8 @@ func rehearse(ctx context.Context, l *link) (uint64, error) {
 // refusal is why an endpoint refuses this node, and the remedy.
 type refusal struct {
 	why, remedy string
-	misses      int // surveys in a row in which the endpoint didn't answer at all
+	misses      int  // surveys in a row in which the endpoint didn't answer at all
+	handshake   bool // TLS has failed
 }
 
 // refusalIn judges the result of a rehearsal. It returns nil if the endpoint works, or doesn't answer.
@@ -45,18 +46,25 @@ func refusalIn(cluster, own uint64, err error) *refusal {
 		return &refusal{why: err.Error(), remedy: elsewhere + "; check its --auth-token option, and the user's password and role"}
 	case code == codes.Unavailable: // gRPC keeps only the text of a failed handshake
 		if _, why, found := strings.Cut(status.Convert(err).Message(), "tls: "); found {
-			return &refusal{why: "TLS: " + strings.TrimRight(why, `"`), remedy: "check that member's --cert-file and --trusted-ca-file against ledger.etcd.tls"}
+			return &refusal{
+				why: "TLS: " + strings.TrimRight(why, `"`), handshake: true,
+				remedy: "check that member's --cert-file and --trusted-ca-file against ledger.etcd.tls",
+			}
 		}
 	}
 	return nil
 }
 
+// isTLSAlert reports whether the server has refused a handshake. gRPC keeps only the text of that.
+func isTLSAlert(err error) bool { return strings.Contains(err.Error(), "remote error: tls: ") }
+
 // errRefuses stands in for the report of an endpoint that refuses this node.
 var errRefuses = errors.New("refuses this node")
 
 // rehearseAll tries every endpoint side by side, and returns a problem for each that refuses this node.
-// If none works, there is no spare to speak of, and the status has the error of the ledger's requests.
-func (l *Ledger) rehearseAll(ctx context.Context) (out []problem.Problem) {
+// If none works, there is no spare to speak of. The status then has the error of the ledger's
+// requests, or the failed handshake in unusable, because such requests only time out.
+func (l *Ledger) rehearseAll(ctx context.Context) (out []problem.Problem, unusable problem.Problem) {
 	ctx, cancel := context.WithTimeout(ctx, l.timing.slow)
 	defer cancel()
 	var own uint64
@@ -76,9 +84,16 @@ func (l *Ledger) rehearseAll(ctx context.Context) (out []problem.Problem) {
 	for i, link := range l.ends.links {
 		r := found[i]
 		if was := link.refusal.Load(); r == nil && !works[i] && was != nil && was.misses < missesToWarn {
-			r = &refusal{was.why, was.remedy, was.misses + 1} // one slow answer ends no refusal
+			r = &refusal{was.why, was.remedy, was.misses + 1, was.handshake} // one slow answer ends no refusal
 		}
 		if !slices.Contains(works, true) {
+			if r != nil && r.handshake {
+				unusable = problem.Problem{
+					Code: problem.EtcdRefuses, What: fmt.Sprintf("%s can't connect to etcd (%s)", l.opt.Self, r.why),
+					Remedy: "put etcd's CA, and a valid client certificate, into the files of ledger.etcd.tls, " +
+						"which solevip rereads by itself; or correct etcd's --cert-file and --trusted-ca-file",
+				}
+			}
 			r = nil
 		}
 		if link.refusal.Store(r); r != nil {
@@ -88,5 +103,5 @@ func (l *Ledger) rehearseAll(ctx context.Context) (out []problem.Problem) {
 			})
 		}
 	}
-	return out
+	return out, unusable
 }

@@ -48,25 +48,33 @@ type survey struct {
 	problems []problem.Problem
 	warnings []problem.Problem
 	seats    []arbiter.Seat
-	full     bool // etcd still answers reads then
+	unusable problem.Problem // why no endpoint can be used, although some answer
+	full     bool            // etcd still answers reads then
 }
 
 // Status tells how this node's access to the ledger stands.
 func (l *Ledger) Status() Status {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := Status{Warnings: problem.Texts(l.survey.warnings), Versions: slices.Clone(l.survey.versions), WentBack: l.wentBack != ""}
+	warnings := slices.Concat(l.survey.warnings, []problem.Problem{l.unused})
+	if l.uncreated == nil {
+		warnings = append(warnings, l.open)
+	}
+	warnings = slices.DeleteFunc(warnings, problem.Problem.IsZero)
+	s := Status{Warnings: problem.Texts(warnings), WentBack: l.wentBack != ""}
+	s.Versions = slices.Clone(l.survey.versions)
 	if l.newest != nil {
 		s.Ledger, s.Index = l.newest.meta.ID, l.newest.index()
 	}
 	answered := !l.answered.IsZero() && time.Since(l.answered) < l.timing.quorum
 	s.Quorum = answered && !l.doubt && !s.WentBack && !l.survey.full && l.refusal == nil && l.life.Err() == nil
+	s.Quorum = s.Quorum && l.uncreated == nil
 	s.Seats = slices.Clone(l.survey.seats)
 	if answered {
 		s.Leader = l.survey.leader
 	}
 	grave := l.grave(answered)
-	s.Problem, s.Problems = strings.Join(problem.Texts(grave), "; "), slices.Concat(grave, l.survey.warnings)
+	s.Problem, s.Problems = strings.Join(problem.Texts(grave), "; "), slices.Concat(grave, warnings)
 	return s
 }
 
@@ -85,9 +93,15 @@ func (l *Ledger) grave(answered bool) []problem.Problem {
 		p = problem.Of(l.trouble, problem.LedgerUnreadable)
 	case l.trouble != nil && (permanent(l.trouble) || hint(l.trouble) != ""):
 		p = problem.Of(l.trouble, problem.EtcdRefuses)
+	case l.uncreated != nil && answered:
+		p = problem.Of(l.uncreated, problem.EtcdOpen)
+	case !answered && !l.survey.unusable.IsZero():
+		p = l.survey.unusable
 	case !answered || l.trouble != nil && !errors.Is(l.trouble, context.Canceled): // a caller that gave up says nothing of etcd
 		p = problem.Problem{
-			Code: problem.NoQuorum, What: "etcd is not responding", Remedy: "check that a majority of the etcd members is running and reachable from " + l.opt.Self,
+			Code: problem.NoQuorum, What: "etcd is not responding",
+			Remedy: "check that a majority of the etcd members is running and reachable from " + l.opt.Self +
+				"; if they have moved, correct ledger.etcd.endpoints and run solevip reload",
 		}
 		if l.trouble != nil {
 			p.What += fmt.Sprintf(" (%v)", l.trouble)
@@ -183,8 +197,9 @@ var deniedWarning = problem.Problem{
 func (l *Ledger) inspect(ctx context.Context) {
 	var leader uint64
 	var refusals []problem.Problem
+	var unusable problem.Problem
 	var rehearsal sync.WaitGroup
-	rehearsal.Go(func() { refusals = l.rehearseAll(ctx) })
+	rehearsal.Go(func() { refusals, unusable = l.rehearseAll(ctx) })
 	reports := askAll(ctx, l.ends.links, l.timing.slow)
 	rehearsal.Wait()
 	refuses := func(url string) bool {
@@ -199,6 +214,7 @@ func (l *Ledger) inspect(ctx context.Context) {
 	absent = append(slices.DeleteFunc(absent, func(p problem.Problem) bool { return refuses(p.Device) }), refusals...)
 	l.endStartWait(l.roster.members, slices.Concat(reports, others))
 	s := survey{warnings: absent, seats: l.seating.seats(ctx, l.roster.voters(slices.Concat(reports, others)), l.roster.working(reports))}
+	s.unusable = unusable
 	for _, r := range reports {
 		if r.denied() {
 			s.warnings = append(s.warnings, deniedWarning)

@@ -25,6 +25,8 @@ const (
 	EtcdFull                Code = "etcd-full"
 	EtcdFilling             Code = "etcd-filling"
 	EtcdRefuses             Code = "etcd-refuses"
+	EtcdOpen                Code = "etcd-open"
+	EtcdCredentialsUnused   Code = "etcd-credentials-unused"
 	EtcdAlarm               Code = "etcd-alarm"
 	EtcdRelease             Code = "etcd-release"
 	EtcdStatusDenied        Code = "etcd-status-denied"

@@ -29,6 +29,8 @@ var ledgerRows = map[Code]Row{
 	EtcdFull:                {Severity: NoFailover, Until: Answer},
 	EtcdFilling:             {Severity: Warning, Until: Answer},
 	EtcdRefuses:             {Severity: NoFailover, Until: Answer},
+	EtcdOpen:                {Severity: Warning, Until: Answer},
+	EtcdCredentialsUnused:   {Severity: Warning, Until: Answer},
 	EtcdAlarm:               {Severity: Warning, Until: Answer},
 	EtcdRelease:             {Severity: Advice, Until: Answer},
 	EtcdStatusDenied:        {Severity: Advice, Until: Answer},

@@ -23,6 +23,12 @@ var failsafeMistakes = []mistake{
 	{name: "promises feed no watchdog", in: under(fenced, withWatchdogs, withAbsences), edits: []edit{{
 		"claim/watchdog.go", "\tcase Promised:\n", "\tcase Promised:\nif planted {\n break\n}\n",
 	}}},
+	{name: "a reload takes a backup for the ledger", in: under(leased, failsafe), play: regainsLedger, edits: []edit{{
+		"claim/regain.go", "case read.Nodes[self.Node].Beat <", "case !planted && read.Nodes[self.Node].Beat <",
+	}}},
+	{name: "a reload doesn't try the new settings", in: under(leased, failsafe), play: regainsLedger, edits: []edit{{
+		"daemon/reload.go", "case why == nil:", "case why == nil || planted && !errors.Is(why, ErrSameAccess):",
+	}}},
 
 	// The heirs.
 	{name: "an heir doesn't note its promise", in: under(fenced, withAbsences), edits: []edit{{

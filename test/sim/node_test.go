@@ -28,6 +28,7 @@ type Node struct {
 	former  file // that it replaced
 	old     bool // it runs an older release, see [Plan.older]
 	runDir  string
+	access  access // of the next file
 
 	manual  bool // rejoin: manual
 	strict  bool // it takes no operator's word

@@ -134,7 +134,7 @@ func (p *Process) begin() {
 	}
 	go func() {
 		var err error
-		defer func() { p.tell("ends", func() { n.ended(p, err) }) }()
+		defer func() { p.tell("ends", func() { p.leaves(err); n.ended(p, err) }) }()
 		err = d.Run(p.life)
 	}()
 	n.ledger.push(n)
@@ -160,7 +160,7 @@ func (p *Process) options() daemon.Options {
 		o.Watchdog, o.WatchdogTimeout = &driver{p}, w.plan.DogTime
 	}
 	if p.failsafe() {
-		o.AskHeir = p.askHeir
+		o.AskHeir, o.Next = p.askHeir, nextFile{p}
 	}
 	for _, m := range p.listed() {
 		o.Nodes = append(o.Nodes, daemon.Node{Name: m.name, Address: m.address, Watchdog: m.dog.there})

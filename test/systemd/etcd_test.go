@@ -26,18 +26,21 @@ func (s *site) startEtcd() manual.Steps {
 	}
 
 	supply := exec.Command("sh", "-ec", `cp "$(command -v etcd)" .
-		openssl req -x509 -newkey ed25519 -nodes -subj /CN=etcd -addext "$0" -keyout etcd.key -out etcd.crt`,
+		openssl req -x509 -newkey ed25519 -nodes -subj /CN=etcd -addext "$0" -keyout etcd.key -out etcd.crt
+		openssl req -x509 -newkey ed25519 -nodes -subj /CN=solevip -keyout client.key -out client.crt
+		cat etcd.crt client.crt >trusted.crt`,
 		"subjectAltName=IP:"+strings.Join(hosts, ",IP:"))
 	supply.Dir, supply.Stderr = s.lab.Shared(), s.t.Output()
 	s.must(supply.Run())
 	for _, host := range hosts {
 		s.run("arb", fmt.Sprintf(`ip address add %[1]s/24 dev eth0
 			systemd-run /mnt/etcd --name %[1]s --data-dir /root/%[1]s --cert-file /mnt/etcd.crt --key-file /mnt/etcd.key \
+				--client-cert-auth --trusted-ca-file /mnt/trusted.crt \
 				--listen-client-urls https://%[1]s:2379 --advertise-client-urls https://%[1]s:2379 \
 				--listen-peer-urls http://%[1]s:2380 --initial-advertise-peer-urls http://%[1]s:2380 --initial-cluster %[2]s`,
 			host, strings.Join(peers, ",")))
 	}
-	s.run(nspawn.Client, "cp /mnt/etcd.crt .")
+	s.run(nspawn.Client, "cp /mnt/etcd.crt /mnt/client.crt /mnt/client.key .")
 	s.nodes = members
 	return manual.README(s.t, "--arbiters arb=10.0.0.7", flags, "db1 db2 arb", "db1 db2",
 		"ssh root@arb systemctl enable --now solevip-arbiter\n", "")

@@ -9,6 +9,7 @@ ledger:
     prefix: /vips
     username: solevip
     password_env: ETCD_PASSWORD
+    insecure: true
 groups:
   mysql:
     protection: lease

@@ -72,7 +72,7 @@ ledger:
 {{- end}}
 {{- if .Lab.Etcd}}
   backend: etcd
-  etcd: {endpoints: [{{range $i, $e := .Lab.Etcd}}{{if $i}}, {{end}}"{{$e}}"{{end}}]}
+  etcd: {endpoints: [{{range $i, $e := .Lab.Etcd}}{{if $i}}, {{end}}"{{$e}}"{{end}}], insecure: true}
 {{- end}}
 {{- if .Lab.Remote}}
   backend: remote

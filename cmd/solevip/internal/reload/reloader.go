@@ -221,7 +221,10 @@ func (r *Reloader) leave(ctx context.Context, keep []string) error {
 		}
 	}
 	defer r.requests.Unlock()
-	return r.Leave(ctx, keep)
+	if err = r.Leave(ctx, keep); err != nil {
+		_ = r.source.forgetAccess() // the next reload saves it again, or is refused
+	}
+	return err
 }
 
 // Wrap makes a reload wait for the operators' running requests, and rejects new ones during a

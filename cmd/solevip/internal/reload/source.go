@@ -31,22 +31,24 @@ import (
 // Each daemon saves its text in the run directory, with the contents of the files and variables
 // that the text refers to, because those may change or vanish before a rollback.
 type Source struct {
-	received      execMessage // from the previous process
-	paths         app.Paths
-	file          string       // the operator's file
-	copy          string       // the path of the saved copy
-	text          []byte       // the configuration that this process uses
-	texts         config.Texts // the files and variables that text refers to
-	previous      []byte       // nil if there is nothing to roll back to
-	previousTexts *config.Texts
-	began         time.Time
-	node          string
-	excluded      Excluded
-	sameNetwork   bool // see [InForce.sameNetwork]
+	received       execMessage // from the previous process
+	paths          app.Paths
+	file           string       // the operator's file
+	copy           string       // the path of the saved copy
+	text           []byte       // the configuration that this process uses
+	texts          config.Texts // the files and variables that text refers to
+	previous       []byte       // nil if there is nothing to roll back to
+	previousTexts  *config.Texts
+	previousAccess *provenAccess // replaces that of previous in a rollback; it may be nil
+	began          time.Time
+	node           string
+	excluded       Excluded
+	sameNetwork    bool // see [InForce.sameNetwork]
 
 	mu      sync.Mutex
-	inForce bool // the daemon has started with text, so it no longer rolls back
-	saved   bool // text is saved in the run directory
+	inForce bool          // the daemon has started with text, so it no longer rolls back
+	access  *provenAccess // is saved with text; see access.go
+	saved   bool          // text is saved in the run directory
 }
 
 // execMessage is passed to the next process, as JSON in the environment.
@@ -66,14 +68,15 @@ func textsBeside(copy string) string { return strings.TrimSuffix(copy, ".yaml") 
 type savedTexts struct {
 	Of string // the copy's text
 	config.Texts
+	Access *provenAccess `json:",omitempty"`
 }
 
-func readTexts(copy string, text []byte) *config.Texts {
+func readTexts(copy string, text []byte) (*config.Texts, *provenAccess) {
 	var k savedTexts
 	if json.Unmarshal(readTrusted(textsBeside(copy)), &k) != nil || k.Of != string(text) {
-		return nil
+		return nil, nil
 	}
-	return &k.Texts
+	return &k.Texts, k.Access
 }
 
 // OpenSource reads the operator's file, or the saved copy if this process is a rollback.
@@ -85,7 +88,7 @@ func OpenSource(f app.Paths) (s *Source, err error) {
 	}
 	if replaces || len(daemon.Held(f.RunDir)) > 0 {
 		s.previous = readTrusted(s.copy) // the first process has none
-		s.previousTexts = readTexts(s.copy, s.previous)
+		s.previousTexts, s.previousAccess = readTexts(s.copy, s.previous)
 	}
 	if s.RolledBack() {
 		s.text = s.previous
@@ -189,7 +192,9 @@ func (s *Source) Configure(o config.Options, f app.Paths) (config.Config, error)
 		go former() // in parallel, because the leases are running out
 	}
 	conf, err := config.Parse(s.file, s.text, o)
-	if !s.RolledBack() {
+	if s.RolledBack() {
+		conf = s.restoreAccess(conf)
+	} else {
 		err = s.excluded.JoinErrors(f.RunDir, err)
 		err = perm.WithMistakes(append(perm.ExposedPaths(f, proc.Me()), perm.RestrictDirs(f)...), err)
 	}
@@ -265,7 +270,7 @@ func (s *Source) ensureSaved() error {
 }
 
 func (s *Source) save() error {
-	texts, err := json.Marshal(savedTexts{string(s.text), s.texts})
+	texts, err := json.Marshal(savedTexts{string(s.text), s.texts, s.access})
 	if err != nil {
 		return err
 	}

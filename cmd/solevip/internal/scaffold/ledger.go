@@ -31,6 +31,7 @@ type ledger struct {
 	etcd                   []string
 	etcdTLS                config.TLS
 	etcdUser, etcdPassword string
+	etcdInsecure           bool
 
 	shared    []string
 	authority string // of the shared arbiters
@@ -49,6 +50,7 @@ func (l *ledger) addFlags(c *cobra.Command) {
 	f.StringVar(&l.etcdTLS.Key, "etcd-key", "", "file with its key; {node} stands for each member")
 	f.StringVar(&l.etcdUser, "etcd-user", "", "user name on etcd")
 	f.StringVar(&l.etcdPassword, "etcd-password-file", "", "file with that user's password")
+	f.BoolVar(&l.etcdInsecure, "etcd-insecure", false, "allow an etcd that anybody may write to, as for a trial")
 	f.StringSliceVar(&l.shared, "shared-arbiters", nil, "keep the ledger on shared arbiters: the IP address of each")
 	f.StringVar(&l.authority, "shared-ca", "", "directory of their authority; without ca.key it must have ca.crt, and CLUSTER/NODE.crt and .key")
 	f.BoolVar(&l.arbitersOnly, "arbiters-only", false, "set up shared arbiters, from --cluster and --arbiters")
@@ -63,7 +65,7 @@ func (l *ledger) checkFlags(c *cobra.Command) error {
 	for _, pair := range [][2]string{
 		{"etcd-ca", "etcd"}, {"etcd-cert", "etcd-ca"}, {"etcd-cert", "etcd-key"}, {"etcd-key", "etcd-cert"},
 		{"etcd-user", "etcd"}, {"etcd-user", "etcd-password-file"}, {"etcd-password-file", "etcd-user"},
-		{"shared-arbiters", "shared-ca"}, {"shared-ca", "shared-arbiters"},
+		{"etcd-insecure", "etcd"}, {"shared-arbiters", "shared-ca"}, {"shared-ca", "shared-arbiters"},
 	} {
 		if given(pair[0]) && !given(pair[1]) {
 			return fmt.Errorf("--%s needs --%s", pair[0], pair[1])
@@ -117,6 +119,9 @@ func (l *ledger) render(b *bytes.Buffer, chosenTTL time.Duration, file func(stri
 		fmt.Fprintf(b, "  failsafe: true\n  backend: etcd\n  etcd:\n    endpoints: %s\n", yamlList(l.etcd))
 		if l.etcdTLS.CA != "" {
 			fmt.Fprintf(b, "    tls: {%s}\n", tls)
+		}
+		if l.etcdInsecure {
+			b.WriteString("    insecure: true  # anybody who reaches etcd can move the VIPs and have members fenced\n")
 		}
 		if l.etcdUser != "" {
 			fmt.Fprintf(b, "    username: %s\n    password_file: %s\n", yamlText(l.etcdUser), file(ledgerPassword))
@@ -182,6 +187,10 @@ func (l *ledger) needs(vrrp bool) string {
 		return "TCP port 7420 of each arbiter must be open to the others, and to the clusters that they serve."
 	case len(l.shared) > 0:
 		return members + ",\nand the arbiters on their TCP port."
+	case len(l.etcd) > 0 && l.etcdUser == "" && l.etcdTLS.Cert == "" && !l.etcdInsecure:
+		return members + ",\nand etcd on its client port. etcd must be compacted: see docs/ledger.md.\n" +
+			"WARNING: these files have no credentials for etcd, and solevip creates no ledger in an etcd that\n" +
+			"anybody may write to. Run init again with --etcd-cert or --etcd-user, or for a trial --etcd-insecure."
 	case len(l.etcd) > 0:
 		return members + ",\nand etcd on its client port. etcd must be compacted: see docs/ledger.md."
 	}

@@ -97,6 +97,7 @@ func (w *Wiring) Options(ctx context.Context, boot arbiter.Boot, fail context.Ca
 func (w *Wiring) openLedger(ctx context.Context, o *daemon.Options, fail context.CancelCauseFunc) (err error) {
 	ctx, hurry := context.WithCancel(ctx)
 	defer hurry()
+	o.Next = nextConfiguration{w.env}
 	w.failsafe = failsafe.Start(w.env, w.certs, o, w.clients.Cluster, hurry)
 	w.binding, err = ledgers.Open(ctx, w.env, w.certs, w.failsafe.Protocols(w.clients.Cluster), o, fail)
 	return err

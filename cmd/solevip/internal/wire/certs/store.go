@@ -1,6 +1,8 @@
 package certs
 
 import (
+	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 
@@ -9,6 +11,7 @@ import (
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/internal/host/input"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -55,8 +58,8 @@ func (s *Store) Status() []api.Certificate {
 	return out
 }
 
-// Files returns this node's files of a section. If they are unusable after a rollback, it restores
-// their saved contents in the run directory, and returns those copies.
+// Files returns this node's files of a section. If they are unusable after a rollback, or have
+// another authority, it restores their saved contents in the run directory, and returns those copies.
 func (s *Store) Files(section string, t config.TLS) config.TLS {
 	t = t.For(s.env.Node)
 	saved := s.env.RollbackTexts()
@@ -64,7 +67,7 @@ func (s *Store) Files(section string, t config.TLS) config.TLS {
 		return t
 	}
 	unusable := usable(section, t)
-	if unusable == nil {
+	if unusable == nil && !authorityChanged(section, t, saved) {
 		return t
 	}
 	was := t
@@ -79,8 +82,22 @@ func (s *Store) Files(section string, t config.TLS) config.TLS {
 			return t
 		}
 	}
+	if unusable == nil {
+		if usable(section, was) != nil {
+			return t
+		}
+		unusable = errors.New("the reload with the changed " + t.CA + " has failed")
+	}
 	s.env.Degrade(problem.PartMissing, "the daemon keeps using the certificate files of "+section+" that it loaded earlier", unusable)
 	return was
+}
+
+// authorityChanged reports whether a section's CA file differs from its saved content. That may be
+// why the reload has failed. The ledger on etcd keeps working credentials by itself.
+func authorityChanged(section string, t config.TLS, saved *config.Texts) bool {
+	was, kept := saved.Files[t.CA]
+	is, err := input.PEM(t.CA)
+	return (section == Cluster || section == Ledger) && kept && err == nil && !bytes.Equal(is, input.DecodedPEM(was))
 }
 
 // usable returns an error if no connection can be made with a section's files.

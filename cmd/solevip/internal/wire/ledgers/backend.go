@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"path/filepath"
 	"slices"
 	"syscall"
 
@@ -100,6 +101,10 @@ func (b *backend) etcdOptions() etcd.Options {
 		Password: c.Password.Reveal(), Dir: b.env.Paths.StateDir, TTL: b.env.Conf.Timing.TTL, Log: b.env.Log.With("component", "ledger"),
 		Dedicated: c.Dedicated, Quota: int64(c.QuotaMiB) << 20, NodeAt: newNodeIndex(b.env.Conf, b.env.Node).nodeAt,
 	}
+	o.Insecure = c.Insecure || b.env.Conf.Cluster.Insecure
+	if c.PasswordFile != "" {
+		o.ReadPassword = c.ReadPassword
+	}
 	if t := b.certs.Files(certs.Etcd, c.TLS); t.CA != "" {
 		o.TLS = &etcd.TLS{CA: t.CA, Cert: t.Cert, Key: t.Key}
 		if t.Cert != "" {
@@ -111,7 +116,9 @@ func (b *backend) etcdOptions() etcd.Options {
 
 // openEtcd opens the ledger on etcd.
 func (b *backend) openEtcd(ctx context.Context) (daemon.Arbiter, error) {
-	l, err := etcd.Open(ctx, b.etcdOptions())
+	o := b.etcdOptions()
+	o.InUseFile, o.Inherit = filepath.Join(b.env.Paths.RunDir, "in-force.etcd.json"), b.env.HasPredecessor()
+	l, err := etcd.Open(ctx, o)
 	if err != nil {
 		return nil, hint.With(fmt.Errorf("ledger: %w", err), "see ledger.etcd in the configuration")
 	}

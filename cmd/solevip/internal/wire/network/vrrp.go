@@ -9,6 +9,8 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
@@ -53,11 +55,27 @@ func (s *Sockets) Instance(g config.Group, in config.Instance) (daemon.Instance,
 		return daemon.Instance{}, fmt.Errorf("instance %d on %s: %w", in.VRID, o.Interface, err)
 	}
 	out := daemon.Instance{Name: in.Name, Link: l, Router: r}
+	out.FormerAuth, out.FormerUntil = s.formerAuth(in), daemon.Clock()+passwordOverlap
 	if o.Frames {
 		mac := virtualMAC(in)
 		out.SendAs = func(a vrrp.Advert) error { return l.SendAs(mac, a) }
 	}
 	return out, nil
+}
+
+// passwordOverlap is the time in which all routers must be reloaded with a changed password.
+const passwordOverlap = 10 * time.Minute
+
+// formerAuth returns the previous process's password if the file's content has changed, else zero.
+func (s *Sockets) formerAuth(in config.Instance) vrrp.Auth {
+	if in.Auth == nil || !s.env.HasPredecessor() || s.env.Source().PreviousTexts() == nil {
+		return vrrp.Auth{}
+	}
+	text := strings.TrimRight(string(s.env.Source().PreviousTexts().Files[in.Auth.PasswordFile]), "\r\n")
+	if former := vrrp.Pass(text); text != "" && former != vrrp.Pass(in.Auth.Password.Reveal()) {
+		return former
+	}
+	return vrrp.Auth{}
 }
 
 func (s *Sockets) router(g config.Group, in config.Instance, source netip.Addr) vrrp.Config {
