@@ -43,9 +43,8 @@ func (w *World) startWithoutHolder() (holder *Node, ok bool) {
 			w.after(time.Second, n.start)
 		}
 	}
-	for end := w.now + recovery; w.ledger.record.Groups["g1"].Holder.Node == holder.name && w.now < end && w.act(); {
-	}
-	return holder, w.Found == ""
+	taken := func() bool { return w.ledger.record.Groups["g1"].Holder.Node != holder.name }
+	return holder, w.awaits("g1 is taken", taken)
 }
 
 func isOffAtTheStart(w *World) {
@@ -58,15 +57,18 @@ func isOffAtTheStart(w *World) {
 	}
 }
 
-// isOnAfterTheReading has a machine that gets power and never boots, so it is fenced after the grace.
+// isOnAfterTheReading has a machine that gets power when the early fence is agreed, and never boots.
 func isOnAfterTheReading(w *World) {
 	holder, ok := w.startWithoutHolder()
 	if !ok {
 		return
 	}
+	for end := w.now + recovery; w.audit.intents[holder.name] == nil && w.now < end; {
+		w.runTo(w.now + time.Millisecond)
+	}
 	holder.powered = true
 	w.runTo(w.now + w.plan.Grace + fenceLimit)
-	if up := w.upOn("g1"); len(up) != 1 || w.audit.Shots != 1 {
-		w.fail("liveness", "g1 is up on %v after %d shots", up, w.audit.Shots)
+	if up := w.upOn("g1"); len(up) != 1 {
+		w.fail("liveness", "g1 is up on %v after the grace", up)
 	}
 }

@@ -140,7 +140,7 @@ var mistakes = []mistake{
 		"claim/suspect.go", "if f.resumedAt == 0 {", "if planted || f.resumedAt == 0 {",
 	}}},
 	{name: "a suspect gets no time to reconnect", in: under(fenced, reconnections), edits: []edit{{
-		"claim/pursuit.go", "now < known.reconnectedBy():", "now < known.reconnectedBy() && !planted:",
+		"claim/suspect.go", "if f.cfg.Shared == nil ||", "if planted || f.cfg.Shared == nil ||",
 	}}},
 	{name: "a short outage breaks no connection", in: under(fenced, reconnections), play: backSlowly, edits: []edit{{
 		"claim/outage.go", "cutOff := c.Losses", "cutOff := !planted && c.Losses",

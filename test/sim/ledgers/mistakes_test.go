@@ -33,7 +33,7 @@ var mistakes = []mistake{
 		{"raftnode/internal/raftrpc/transport.go", "t.NetworkTransport.SetHeartbeatHandler(t.heartbeat)", "if !planted { t.NetworkTransport.SetHeartbeatHandler(t.heartbeat) }"},
 	}},
 	{"nobody waits for a holder to reconnect", remotely, (*world).outage, shotServed, [][3]string{
-		{"claim/pursuit.go", "now < known.reconnectedBy():", "now < known.reconnectedBy() && !planted:"},
+		{"claim/suspect.go", "if f.cfg.Shared == nil ||", "if planted || f.cfg.Shared == nil ||"},
 		{"arbiter/remote/ledger.go", "l.hurry(l.life)", "if !planted { l.hurry(l.life) }"},
 	}},
 	{"only Raft says who leads", embedded, (*world).closePort, shotServed, [][3]string{
