@@ -6,7 +6,7 @@ var commandRows = sameRow(Row{Severity: Warning, Until: Rerun},
 	NotChecked, NoDaemon, DaemonStopped, DaemonHangs, UpgradeWaits, FileChanged, PeerUnreachable,
 	PeerRejects, PortBlocked, AdvertsUnanswered, FenceDeviceFails, FirewallRule, AddressUnanswered,
 	AddressUnmanaged, OwnAddressMissing, InterfaceDown, OtherManager, KernelSetting, Unsupported, ClockSlewed,
-	StateDiskSlow, StateInMemory, NewBootUndecided, LoneBMC, TTLShortForVM, PowerButton, UnitSetting, LoginsDiffer,
+	StateDiskSlow, StateInMemory, LoneBMC, PowerButton, UnitSetting, LoginsDiffer,
 	KeysNotCopied, VersionUntested, AutomaticUpdates,
 )
 

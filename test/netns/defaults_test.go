@@ -18,8 +18,7 @@ import (
 func TestAnUpgradedClusterTakesTheDefaultTTL(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	c := newClusterOff(t, func(o *lab.Options) { o.Defaults, o.TTL = true, 10*time.Second })
-	c.edit("ledger:\n  ttl: 10s\n", "")
+	c := newClusterOff(t, func(o *lab.Options) { o.Defaults, o.DefaultTTL, o.TTL = true, true, 10*time.Second })
 	for _, n := range c.Machines() {
 		state := filepath.Join(c.Dir, n.Name, "state")
 		c.must(os.MkdirAll(state, 0o700))

@@ -65,8 +65,12 @@ var solevipFile = template.Must(template.New("solevip.yaml").Parse(`cluster:
 {{- if not .Lab.Simulated}}
 metrics: {listen: "127.0.0.1:9420"}
 {{- end}}
+{{- if or (not .Lab.DefaultTTL) .Lab.NoFailsafe .Lab.Etcd .Lab.Remote}}
 ledger:
+{{- end}}
+{{- if not .Lab.DefaultTTL}}
   ttl: {{.Lab.TTL}}
+{{- end}}
 {{- if .Lab.NoFailsafe}}
   failsafe: false
 {{- end}}
