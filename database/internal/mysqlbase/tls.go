@@ -1,6 +1,7 @@
 package mysqlbase
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,11 +68,15 @@ func (h *Host) writeCA(source netip.AddrPort, want trust.Receiver) (string, erro
 	return h.caPath(source), nil
 }
 
-// receiverDiffers reports whether a replica's settings, in its status, are not the wanted ones.
+// receiverDiffers reports whether a replica's settings, in its status, are not the wanted ones. A
+// connected replica keeps a stricter check until that fails.
 func (h *Host) receiverDiffers(status map[string]string, want trust.Receiver) bool {
 	encrypts, ca := column(status, "source_ssl_allowed") == "Yes", column(status, "source_ssl_ca_file")
 	checksAddress := column(status, "source_ssl_verify_server_cert") == "Yes"
+	isStricter := ca == h.caPath(Source(status)) && (want.CA == "" || checksAddress && !want.ChecksAddress)
 	switch {
+	case isStricter && cmp.Or(status["replica_io_running"], status["slave_io_running"]) == "Yes":
+		return false
 	case want.CA != "":
 		return !encrypts || ca != h.caPath(Source(status)) || checksAddress != want.ChecksAddress
 	case want.TLS:

@@ -45,6 +45,8 @@ type Peers struct {
 	path     string
 	log      *slog.Logger
 
+	saving sync.Mutex // no login waits for the disk
+
 	mu       sync.Mutex
 	pins     map[string]pin // by node; nil until the file is read
 	asked    map[string]time.Time
@@ -138,42 +140,57 @@ func (p *Peers) ask(ctx context.Context, node string) (pin, error) {
 func (p *Peers) note(node string, old pin, known bool, facts logincheck.Facts) pin {
 	now := pinOf(facts)
 	same := bytes.Equal(old.Leaf, now.Leaf)
-	if same && old.CA != "" && !now.Until.After(old.Until) {
+	if same && old.CA != "" && (now.CA == "" || !now.Until.After(old.Until)) {
 		now = old // a cross-signed CA differs each time, and the server's files may have changed already
 	}
 	p.mu.Lock()
 	p.pins[node], p.answered[node] = now, time.Now()
 	p.failed[node] = p.failed[node] || known && !same
-	text, _ := json.Marshal(p.pins)
 	p.mu.Unlock()
-	if known && same && old.CA == now.CA {
-		return now
-	}
-	if err := p.beside.WriteFile(p.path, text); err != nil {
-		p.log.Warn("could not save a member's certificate; it is fetched again after a restart", "err", err)
+	if !known || !same || old.CA != now.CA {
+		p.save()
 	}
 	return now
 }
 
+func (p *Peers) save() {
+	p.saving.Lock()
+	defer p.saving.Unlock()
+	p.mu.Lock()
+	text, _ := json.Marshal(p.pins)
+	p.mu.Unlock()
+	if err := p.beside.WriteFile(p.path, text); err != nil {
+		p.log.Warn("could not save a member's certificate; it is fetched again after a restart", "err", err)
+	}
+}
+
 // Refresh asks the nodes that are due. It runs each request with start, and returns at once.
 func (p *Peers) Refresh(ctx context.Context, start func(func())) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	for _, node := range p.others() {
-		every := askPlainEvery
-		if p.loadLocked()[node].receiver(netip.Addr{}, time.Now()).CA != "" {
-			every = askEvery
-		}
-		if time.Since(p.asked[node]) < every {
+		if !p.takeTurn(node) {
 			continue
 		}
-		p.asked[node] = time.Now()
 		start(func() {
 			if _, err := p.ask(ctx, node); err != nil {
 				p.log.Debug("a member's certificate was not fetched", "err", err)
 			}
 		})
 	}
+}
+
+// takeTurn reports whether a node is due, and records that it is asked now.
+func (p *Peers) takeTurn(node string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	every := askPlainEvery
+	if last := p.loadLocked()[node]; last.Leaf != nil && !last.Ephemeral {
+		every = askEvery
+	}
+	due := time.Since(p.asked[node]) >= every
+	if due {
+		p.asked[node] = time.Now()
+	}
+	return due
 }
 
 // mayLackTLS reports whether a server gets a login without having proved itself. Its node must just

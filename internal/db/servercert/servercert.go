@@ -76,12 +76,6 @@ func (p Pair) Extend(addresses []netip.Addr) (Pair, error) {
 	return Pair{Encode(der, root.Raw), p.Key}, err
 }
 
-// IsValid reports whether the key belongs to the certificate.
-func (p Pair) IsValid() bool {
-	_, err := tls.X509KeyPair(p.Cert, p.Key)
-	return err == nil
-}
-
 func (p Pair) parse() (chain [][]byte, key *rsa.PrivateKey, err error) {
 	pair, err := tls.X509KeyPair(p.Cert, p.Key)
 	if err != nil {
