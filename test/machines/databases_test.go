@@ -104,9 +104,17 @@ wal_log_hints = on" >>data/postgresql.conf`)
 func mariaDB(t *testing.T) server {
 	program, err := exec.LookPath("mariadbd")
 	need.Available(t, err)
-	s := mySQLFamily("mariadb", func(dir string) error { return mariadbd.Initialize(dir) }, `user = root
+	initialize := func(dir string) error {
+		if err := mariadbd.Initialize(dir); err != nil {
+			return err
+		}
+		return mariadbd.WriteCertificate(filepath.Dir(dir), lab.Nodes[0].Addr, lab.Nodes[1].Addr)
+	}
+	s := mySQLFamily("mariadb", initialize, `user = root
 innodb_buffer_pool_size = 32M
 innodb_log_file_size = 8M
+ssl_cert = /srv/solevip-cert.pem
+ssl_key = /srv/solevip-key.pem
 log_bin = binlog
 relay_log = relay-bin
 log_slave_updates

@@ -142,16 +142,16 @@ func (h *Host) TrustProblems(status map[string]string) []database.Problem {
 		p = database.Problem{Code: problem.BeingMended, Mendable: true}
 		p.Text = "the certificate of " + node + " has changed; solevip gives this replica the new one"
 	case want.Flaw == trust.NoFile:
-		p.Text += "its server runs without a certificate file"
+		p.Text += "that server runs without a certificate file"
 		p.Remedy = "follow the advice of solevip db status on " + node
 	case want.Flaw == trust.NoIssuer:
-		p.Text += "its server names no CA that verifies its certificate"
+		p.Text += "that server names no CA that verifies the certificate"
 		p.Remedy = "on " + node + ", add the issuer to the file of ssl_ca, or install a valid server certificate"
 	case want.Flaw == trust.OutOfDate:
-		p.Text += "its server's certificate has expired, or is not valid yet"
+		p.Text += "the certificate there has expired, or is not valid yet"
 		p.Remedy = "renew that certificate"
 	case want.Flaw == trust.NoAddress && h.kind.VerifiesOnlyByAddress:
-		p.Text += "its server's certificate doesn't name its address, so a server without TLS would be accepted"
+		p.Text += "the certificate there lacks the member's address, so a server without TLS would be accepted"
 		p.Remedy = "add IP:" + source.Addr().WithZone("").String() + " to that certificate's subjectAltName"
 	default:
 		return nil
