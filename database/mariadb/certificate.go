@@ -81,7 +81,7 @@ func (ce certificate) install() error {
 	if ce.options == "" {
 		return nil
 	}
-	const head = "# Written by solevip, for replication. Your own ssl_cert and ssl_key in a later file override these.\n"
+	const head = "# Written by solevip, for replication. Your ssl_cert and ssl_key in a later file override these.\n"
 	return setup.Put(ce.options, fmt.Sprintf(head+"[mariadbd]\nssl_cert = %s\nssl_key = %s\n", ce.cert, ce.key))
 }
 
@@ -148,7 +148,7 @@ func (ce certificate) problems(f facts) []database.Problem {
 		}
 	case ce.host.Trust.Wanted() && slices.Contains([]string{"NO", "DISABLED"}, f.set["have_ssl"]):
 		p.Text = "replication from this server is not encrypted, because its TLS is turned off"
-		p.Remedy = "remove skip-ssl from its option files and restart it, or set database.replication_tls.mode to prefer"
+		p.Remedy = "remove skip-ssl from its option files and restart it, or set replication_tls.mode to prefer"
 	default:
 		return nil
 	}

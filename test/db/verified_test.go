@@ -51,7 +51,9 @@ func impostorsGetNoLogin(b *bed, primary, standby string) {
 		b.t.Error("the replication account works without TLS")
 	}
 	// These are the settings of release 0.5.0.
-	old := []string{"STOP SLAVE", "CHANGE MASTER TO MASTER_SSL_CA = '', MASTER_SSL_VERIFY_SERVER_CERT = 0", "START SLAVE"}
+	old := []string{
+		"STOP SLAVE", "CHANGE MASTER TO MASTER_SSL_CA = '', MASTER_SSL_VERIFY_SERVER_CERT = 0", "START SLAVE",
+	}
 	if b.isMySQL() {
 		old = []string{"STOP REPLICA", "CHANGE REPLICATION SOURCE TO SOURCE_SSL_CA = ''", "START REPLICA"}
 	}
@@ -101,7 +103,8 @@ func blockIsLifted(b *bed, primary, standby string) {
 	n, _ := lab.NodeNamed(primary)
 	b.verifies(standby, primary)
 	b.mustDo(primary, "SET GLOBAL max_connect_errors = 2")
-	b.shell(standby, `nft "table ip test { chain out { type filter hook output priority 0; tcp dport 7421 reject; }; }"`)
+	b.shell(standby, `nft "table ip test { chain out { type filter hook output priority 0; $0; }; }"`,
+		"tcp dport 7421 reject")
 	pair := b.signedUntil("db.example.net", time.Now().AddDate(1, 0, 0), n.Addr)
 	b.installCertificate(primary, pair, pair.Cert)
 	b.killReaders(primary)
@@ -128,7 +131,8 @@ func (b *bed) verifies(replica, primary string) {
 	b.await(replica+" verifies "+primary, func() bool {
 		status := b.receiverStatus(replica)
 		out, _ := b.ask(replica, "db", "status", "-o=json")
-		return status["io_running"] == "Yes" && filepath.Base(status["ssl_ca_file"]) == "solevip-trust-"+primary+".pem" &&
+		hasCA := filepath.Base(status["ssl_ca_file"]) == "solevip-trust-"+primary+".pem"
+		return status["io_running"] == "Yes" && hasCA &&
 			!strings.Contains(out, string(problem.ReplicationUnprotected))
 	})
 	b.answers(primary, "SELECT MIN(ssl_type = 'ANY') FROM mysql.user WHERE user LIKE 'solevip%'", "1")
@@ -159,7 +163,8 @@ func (b *bed) receiverStatus(node string) map[string]string {
 }
 
 func (b *bed) killReaders(primary string) {
-	const list = "SELECT COALESCE(GROUP_CONCAT(id), '') FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'"
+	const list = `SELECT COALESCE(GROUP_CONCAT(id), '') FROM information_schema.processlist
+		WHERE command LIKE 'Binlog Dump%'`
 	for id := range strings.SplitSeq(b.mustDo(primary, list), ",") {
 		_, _ = b.do(primary, "KILL "+id) // it may have ended
 	}

@@ -160,6 +160,7 @@ func TestAnUpgradedAccountRequiresTLSOnceAllOfferIt(t *testing.T) {
 func TestAReplicaGetsTheStrongestCheckThatItCanPass(t *testing.T) {
 	ca, now := companyca.New(t), time.Now()
 	named, unnamed := issue(ca, "db2", db2.Addr()), issue(ca, "db2")
+	issuer := logincheck.File{Certificates: named[1:]}
 	for _, row := range []struct {
 		name  string
 		facts logincheck.Facts
@@ -170,7 +171,7 @@ func TestAReplicaGetsTheStrongestCheckThatItCanPass(t *testing.T) {
 		{"ephemeral", logincheck.Facts{Chain: named, Ephemeral: true}, now, NoFile},
 		{"self-signed", logincheck.Facts{Chain: decode(ca.Root)}, now, NoIssuer}, // it may only sign
 		{"intermediate without its root", logincheck.Facts{Chain: named}, now, NoFlaw},
-		{"issuer in ssl_ca", logincheck.Facts{Chain: named[:1], CA: logincheck.File{Certificates: named[1:]}}, now, NoFlaw},
+		{"issuer in ssl_ca", logincheck.Facts{Chain: named[:1], CA: issuer}, now, NoFlaw},
 		{"unknown issuer", logincheck.Facts{Chain: named[:1]}, now, NoIssuer},
 		{"no address", logincheck.Facts{Chain: unnamed}, now, NoAddress},
 		{"expired", logincheck.Facts{Chain: named}, now.AddDate(2, 0, 0), OutOfDate},

@@ -27,7 +27,8 @@ func verify(served Pair, trusted []byte, at netip.Addr) error {
 	if err != nil {
 		return err
 	}
-	o := x509.VerifyOptions{Roots: x509.NewCertPool(), DNSName: at.String(), CurrentTime: time.Now().AddDate(1000, 0, 0)}
+	o := x509.VerifyOptions{Roots: x509.NewCertPool(), DNSName: at.String()}
+	o.CurrentTime = time.Now().AddDate(1000, 0, 0)
 	o.Roots.AppendCertsFromPEM(trusted)
 	_, err = pair.Leaf.Verify(o)
 	return err
