@@ -13,13 +13,17 @@ import (
 const applyTime = 500 * time.Millisecond
 
 // needsOtherTLS reports whether a replica that is not connected must be set up again. After a failed
-// handshake it first logs in at the primary, which renews the pin or fails for an impostor.
+// handshake it first logs in at the primary. That fails for an impostor, and lifts a block that
+// such handshakes have caused.
 func (re *replication) needsOtherTLS(ctx context.Context, c *session, f facts, primary database.Peer) (bool, error) {
 	if !re.host.Trust.Active() || !f.follows(primary) || f.replica["slave_io_running"] == "Yes" {
 		return false, nil
 	}
-	if f.replica["last_io_errno"] == mysqlbase.ErrnoTLS {
-		re.host.Trust.NoteFailure(primary.Address)
+	errno := f.replica["last_io_errno"]
+	if errno == mysqlbase.ErrnoTLS {
+		re.host.Trust.NoteRefusal(ctx, primary.Address)
+	}
+	if errno == mysqlbase.ErrnoTLS || errno == mysqlbase.ErrnoBlocked {
 		there, err := re.db.logIn(ctx, c, primary)
 		if err != nil {
 			return false, err

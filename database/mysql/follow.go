@@ -34,7 +34,7 @@ func (r *replication) follow(ctx context.Context, primary database.Peer, standby
 			return err
 		}
 		if f.replica["last_io_errno"] == mysqlbase.ErrnoTLS {
-			r.host.Trust.NoteFailure(f.source())
+			r.host.Trust.NoteRefusal(ctx, f.source())
 		}
 		there, err := r.db.remote(ctx, c, primary)
 		if err != nil {

@@ -35,7 +35,7 @@ func TestReplicasVerifyThePrimary(t *testing.T) {
 	t.Parallel()
 	playOn(t, 0, withBinaryLog, builtIn{}, scenario{name: "impostors", befall: impostorsGetNoLogin})
 	playOn(t, withBinaryLog, 0, builtIn{}, scenario{name: "certificates change", befall: certificatesChange})
-	playOn(t, withBinaryLog, 0, builtIn{}, scenario{name: "blocked", o: options{names: true}, befall: blockIsLifted})
+	playOn(t, onMariaDB, 0, builtIn{}, scenario{name: "blocked", o: options{names: true}, befall: blockIsLifted})
 	playOn(t, onMySQL, 0, builtIn{}, scenario{name: "ten years pass", befall: generatedCertificateEnds})
 	playOn(t, withBinaryLog, 0, builtIn{}, scenario{name: "third member", o: options{third: true},
 		befall: func(b *bed, primary, _ string) {
@@ -74,13 +74,13 @@ func certificatesChange(b *bed, primary, standby string) {
 	var own, other servercert.Pair
 	own.Cert, own.Key = ca.Issue("db.example.net", n.Addr)
 	other.Cert, other.Key = ca.Issue("other.example.net")
-	b.installCertificate(primary, own, ca.Root) // MariaDB's settings don't name that root
+	b.installCertificate(primary, own, slices.Concat(ca.Root, ca.Intermediate)) // MariaDB has no ssl_ca
 	b.reconnectsReplicas(primary)
 	b.verifies(standby, primary)
 	b.refusesImpostor(standby, primary, &other)
 
 	own.Cert, own.Key = ca.Issue("db.example.net")
-	b.installCertificate(primary, own, ca.Root)
+	b.installCertificate(primary, own, slices.Concat(ca.Root, ca.Intermediate))
 	b.reconnectsReplicas(primary)
 	if b.refusesImpostor(standby, primary, &other); !b.isMySQL() {
 		b.tells(standby, "add IP:"+n.Addr.String())
@@ -107,7 +107,7 @@ func blockIsLifted(b *bed, primary, standby string) {
 		"tcp dport 7421 reject")
 	pair := b.signedUntil("db.example.net", time.Now().AddDate(1, 0, 0), n.Addr)
 	b.installCertificate(primary, pair, pair.Cert)
-	b.killReaders(primary)
+	b.killMembersSessions(primary)
 	b.tells(standby, "is blocked")
 	b.shell(standby, "nft delete table ip test")
 	b.verifies(standby, primary)
@@ -162,9 +162,9 @@ func (b *bed) receiverStatus(node string) map[string]string {
 	return status
 }
 
-func (b *bed) killReaders(primary string) {
+func (b *bed) killMembersSessions(primary string) {
 	const list = `SELECT COALESCE(GROUP_CONCAT(id), '') FROM information_schema.processlist
-		WHERE command LIKE 'Binlog Dump%'`
+		WHERE user LIKE 'solevip%'`
 	for id := range strings.SplitSeq(b.mustDo(primary, list), ",") {
 		_, _ = b.do(primary, "KILL "+id) // it may have ended
 	}
@@ -172,7 +172,7 @@ func (b *bed) killReaders(primary string) {
 
 func (b *bed) reconnectsReplicas(primary string) {
 	b.t.Helper()
-	b.killReaders(primary)
+	b.killMembersSessions(primary)
 	b.keepsPairing(primary)
 }
 
@@ -242,12 +242,12 @@ func (b *bed) refusesImpostor(replica, primary string, pair *servercert.Pair) {
 	b.shell(replica, `nft "table ip test { chain out { type nat hook output priority -100; $0; }; }"`,
 		fmt.Sprintf("ip daddr %s tcp dport %s dnat to %s", n.Addr, b.engine.port(), on.Addr()))
 	b.await("the replica's server and its daemon refuse the impostor", func() bool {
-		b.killReaders(primary)
+		b.killMembersSessions(primary)
 		out, _ := b.ask(replica, "db", "status", "-o=json")
 		return fake.logins.Load() > 0 || b.receiverStatus(replica)["io_errno"] == "2026" &&
 			strings.Contains(out, "doesn't show the certificate that its node reports")
 	})
-	b.shell(replica, "nft delete table ip test")
+	b.shell(replica, "nft flush table ip test") // without the chain, a handshake under way would hang
 	if logins := fake.logins.Load(); logins > 0 {
 		b.t.Errorf("the impostor got %d logins", logins)
 	}

@@ -179,7 +179,7 @@ func (h *Host) Admit(ctx context.Context, node string, seen netip.Addr, m accoun
 		answer.Room = h.MakeRoom(ctx) == nil
 	}
 	if err == nil && m.Blocked {
-		_, err = Once(ctx, h.Session, h.kind.UnblockHosts)
+		err = h.unblockHosts(ctx)
 	}
 	return answer, err
 }

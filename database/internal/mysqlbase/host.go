@@ -8,6 +8,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/solevip/solevip/database/account"
@@ -57,7 +58,7 @@ type Kind struct {
 	// LoginSettings selects init_connect as "statement", and offline_mode as "offline". InitUnsaved
 	// returns a row if the value of init_connect was set by SQL, and not persisted.
 	LoginSettings, InitUnsaved string
-	// OffersTLS returns a row if the server does. UnblockHosts lifts its blocks, and is not logged.
+	// OffersTLS returns a row if the server does. UnblockHosts lifts its blocks.
 	OffersTLS, UnblockHosts string
 	// VerifiesOnlyByAddress says that a replica requires TLS only if it checks the certificate's address.
 	VerifiesOnlyByAddress bool
@@ -82,6 +83,8 @@ type Host struct {
 
 	accounts  *account.Store
 	accepting sync.Mutex // one change of the accounts at a time
+
+	asksSource atomic.Bool // for its certificate, which the replica has refused
 
 	mu             sync.Mutex
 	process        local.Process            // the server, as it answered last

@@ -17,8 +17,21 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// ErrnoTLS is a receiver's error for a failed handshake, or a certificate that it refuses.
-const ErrnoTLS = "2026"
+// A receiver's errors.
+const (
+	ErrnoTLS     = "2026" // a failed handshake, or a certificate that it refuses
+	ErrnoBlocked = "1129" // see [errHostBlocked]
+)
+
+// unblockHosts must not give a replica an errant transaction.
+func (h *Host) unblockHosts(ctx context.Context) error {
+	c, err := h.Session(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return c.Discreetly(ctx, func() error { return c.Exec(ctx, h.kind.UnblockHosts) })
+}
 
 // reachVerified logs in at a member's server once that has shown its pinned certificate.
 func (h *Host) reachVerified(ctx context.Context, peer database.Peer, config *mysql.Config) (*Session, error) {
@@ -120,6 +133,12 @@ func (h *Host) TrustProblems(status map[string]string) []database.Problem {
 		h.Trust.Refresh(h.kept.life, h.kept.start)
 	}
 	source := Source(status)
+	if status["last_io_errno"] == ErrnoTLS && h.asksSource.CompareAndSwap(false, true) {
+		h.kept.start(func() { // a fix then comes sooner than the next Follow
+			defer h.asksSource.Store(false)
+			h.Trust.NoteRefusal(h.kept.life, source)
+		})
+	}
 	node := h.Trust.NodeAt(source)
 	if !h.Trust.Wanted() || node == "" {
 		return nil
@@ -137,7 +156,9 @@ func (h *Host) TrustProblems(status map[string]string) []database.Problem {
 	case h.receiverDiffers(status, want):
 		p.Text = "this replica's TLS settings don't match the certificate of " + node +
 			"; solevip reconnects it when it has no lag"
-		p.Mendable = true
+		if p.Mendable = column(status, "seconds_behind_source") == "0" || h.lacksCA(source, want); !p.Mendable {
+			p.Remedy = "wait until the replica is connected and has caught up"
+		}
 	case h.lacksCA(source, want):
 		p = database.Problem{Code: problem.BeingMended, Mendable: true}
 		p.Text = "the certificate of " + node + " has changed; solevip gives this replica the new one"

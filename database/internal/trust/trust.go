@@ -26,7 +26,7 @@ import (
 )
 
 const (
-	answerWithin = 3 * time.Second
+	answerWithin, briefAnswer = 3 * time.Second, 250 * time.Millisecond
 	// A node is asked regularly, so that a replaced key loses its trust. That happens sooner while
 	// its server has no lasting certificate.
 	askEvery, askPlainEvery = time.Minute, 5 * time.Second
@@ -218,7 +218,7 @@ func (p *Peers) Secure(ctx context.Context, c *tls.Config, server netip.AddrPort
 	c.VerifyConnection = func(state tls.ConnectionState) error {
 		err := p.verify(ctx, node, state.PeerCertificates[0].Raw)
 		if err != nil {
-			p.NoteFailure(server)
+			p.noteFailure(server)
 		}
 		return err
 	}
@@ -231,9 +231,13 @@ func (p *Peers) verify(ctx context.Context, node string, leaf []byte) error {
 		last, _ := p.pinned(node)
 		return bytes.Equal(last.Leaf, leaf)
 	}
-	_, known := p.pinned(node)
-	if isPinned(node) || node == "" && slices.ContainsFunc(p.others(), isPinned) || !known && p.mayLackTLS(node) {
+	if isPinned(node) || node == "" && slices.ContainsFunc(p.others(), isPinned) {
 		return nil
+	}
+	if p.mayLackTLS(node) { // a firewall may drop the request, and the login goes on without an answer
+		var cancel func()
+		ctx, cancel = context.WithTimeout(ctx, briefAnswer)
+		defer cancel()
 	}
 	now, err := p.ask(ctx, node)
 	switch {
@@ -247,7 +251,7 @@ func (p *Peers) verify(ctx context.Context, node string, leaf []byte) error {
 
 // ConfirmNoTLS fails unless the node of a server that offers no TLS says the same.
 func (p *Peers) ConfirmNoTLS(ctx context.Context, server netip.AddrPort) error {
-	p.NoteFailure(server)
+	p.noteFailure(server)
 	switch now, err := p.ask(ctx, p.NodeAt(server)); {
 	case err != nil:
 		return fmt.Errorf("%w, because it offers no TLS; %w", ErrUntrusted, err)
@@ -257,8 +261,15 @@ func (p *Peers) ConfirmNoTLS(ctx context.Context, server netip.AddrPort) error {
 	return nil
 }
 
-// NoteFailure records that a handshake with a server has failed.
-func (p *Peers) NoteFailure(server netip.AddrPort) {
+// NoteRefusal takes a replica's failed handshake with its source, and asks that one's node at once.
+func (p *Peers) NoteRefusal(ctx context.Context, source netip.AddrPort) {
+	if p.Active() {
+		p.noteFailure(source)
+		_, _ = p.ask(ctx, p.NodeAt(source)) // without an answer the pin stays
+	}
+}
+
+func (p *Peers) noteFailure(server netip.AddrPort) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.failed[p.NodeAt(server)] = true
