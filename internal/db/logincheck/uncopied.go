@@ -18,6 +18,8 @@ func (c comparison) uncopied(m member) (Copy, Warning) {
 	}
 	const what = "clients that verify the server can't log in on %s: it lacks the generated %s of %s"
 	w := Warning{Code: problem.KeysNotCopied, What: fmt.Sprintf(what, m.Node, missing, primary.Node)}
-	w.Remedy, w.Command = "to copy that, run on "+m.Node, problem.Solevip("db", "init", c.Name)
+	// An upgrade may have moved the group away from the server that the clients trust.
+	const remedy = "if the clients trust the files of %s instead, switch over to it first; otherwise run on %[1]s"
+	w.Remedy, w.Command = fmt.Sprintf(remedy, m.Node), problem.Solevip("db", "init", c.Name)
 	return missing, w
 }
