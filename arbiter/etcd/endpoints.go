@@ -335,6 +335,9 @@ func tooLarge(err error) bool {
 	return errors.Is(err, rpctypes.ErrRequestTooLarge) || codeOf(err) == codes.ResourceExhausted && strings.Contains(err.Error(), "message larger than max")
 }
 
+// isTLSAlert reports whether the server has refused a handshake. gRPC keeps only the text of that.
+func isTLSAlert(err error) bool { return strings.Contains(err.Error(), "remote error: tls: ") }
+
 // codeOf finds gRPC's code; etcd's own errors have one too.
 func codeOf(err error) codes.Code {
 	if e, ok := errors.AsType[rpctypes.EtcdError](err); ok {

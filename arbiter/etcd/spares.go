@@ -55,9 +55,6 @@ func refusalIn(cluster, own uint64, err error) *refusal {
 	return nil
 }
 
-// isTLSAlert reports whether the server has refused a handshake. gRPC keeps only the text of that.
-func isTLSAlert(err error) bool { return strings.Contains(err.Error(), "remote error: tls: ") }
-
 // errRefuses stands in for the report of an endpoint that refuses this node.
 var errRefuses = errors.New("refuses this node")
 
