@@ -161,6 +161,11 @@ func (f *client) planDetach(ctx context.Context, s api.Status, p *detachPlan) er
 	if err != nil {
 		return fmt.Errorf("the database server of %s: %w", group, err)
 	}
+	closing, warning, err := planFilterRelease(ctx, s.Configuration.File, s.Node, g, server)
+	if err != nil {
+		return fmt.Errorf("the listening addresses of %s: %w", group, err)
+	}
+	own = append(own, closing...)
 	if recorded && (len(own) > 0 || d.DetachedBy == "" || !d.IsDetached(s.Node)) {
 		p.steps = append(p.steps, f.recordDetach(group, d.Writer))
 	}
@@ -174,6 +179,9 @@ func (f *client) planDetach(ctx context.Context, s api.Status, p *detachPlan) er
 		"for a major upgrade, keep database: and see docs/database-operation.md", group, s.Node, is)
 	if slices.ContainsFunc(s.Groups, func(g api.Group) bool { return g.Name == group && g.NodePort != 0 }) {
 		p.after += "\nnode_port needs a database: first move the clients to the server's own port; see docs/node-port.md"
+	}
+	if warning != "" {
+		p.after += "\n" + warning
 	}
 	return nil
 }

@@ -23,6 +23,13 @@ END
 	exit 1
 fi
 [ -d /run/systemd/system ] || exit 0
+# A server that was detached by hand still relies on solevip's filter. Its own setting must take over.
+for file in /etc/systemd/system/*.service.d/solevip-listen.conf; do
+	[ -e "$file" ] || continue
+	filter=$(sed -n 's/^ExecStartPre=-+//p' "$file")
+	$filter --release ||
+		echo "solevip: the server of $file will be reachable at every address. Limit its bind_address or listen_addresses before it starts again." >&2
+done
 # Debian's wrapper obeys the operator's policy-rc.d. A daemon must not outlive its package, so a
 # policy that forbids the stop also prevents the removal.
 invoke=$(command -v deb-systemd-invoke) || invoke=systemctl

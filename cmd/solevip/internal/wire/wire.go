@@ -169,6 +169,9 @@ func (w *Wiring) addGroups(o *daemon.Options) (err error) {
 		}
 		o.Groups = append(o.Groups, built)
 	}
+	if kernel.Kernel != nil {
+		b.databases.WatchListening(o)
+	}
 	w.sockets.WatchInterfaces()
 	startup.AddProblems(o, b.checks.Problems)
 	o.Copies, err = b.databases.Serve(o, w.clients.Copies)

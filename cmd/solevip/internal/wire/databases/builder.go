@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/listening"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
@@ -34,7 +35,8 @@ type server struct {
 	err       error           // of the search for it
 	driver    dbdriver.Driver // nil if it can't be used
 	options   *daemon.Database
-	inherited bool // despite err, it is managed where the previous daemon had it
+	backend   uint16 // see locate.Found.BackendPort
+	inherited bool   // despite err, it is managed where the previous daemon had it
 
 	keptPassword bool // the daemon logs in with the previous process's password
 }
@@ -45,7 +47,7 @@ func NewBuilder(env *startup.Env, store *certs.Store) *Builder {
 	for _, g := range env.Conf.Groups {
 		if g.Database != nil && g.MayHold(env.Node) {
 			at, err := Locate(g, locate.Query{Within: env.Conf.Timing.Beat}) // a busy systemd must not use up an inherited lease
-			s := server{Place: at.Place, err: err}
+			s := server{Place: at.Place, backend: at.BackendPort, err: err}
 			if err != nil && slices.Contains(daemon.Held(env.Paths.RunDir), g.Name) {
 				s.Place = cmp.Or(locate.ReadRecord(recordOf(g)).Place, at.Place) // an inherited primary may be healthy
 				s.inherited = s.Data != ""
@@ -107,6 +109,21 @@ func (b *Builder) Follow(reload func(context.Context)) {
 		if s.driver != nil && g.Database.PasswordFile != "" {
 			b.env.Go("password of "+name, func(ctx context.Context) { followPassword(ctx, s, g, b.env.Log, reload) })
 		}
+	}
+}
+
+// WatchListening keeps each server closed at the addresses that the cluster doesn't need.
+func (b *Builder) WatchListening(o *daemon.Options) {
+	for name, s := range b.servers {
+		if s.driver == nil {
+			continue
+		}
+		g, _ := b.env.Conf.Group(name)
+		at := locate.Found{Place: s.Place, BackendPort: s.backend}
+		own := listening.New(b.env.Conf, b.env.Paths.Config, b.env.Node, g, at, s.driver)
+		w := listening.NewWatcher(own, b.env.Log)
+		startup.AddProblems(o, w.Problems)
+		b.env.Go("listening addresses of "+name, w.Run)
 	}
 }
 

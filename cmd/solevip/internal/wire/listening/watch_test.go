@@ -1,0 +1,170 @@
+package listening
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/exposure"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/test/kit/nstest"
+)
+
+const own, vipAddress, other = "10.99.0.1", "10.99.0.100", "10.99.0.2"
+
+// setting stands for a server's files. The sockets, the filter and the table are real.
+type setting struct{ now database.Listening }
+
+func (s *setting) Listening(context.Context) (database.Listening, error)            { return s.now, nil }
+func (s *setting) PlanListening(context.Context, []string) ([]database.Step, error) { return nil, nil }
+
+type node struct {
+	*testing.T
+	*setting
+	watcher *Watcher
+}
+
+func setOf(addresses ...string) (s exposure.Set) {
+	for _, a := range addresses {
+		s = exposure.Union(s, exposure.Of(netip.MustParseAddr(a)))
+	}
+	return s
+}
+
+// newNode has a server whose wildcard solevip has written, with a policy from before the VIP was added.
+func newNode(t *testing.T) node {
+	nstest.Enter(t)
+	nstest.Run(t, "ip addr add "+vipAddress+"/24 dev wire; ip addr add "+other+"/24 dev wire")
+	files := &setting{database.Listening{Running: []string{"*"}, Written: []string{"*"}, Own: []string{"127.0.0.1"}}}
+	s := &Server{
+		driver: files, node: "db1", group: "orders", unit: "mysql.service", port: 3306,
+		file:    policyFile(filepath.Join(t.TempDir(), "policy")),
+		cluster: setOf(own, vipAddress), required: setOf(own, vipAddress),
+	}
+	nstest.Check(t, s.file.write(exposure.Policy{Ports: []uint16{3306}, Cluster: setOf(own)}))
+	return node{t, files, NewWatcher(s, slog.New(slog.DiscardHandler))}
+}
+
+func (n node) start(address string) net.Listener {
+	var c net.ListenConfig
+	c.SetMultipathTCP(false) // like the servers
+	return nstest.Must(c.Listen(n.Context(), "tcp", address+":3306"))
+}
+
+// check runs the watcher for a number of rounds, and compares its problems.
+func (n node) check(rounds int, want ...problem.Code) {
+	n.Helper()
+	for range rounds {
+		n.watcher.check(n.Context())
+	}
+	got := n.watcher.Problems()
+	if !slices.EqualFunc(got, want, func(p problem.Problem, code problem.Code) bool { return p.Code == code }) {
+		n.Fatalf("problems: %v, want %v", got, want)
+	}
+}
+
+func (n node) expectOpen(want ...string) {
+	n.Helper()
+	for _, a := range []string{own, vipAddress, other} {
+		patience := 50 * time.Millisecond
+		if slices.Contains(want, a) {
+			patience = time.Minute
+		}
+		c, err := net.DialTimeout("tcp", a+":3306", patience)
+		if err == nil {
+			c.Close()
+		}
+		if slices.Contains(want, a) != (err == nil) {
+			n.Fatalf("connection to %s: %v; want only %v open", a, err, want)
+		}
+	}
+}
+
+func (n node) expectTable(want bool) {
+	n.Helper()
+	if tables := nstest.Run(n, "nft list tables"); strings.Contains(tables, "listen_solevip_orders") != want {
+		n.Fatalf("tables: %q", tables)
+	}
+}
+
+func TestAServerThatStartsOutsideItsUnitIsNeverOpen(t *testing.T) {
+	n := newNode(t)
+	for range 2 {
+		n.check(1)
+		nstest.Run(t, "nft flush ruleset")
+		n.check(1)
+		server := n.start("")
+		n.expectOpen(own, vipAddress)
+		n.check(1)
+		n.expectTable(true) // a second socket may follow
+		n.check(1)
+		n.expectTable(false)
+		n.expectOpen(own, vipAddress)
+		server.Close()
+	}
+}
+
+func TestTheOperatorsFileOpensAndClosesAddresses(t *testing.T) {
+	n := newNode(t)
+	defer n.start("").Close()
+	for _, value := range []string{other, "127.0.0.1", "*", "127.0.0.1"} {
+		n.now.Own = []string{value}
+		if n.check(rereadEvery + 3); value == "127.0.0.1" {
+			n.expectOpen(own, vipAddress)
+		} else {
+			n.expectOpen(own, vipAddress, other)
+		}
+	}
+}
+
+func TestAnUpgradeClosesNothing(t *testing.T) {
+	n := newNode(t)
+	nstest.Check(t, os.Remove(string(n.watcher.server.file)))
+	defer n.start("").Close()
+	n.check(3, problem.DatabaseOpenEverywhere)
+	n.expectOpen(own, vipAddress, other)
+	n.now.Own = []string{"0.0.0.0"}
+	n.check(rereadEvery)
+}
+
+func TestAServerThatLacksTheVIPIsReported(t *testing.T) {
+	n := newNode(t)
+	for _, address := range []string{own, "127.0.0.1"} {
+		server := n.start(address)
+		n.check(2, problem.DatabaseNotListening)
+		server.Close()
+	}
+	nstest.Check(t, os.Remove(string(n.watcher.server.file)))
+	n.now.Written = nil
+	defer n.start("127.0.0.1").Close()
+	n.check(2) // db init is still to come
+}
+
+func TestADetachedServerGetsNoTable(t *testing.T) {
+	n := newNode(t)
+	nstest.Check(t, n.watcher.server.file.write(exposure.Policy{Ports: []uint16{3306}, Detached: true}))
+	n.check(2)
+	n.expectTable(false)
+}
+
+func TestEarlierFactsDontUndoDBInit(t *testing.T) {
+	n := newNode(t)
+	defer n.start("").Close()
+	n.check(3)
+	narrow := nstest.Must(n.watcher.server.file.read())
+	n.now.Own = []string{"*"}
+	n.check(rereadEvery + 3)
+	n.expectOpen(own, vipAddress, other)
+	n.now.Own = []string{"127.0.0.1"}
+	nstest.Check(t, n.watcher.server.file.write(*narrow))
+	n.check(2)
+	n.expectOpen(own, vipAddress)
+}
