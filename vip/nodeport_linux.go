@@ -65,7 +65,9 @@ func (p NodePort) Unserved(group string) []problem.Problem {
 		return nil
 	}
 	return []problem.Problem{{
-		Code: problem.NodePortUnserved, Group: group, Remedy: "run solevip db init on that node; it restarts the server",
-		What: fmt.Sprintf("node_port %d of %s needs a database server that also listens on %v", p.Port, group, target),
+		Code: problem.NodePortUnserved, Group: group,
+		Remedy: "run solevip db init on that node; it restarts the server",
+		What: fmt.Sprintf("node_port %d of %s needs a database server that also listens on %v",
+			p.Port, group, target),
 	}}
 }

@@ -149,7 +149,7 @@ var cmdArea = area{
 		parts + "wire/listening": {
 			may: []string{
 				parts + "app", "config", "database", "durable", "vip", "internal/db/exposure", "internal/db/locate",
-				"internal/db/portfilter", "internal/host/sleep", "internal/host/systemctl",
+				"internal/host/portfilter", "internal/host/sleep", "internal/host/systemctl",
 			},
 			why: "it applies one policy for the commands and the daemon, and knows no kind of server",
 		},

@@ -329,7 +329,7 @@ var databaseArea = area{
 			why: "it decides whose rights a file operation has, and knows no kind of server",
 		},
 		"internal/db/exposure": {why: "it is pure: it decides at which addresses a server is reachable"},
-		"internal/db/portfilter": {
+		"internal/host/portfilter": {
 			may: []string{"internal/host/sockdiag"},
 			why: "it filters the sockets of a port, and knows no database",
 		},
@@ -339,11 +339,12 @@ var databaseArea = area{
 		{
 			"golang.org/x/sys/unix",
 			[]string{
-				"database/local", "database/postgresql/internal/pgsql", "internal/db/confine", "internal/db/portfilter",
+				"database/local", "database/postgresql/internal/pgsql", "internal/db/confine",
+				"internal/host/portfilter",
 			},
 			"system calls are the adapters', and the clock is daemon's",
 		},
-		{"github.com/google/nftables", []string{"internal/db/portfilter"}, "nftables' types stop at their adapters"},
+		{"github.com/google/nftables", []string{"internal/host/portfilter"}, "nftables' types stop at their adapters"},
 		{
 			"github.com/go-sql-driver/mysql",
 			[]string{"database/internal/mysqlbase"},

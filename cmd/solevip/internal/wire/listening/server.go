@@ -22,7 +22,7 @@ import (
 	"github.com/solevip/solevip/durable"
 	"github.com/solevip/solevip/internal/db/exposure"
 	"github.com/solevip/solevip/internal/db/locate"
-	"github.com/solevip/solevip/internal/db/portfilter"
+	"github.com/solevip/solevip/internal/host/portfilter"
 	"github.com/solevip/solevip/vip"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/durable"
 	"github.com/solevip/solevip/internal/db/exposure"
-	"github.com/solevip/solevip/internal/db/portfilter"
+	"github.com/solevip/solevip/internal/host/portfilter"
 	"github.com/solevip/solevip/internal/host/systemctl"
 	"github.com/solevip/solevip/internal/problem"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/db/exposure"
-	"github.com/solevip/solevip/internal/db/portfilter"
+	"github.com/solevip/solevip/internal/host/portfilter"
 	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
 )
