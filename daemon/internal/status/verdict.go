@@ -200,6 +200,9 @@ func (j *judge) forecast(g *snapshot.Group, s *api.Group) (api.Verdict, []verdic
 	if p, is := j.unreachable[nodeGroup{s.Holder, g.Name}]; is && s.Held && facts.Broken.IsZero() {
 		facts.Broken = verdict.OutOfReach(p)
 	}
+	if p := j.unready[nodeGroup{s.Holder, g.Name}]; p.Code == problem.DatabaseNotListening {
+		facts.NotListening = p
+	}
 	if s.Suspect != "" {
 		facts.Blocked, facts.FormerBoot = Blocked(j.cl, in), j.cl.Record.Nodes[s.Suspect].Boot != in.Suspect
 		facts.AwaitsHeir = j.cl.Record.AwaitsHeir(in)

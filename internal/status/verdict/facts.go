@@ -80,6 +80,9 @@ type Group struct {
 	// Broken is why clients get no service, though the addresses may be up: the database takes no
 	// writes, say.
 	Broken Cause
+	// NotListening is an address at which the holder's server doesn't listen. That is no proof of an
+	// outage, because a proxy may serve the address.
+	NotListening problem.Problem
 	// Overdue says that the holder's report on its database is late, although its lease still runs.
 	Overdue  bool
 	Services Services

@@ -70,6 +70,12 @@ func sealed(w *world) {
 	w.Halted = problem.Problem{Code: problem.LedgerSealed, What: "it is sealed", Remedy: "go on"}
 }
 
+func primaryLacksVIP(w *world) {
+	w.NotListening = problem.Problem{
+		Code: problem.DatabaseNotListening, Node: "db1", What: "db1 doesn't listen on the VIP", Remedy: "add it",
+	}
+}
+
 func expiredOn(name string) change {
 	return func(w *world) {
 		w.Expired = problem.Problem{
@@ -103,6 +109,7 @@ var verdicts = []struct {
 }{
 	{nil, "", ready},
 	{[]change{expiredOn("arb")}, problem.CertificateInvalid, noFailover + "the certificate of arb expired"},
+	{[]change{primaryLacksVIP}, problem.DatabaseNotListening, noFailover + "db1 doesn't listen on the VIP"},
 	{[]change{leased, noPath, maintenance}, "", ready},
 	{[]change{noPath, func(w *world) { w.Watched = true }}, "", ready},
 	{[]change{third, noPath}, "", "✓ orders is up on db1; db3 can take over"},
