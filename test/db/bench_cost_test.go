@@ -27,7 +27,7 @@ func (c *column) commits(b *bed) {
 	ratio := figures.Percentile(ratios, 50)
 	c.note("commits a second: with solevip", figures.Number(figures.Percentile(ours, 50)))
 	c.note("commits a second: the bare pair", figures.Number(figures.Percentile(theirs, 50)))
-	c.judge("commits a second: ratio, median", "≥ 0.9", figures.Number(ratio), ratio >= 0.9)
+	c.judge("commits a second: ratio, median", "≥ 0.95", figures.Number(ratio), ratio >= 0.95)
 	c.note("commits a second: ratio, middle half of the rounds", fmt.Sprintf("%.2f to %.2f", figures.Percentile(ratios, 25), figures.Percentile(ratios, 75)))
 }
 

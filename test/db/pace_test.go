@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -19,31 +20,64 @@ import (
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
-// byHand is a pair whose commits wait for the replica, set up once and left alone.
+// byHand is a pair whose commits wait for the replica, set up once and left alone. It replicates
+// over TLS, as solevip's pairs do.
 type byHand struct{ keepalived }
 
 func (byHand) String() string                              { return "semi-sync by hand" }
 func (byHand) options(o *lab.Options, _ engine, _ options) { o.Program, o.Init = lab.Keepalived, nil }
 
 func (byHand) settings(e engine) string {
-	if _, is := e.(mySQL); is { // its commits are durable by default
+	if _, is := e.(mySQL); is { // its commits are durable by default, and it makes its own certificate
 		return `gtid_mode = ON
 enforce_gtid_consistency = ON
 plugin_load_add = semisync_source.so
 plugin_load_add = semisync_replica.so
 rpl_semi_sync_source_timeout = 4000000000`
 	}
+	if _, is := e.(postgreSQL); is {
+		return e.promise() + "\nssl = on\nssl_cert_file = '/srv/db.crt'\nssl_key_file = '/srv/db.key'"
+	}
 	return e.promise()
 }
 
-// prepare has MySQL make a new identity for the second copy of the seed.
-func (byHand) prepare(b *bed) error { return os.RemoveAll(b.file(members[1], "data", "auto.cnf")) }
+// prepare has MySQL make a new identity for the second copy of the seed. Only PostgreSQL lacks a
+// certificate.
+func (byHand) prepare(b *bed) error {
+	if !b.isPostgreSQL() {
+		return os.RemoveAll(b.file(members[1], "data", "auto.cnf"))
+	}
+	cert, key := b.selfSigned("members", nil)
+	for _, node := range b.servers {
+		b.must(os.WriteFile(b.file(node, "db.crt"), []byte(cert), 0o644))
+		b.must(os.WriteFile(b.file(node, "db.key"), []byte(key), 0o600))
+		b.shell("", `chown --reference="$0" "$1"`, b.file(node, "data"), b.file(node, "db.key"))
+	}
+	return nil
+}
+
+// copyOverTLS returns the statements with which the replica connects, and never without TLS.
+func copyOverTLS(b *bed) []string {
+	statements := b.engine.say(copyByHand)
+	switch {
+	case b.isPostgreSQL(): // the server may not read the default sslcert, which is in root's HOME
+		statements[0] = strings.Replace(statements[0], " user=", " sslmode=require sslcert=none user=", 1)
+	case b.isMySQL():
+		statements[0] += ", source_ssl = 1"
+	default:
+		statements[0] += ", master_ssl = 1, master_ssl_verify_server_cert = 0"
+	}
+	return statements
+}
 
 func (byHand) pair(b *bed) error {
 	if err := b.startServers(); err != nil {
 		return err
 	}
-	b.say(members[1], copyByHand)
+	if !b.isPostgreSQL() {
+		b.mustDo(members[0], "ALTER USER reader REQUIRE SSL")
+	}
+	b.mustDo(members[1], copyOverTLS(b)...)
 	b.say(members[1], answer) // the replica must be there when commits begin to wait
 	b.say(members[0], waitAndOpen)
 	return nil
