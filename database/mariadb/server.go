@@ -77,7 +77,9 @@ func (s *Server) Stop() {
 func (s *Server) Port() uint16 { return s.o.Port }
 
 // Look implements [database.Server].
-func (s *Server) Look(ctx context.Context) database.State { return s.probe.observe(ctx) }
+func (s *Server) Look(ctx context.Context) database.State {
+	return s.host.Observe(func() database.State { return s.probe.observe(ctx) })
+}
 
 // Rehearse implements [database.Rehearser].
 func (s *Server) Rehearse(ctx context.Context) ([]dbstate.Finding, error) {
@@ -144,7 +146,11 @@ func (s *Server) TestDisks(ctx context.Context) error { return s.process.testDis
 func (s *Server) Trim(ctx context.Context, fork string) error { return s.process.trim(ctx, fork) }
 
 // Complete implements [database.Server].
-func (s *Server) Complete(ctx context.Context) (database.State, error) { return s.role.catchUp(ctx) }
+func (s *Server) Complete(ctx context.Context) (database.State, error) {
+	state, err := s.role.catchUp(ctx)
+	state.Life = s.host.Life(state.Life)
+	return state, err
+}
 
 // Open implements [database.Server].
 func (s *Server) Open(ctx context.Context, wait bool) error { return s.role.promote(ctx, wait) }

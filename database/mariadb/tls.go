@@ -35,7 +35,7 @@ func (re *replication) needsOtherTLS(ctx context.Context, c *session, f facts, p
 }
 
 // fixTLS gives a connected replica other TLS settings. That discards its relay log, so it first
-// applies all that it has received.
+// applies all that it has received. A standby thus keeps its place.
 func (re *replication) fixTLS(ctx context.Context, c *session, f facts) error {
 	options, err := re.host.RenewTrust(f.replica, "MASTER")
 	r := f.replica
@@ -43,7 +43,7 @@ func (re *replication) fixTLS(ctx context.Context, c *session, f facts) error {
 		re.data.runningRefetch(f) != nil {
 		return err
 	}
-	// A replica must not give up a working connection, and its place as the standby, for a dead primary.
+	// A replica must not give up a working connection for a primary that it can't reach.
 	there, err := re.db.logIn(ctx, c, database.Peer{Node: "the primary", Address: r.source()})
 	if err != nil {
 		return err
@@ -51,24 +51,41 @@ func (re *replication) fixTLS(ctx context.Context, c *session, f facts) error {
 	there.Close()
 	ctx, cancel := mysqlbase.Soon(context.WithoutCancel(ctx), resetTime) // the threads must not stay stopped
 	defer cancel()
-	if err := c.Do(ctx, "SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1", "STOP SLAVE IO_THREAD"); err != nil {
-		return err
-	}
-	if err := c.awaitApplied(ctx); err != nil {
-		return errors.Join(err, c.Exec(ctx, "START SLAVE IO_THREAD"))
-	}
-	err = c.Do(ctx, "STOP SLAVE", "CHANGE MASTER TO "+options)
-	return errors.Join(err, c.startApplier(ctx, "START SLAVE"))
+	probe := re.role.probe
+	before := probe.incarnation(f)
+	return re.host.Reconnect(before, func() (string, error) {
+		err := c.Do(ctx, "SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1", "STOP SLAVE IO_THREAD")
+		if err != nil {
+			return "", err
+		}
+		applied, err := c.awaitApplied(ctx)
+		if err != nil || probe.incarnation(applied) != before {
+			return "", errors.Join(err, c.Exec(ctx, "START SLAVE IO_THREAD"))
+		}
+		err = c.Do(ctx, "STOP SLAVE", "CHANGE MASTER TO "+options)
+		if err := errors.Join(err, c.startApplier(ctx, "START SLAVE")); err != nil {
+			return "", err
+		}
+		brief, cancel := mysqlbase.Soon(ctx, stateTime)
+		defer cancel()
+		// The threads have replaced the relay log by then. The next check reports a source that has failed.
+		_ = re.db.withSession(brief, func(c *session) error { return c.receives(brief, false) })
+		after, err := c.facts(ctx)
+		if err != nil || after.process != f.process {
+			return "", err
+		}
+		return probe.incarnation(after), nil
+	})
 }
 
 // awaitApplied waits briefly until the relay log is applied. The receiver is stopped.
-func (c *session) awaitApplied(ctx context.Context) error {
+func (c *session) awaitApplied(ctx context.Context) (f facts, err error) {
 	began := time.Now()
-	return mysqlbase.Until(ctx, func() (bool, error) {
-		f, err := c.facts(ctx)
-		if err != nil || !f.replica.left(f.set["gtid_slave_pos"]) {
+	err = mysqlbase.Until(ctx, func() (_ bool, err error) {
+		if f, err = c.facts(ctx); err != nil || !f.replica.left(f.set["gtid_slave_pos"]) {
 			return true, err
 		}
 		return time.Since(began) > applyTime, errors.New("the replica hasn't applied its relay log yet")
 	})
+	return f, err
 }

@@ -68,7 +68,9 @@ func (s *Server) Stop() {
 }
 
 // Look implements [database.Server].
-func (s *Server) Look(ctx context.Context) database.State { return s.probe.observe(ctx) }
+func (s *Server) Look(ctx context.Context) database.State {
+	return s.host.Observe(func() database.State { return s.probe.observe(ctx) })
+}
 
 // Rehearse implements [database.Rehearser].
 func (s *Server) Rehearse(ctx context.Context) ([]dbstate.Finding, error) {
@@ -131,7 +133,9 @@ func (s *Server) TestDisks(ctx context.Context) error { return s.process.testDis
 
 // Complete implements [database.Server].
 func (s *Server) Complete(ctx context.Context) (state database.State, err error) {
-	return s.role.catchUp(ctx)
+	state, err = s.role.catchUp(ctx)
+	state.Life = s.host.Life(state.Life)
+	return state, err
 }
 
 // Open implements [database.Server].

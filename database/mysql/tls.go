@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
@@ -31,8 +32,8 @@ func (r *replication) fixTLS(ctx context.Context, c session, f facts) error {
 		"CHANGE REPLICATION SOURCE TO "+options+" FOR CHANNEL ''")
 }
 
-// fixConnectedTLS first logs in at the source. The change costs a standby its place until the primary
-// has added it again, which a dead primary can't do.
+// fixConnectedTLS first logs in at the source, so as not to give up a working connection in vain. A
+// standby keeps its place.
 func (r *replication) fixConnectedTLS(ctx context.Context, c session, f facts) error {
 	options, err := r.host.RenewTrust(f.replica, "SOURCE")
 	if options == "" || f.replica["replica_io_running"] != "Yes" || f.replica["seconds_behind_source"] != "0" {
@@ -43,7 +44,27 @@ func (r *replication) fixConnectedTLS(ctx context.Context, c session, f facts) e
 		return err
 	}
 	there.Close()
-	return errors.Join(r.fixTLS(ctx, c, f), c.DoUninterrupted(ctx, "START REPLICA IO_THREAD FOR CHANNEL ''"))
+	ctx, cancel := mysqlbase.Soon(context.WithoutCancel(ctx), 10*time.Second) // the result must be noted
+	defer cancel()
+	return r.host.Reconnect(f.incarnation(), func() (string, error) {
+		err := errors.Join(r.fixTLS(ctx, c, f), c.DoUninterrupted(ctx, "START REPLICA IO_THREAD FOR CHANNEL ''"))
+		if err != nil {
+			return "", err
+		}
+		after, err := r.db.facts(ctx, c)
+		if err != nil || !after.keepsRelayLogOf(f) {
+			return "", err
+		}
+		return after.incarnation(), nil
+	})
+}
+
+// keepsRelayLogOf reports whether there was only one change since some facts, with the applier running.
+func (f facts) keepsRelayLogOf(before facts) bool {
+	const changes, resets = "com_change_replication_source", "com_reset"
+	n, err := strconv.Atoi(before.counts[changes])
+	return err == nil && f.counts[changes] == strconv.Itoa(n+1) && f.counts[resets] == before.counts[resets] &&
+		f.process == before.process && f.replica["replica_sql_running"] == "Yes"
 }
 
 // needsCertificate reports whether the server has none, or a generated one at the end of its ten years.

@@ -84,7 +84,8 @@ type Host struct {
 	accounts  *account.Store
 	accepting sync.Mutex // one change of the accounts at a time
 
-	asksSource atomic.Bool // for its certificate, which the replica has refused
+	asksSource   atomic.Bool // for its certificate, which the replica has refused
+	reconnection reconnection
 
 	mu             sync.Mutex
 	process        local.Process            // the server, as it answered last
