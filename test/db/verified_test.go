@@ -3,12 +3,14 @@
 package db_test
 
 import (
+	"context"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -21,6 +23,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/go-sql-driver/mysql"
 
 	"github.com/solevip/solevip/internal/db/servercert"
 	"github.com/solevip/solevip/internal/problem"
@@ -262,7 +266,7 @@ type impostor struct {
 
 func (i *impostor) serve(conn net.Conn) {
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(10 * time.Second))
+	_ = conn.SetDeadline(time.Now().Add(time.Minute))
 	const requestSize = 32 // of the request for TLS; a login is longer
 	flags := []byte{0xff, 0xf7}
 	if i.tls != nil {
@@ -283,5 +287,32 @@ func (i *impostor) serve(conn net.Conn) {
 	}
 	if size > requestSize {
 		i.logins.Add(1)
+	}
+}
+
+// TestTheImpostorCountsLogins proves that the scenarios above can fail.
+func TestTheImpostorCountsLogins(t *testing.T) {
+	pair, err := servercert.New(nil)
+	c, err2 := tls.X509KeyPair(pair.Cert, pair.Key)
+	if err := errors.Join(err, err2); err != nil {
+		t.Fatal(err)
+	}
+	for _, fake := range []*impostor{{}, {tls: &tls.Config{Certificates: []tls.Certificate{c}}}} {
+		var served sync.WaitGroup
+		config := mysql.NewConfig()
+		config.User, config.Passwd, config.TLSConfig, config.Logger = "user", "secret", "preferred", &mysql.NopLogger{}
+		config.DialFunc = func(context.Context, string, string) (net.Conn, error) {
+			here, there := net.Pipe()
+			served.Go(func() { fake.serve(there) })
+			return here, nil
+		}
+		connector, err := mysql.NewConnector(config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = connector.Connect(t.Context())
+		if served.Wait(); fake.logins.Load() != 1 {
+			t.Errorf("a client that verifies nothing was not counted: %v", err)
+		}
 	}
 }
