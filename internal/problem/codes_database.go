@@ -61,6 +61,7 @@ const (
 	OtherSource            Code = "database-other-source"
 	ReplicationByHand      Code = "database-replication-not-set-up"
 	ReplicationAccount     Code = "database-replication-account"
+	ReplicationUnprotected Code = "database-replication-unprotected"
 	PackageWaits           Code = "database-package-waits"
 	DatabaseUnit           Code = "database-unit"
 	DatabaseProgramMissing Code = "database-program-missing"
