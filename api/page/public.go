@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/text/rewrite"
 )
 
@@ -42,6 +43,8 @@ func hideText(field reflect.StructField, text string) string {
 	switch {
 	case field.Type == nil: // a map's keys are names
 		return text
+	case field.Type == reflect.TypeFor[api.FenceCauses](): // a list in a string, which quotes devices
+		return string(problem.ListFenceCauses(rewrite.Strings(api.FenceCauses(text).All(), hideText)...))
 	case field.Type.Kind() == reflect.String && field.Type != reflect.TypeFor[string](): // a code or a state
 		return text
 	case slices.Contains(plainFields, field.Name):

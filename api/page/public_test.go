@@ -16,7 +16,8 @@ func TestWithoutTextHidesWhatProgramsPrinted(t *testing.T) {
 	s := crashed()
 	s.Problems, s.Warnings = []api.Problem{failed}, []string{output}
 	s.Nodes[0].Unfit = map[string]string{"orders": output}
-	s.Fences = []api.Fence{{Target: "db1", Detail: output, Reason: output}}
+	cause := problem.NewFenceCause(1, "script /etc/pdu", problem.FenceProgramFailed, output)
+	s.Fences = []api.Fence{{Target: "db1", Detail: output, Reason: output, Causes: problem.ListFenceCauses(cause)}}
 	s.History = []api.Change{{Groups: []string{"orders"}, Why: output, Failure: output}}
 	g := &s.Groups[0]
 	g.Reason, g.Blocked, g.Verdict = output, output, api.Verdict{State: api.StateDown, Cause: failed}
@@ -41,5 +42,8 @@ func TestWithoutTextHidesWhatProgramsPrinted(t *testing.T) {
 	if seen := got.Groups[0]; seen.Name != g.Name || seen.Holder != g.Holder || seen.Verdict.State != api.StateDown ||
 		got.Problems[0].Code != failed.Code || got.Problems[0].Node != "db1" || got.Nodes[0].Unfit["orders"] == "" {
 		t.Errorf("a monitoring script can't use this status: %+v", got)
+	}
+	if seen := got.Fences[0].Causes.First(); seen.Code != cause.Code || seen.Device != cause.Device {
+		t.Errorf("the cause of the failed fence is %+v", seen)
 	}
 }
