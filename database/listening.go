@@ -14,6 +14,8 @@ type Listening struct {
 	Written []string
 	// Own is the value that the other files and the command line give, or nil.
 	Own []string
+	// OwnUnknown says that those files can't be read on this machine. Own is nil then.
+	OwnUnknown bool
 	// Shared says that Written may be the operator's: both write that file, and solevip has not set
 	// the server up yet.
 	Shared bool

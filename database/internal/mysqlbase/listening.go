@@ -41,8 +41,8 @@ func (h *Host) Listening(ctx context.Context, path string) (database.Listening, 
 		return l, err
 	}
 	options, err := relaysync.OptionsOf(ctx, h.lastMet().ID, h.kind.Sections...)
-	if errors.Is(err, exec.ErrNotFound) { // the operator's files stay unknown
-		err = nil
+	if errors.Is(err, exec.ErrNotFound) {
+		l.OwnUnknown, err = true, nil
 	}
 	l.Written, l.Own = splitAddresses(written), ownAddresses(options, written)
 	return l, err

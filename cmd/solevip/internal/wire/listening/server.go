@@ -133,6 +133,9 @@ func (s *Server) readFacts(ctx context.Context) (f exposure.Facts, l database.Li
 		f.Bound, err1 = resolve(ctx, l.Running)
 	}
 	f.Own, err2 = resolve(ctx, l.Own)
+	if l.OwnUnknown && f.Stored != nil { // db init has read them from the server, before it wrote its own
+		f.Own = f.Stored.Own
+	}
 	return f, l, cmp.Or(err1, err2)
 }
 

@@ -125,6 +125,16 @@ func TestTheOperatorsFileOpensAndClosesAddresses(t *testing.T) {
 	}
 }
 
+func TestUnreadableFilesCloseNoAddress(t *testing.T) {
+	n := newNode(t)
+	defer n.start("").Close()
+	n.now.Own = []string{other}
+	n.check(rereadEvery + 3)
+	n.now.Own, n.now.OwnUnknown = nil, true
+	n.check(rereadEvery + 3)
+	n.expectOpen(own, vipAddress, other)
+}
+
 func TestAnUpgradeClosesNothing(t *testing.T) {
 	n := newNode(t)
 	nstest.Check(t, os.Remove(string(n.watcher.server.file)))
