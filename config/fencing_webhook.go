@@ -111,7 +111,7 @@ func validateWebhookURL(rep *report.Report, path, text, action string) {
 	case u.Fragment != "":
 		rep.Error(path, "has a fragment (#), which is never sent", "remove it, or write %23")
 	case u.Scheme == "http" && !isLoopback(u.Hostname()):
-		rep.Warn(path, "plain http: anyone on the network path can read its headers, and forge a power-off confirmation",
+		rep.Warn(path, "plain http: anyone on the path can read its headers, and forge a power-off confirmation",
 			"use https where the device has it")
 	}
 	for name := range u.Query() {
