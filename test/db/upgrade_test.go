@@ -173,7 +173,9 @@ func (r recentRelease) playUpgrades(t *testing.T) {
 			s, err := b.Status(b.t.Context(), "arb")
 			return err == nil && s.Quorum && s.Upgrade == nil
 		})
+		b.awaitVerifiedReplication(standby, primary)
 		b.failsOver(primary, standby)
+		b.awaitVerifiedReplication(primary, standby)
 	}
 	halfway := func(b *bed, primary, standby string) {
 		b.reloadUpgraded(primary, standby, "arb", standby)
@@ -181,6 +183,19 @@ func (r recentRelease) playUpgrades(t *testing.T) {
 	}
 	playOn(t, onAll, 0, r, scenario{name: "upgrade from " + r.version + ", then a failover", o: fenced, befall: whole})
 	playOn(t, onAll, 0, r, scenario{name: "failover halfway from " + r.version, o: fenced, befall: halfway})
+}
+
+// awaitVerifiedReplication waits until a replica streams over TLS from a primary that it has verified.
+func (b *bed) awaitVerifiedReplication(replica, primary string) {
+	b.t.Helper()
+	if _, is := b.engine.(postgreSQL); !is {
+		b.verifies(replica, primary)
+		return
+	}
+	b.answers(replica, `SELECT count(*) FROM pg_stat_wal_receiver
+		WHERE status = 'streaming' AND conninfo LIKE '%channel_binding=require%'`, "1")
+	b.answers(primary, "SELECT min(ssl::int) FROM pg_stat_ssl JOIN pg_stat_replication USING (pid)", "1")
+	b.keepsPairing(primary)
 }
 
 // useUnsafeDefaults sets up what releases before 0.6.0 left unsafe. The result checks that an

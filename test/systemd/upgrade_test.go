@@ -20,6 +20,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/manual"
 	"github.com/solevip/solevip/test/kit/need"
 	"github.com/solevip/solevip/test/kit/nspawn"
@@ -118,7 +119,8 @@ func (s *site) upgradeAndOperate() {
 		do   func()
 	}{
 		{"upgrade", func() { w.unnoticed("the upgrade", s.upgradeWithoutNewProblems); s.expectSafeSettings() }},
-		{"failover", func() { s.cutWriter(); s.switchOver(); s.expectSafeSettings() }}, // db1 is the primary again
+		{"commands of the status", s.runCommandsAfterUpgrade},
+		{"failover", func() { s.cutWriter(); s.switchOver(); s.expectSafeSettings(); s.expectVerified() }},
 		{"certificates", func() { withAddressUp((*site).renewCertificates)(s) }},
 		{"new machine", func() { s.replaceByPlaybook(); s.switchOver() }},
 	} {
@@ -126,6 +128,42 @@ func (s *site) upgradeAndOperate() {
 			return
 		}
 	}
+}
+
+// stepsAfterUpgrade are the problems with which an upgraded pair asks for a command.
+var stepsAfterUpgrade = []api.Code{problem.DatabaseOpenEverywhere, problem.ReplicationUnprotected}
+
+// runCommandsAfterUpgrade types the commands that the status prints, on the standby first. A
+// restart of MariaDB's primary moves the group, so the last step moves it back.
+func (s *site) runCommandsAfterUpgrade() {
+	before := s.awaitPair()
+	for _, code := range stepsAfterUpgrade {
+		for _, node := range []string{before.partner, before.writer} {
+			for _, p := range s.statusAt(node).Problems {
+				if p.Code == code && p.RunOn == node {
+					s.confirm(node, p.Command)
+					s.awaitPair()
+				}
+			}
+		}
+	}
+	s.await("nothing needs attention", func() error {
+		return s.onAll(nodes, "solevip status | tee /dev/stderr | grep 'Nothing needs attention'")
+	})
+	s.expectVerified()
+	if s.awaitPair().writer != before.writer {
+		s.switchOver()
+	}
+}
+
+// expectVerified waits until the standby replicates from a primary that it has verified.
+func (s *site) expectVerified() {
+	standby := s.awaitPair().partner
+	check := s.engine.sql("select conninfo from pg_stat_wal_receiver") + " | grep channel_binding=require"
+	if s.engine.kind == nspawn.MariaDB {
+		check = `mariadb -e 'SHOW SLAVE STATUS\G' | grep -cE 'IO_Running: Yes|Verify_Server_Cert: Yes' | grep -x 2`
+	}
+	s.await(standby+" verifies the primary", func() error { return s.onAll([]string{standby}, check) })
 }
 
 // expectSafeSettings checks what solevip sets on running MariaDB servers, without db init.
@@ -237,7 +275,8 @@ func (s *site) upgradeWithoutNewProblems() {
 	time.Sleep(time.Minute) // The slowest checks of a database server run this often.
 	s.await("no new problem", func() error {
 		for key, text := range s.problems() {
-			if known[key] == "" {
+			code, _, _ := strings.Cut(key, " ")
+			if known[key] == "" && !slices.Contains(stepsAfterUpgrade, api.Code(code)) {
 				return fmt.Errorf("%s: %s", key, text)
 			}
 		}
