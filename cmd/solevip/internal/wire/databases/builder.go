@@ -35,8 +35,8 @@ type server struct {
 	err       error           // of the search for it
 	driver    dbdriver.Driver // nil if it can't be used
 	options   *daemon.Database
-	backend   uint16 // see locate.Found.BackendPort
-	inherited bool   // despite err, it is managed where the previous daemon had it
+	found     locate.Found // the search's own result
+	inherited bool         // despite err, it is managed where the previous daemon had it
 
 	keptPassword bool // the daemon logs in with the previous process's password
 }
@@ -47,7 +47,7 @@ func NewBuilder(env *startup.Env, store *certs.Store) *Builder {
 	for _, g := range env.Conf.Groups {
 		if g.Database != nil && g.MayHold(env.Node) {
 			at, err := Locate(g, locate.Query{Within: env.Conf.Timing.Beat}) // a busy systemd must not use up an inherited lease
-			s := server{Place: at.Place, backend: at.BackendPort, err: err}
+			s := server{Place: at.Place, found: at, err: err}
 			if err != nil && slices.Contains(daemon.Held(env.Paths.RunDir), g.Name) {
 				s.Place = cmp.Or(locate.ReadRecord(recordOf(g)).Place, at.Place) // an inherited primary may be healthy
 				s.inherited = s.Data != ""
@@ -119,7 +119,8 @@ func (b *Builder) WatchListening(o *daemon.Options) {
 			continue
 		}
 		g, _ := b.env.Conf.Group(name)
-		at := locate.Found{Place: s.Place, BackendPort: s.backend}
+		at := s.found
+		at.Place = s.Place
 		own := listening.New(b.env.Conf, b.env.Paths.Config, b.env.Node, g, at, s.driver)
 		w := listening.NewWatcher(own, b.env.Log)
 		startup.AddProblems(o, w.Problems)

@@ -39,12 +39,17 @@ type Server struct {
 
 // New finds the addresses that a node needs by the configuration from a file.
 func New(conf config.Config, file, node string, g config.Group, at locate.Found, driver database.Listener) *Server {
-	s := &Server{driver: driver, node: node, group: g.Name, port: cmp.Or(at.BackendPort, at.Port)}
+	s := &Server{driver: driver, node: node, group: g.Name}
 	// Only the daemon knows --state-dir. Servers without a unit may belong to clusters that share
 	// the machine, so their policy goes beside the configuration.
 	if s.file = policyIn(filepath.Dir(file), node, g.Name); g.Database.Control == "" {
 		s.unit, s.file = at.Unit, policyIn(app.DefaultStateDir, node, g.Name)
 	}
+	if s.unit != "" && !g.Database.PortOmitted {
+		stored, _ := s.file.read() // the watcher reports a damaged file
+		at.BackendPort = findBackendPort(at, stored)
+	}
+	s.port = cmp.Or(at.BackendPort, at.Port)
 	required, optional := groupAddresses(conf, g.Name)
 	required = append(required, g.Database.Addresses[node])
 	self, _ := conf.Node(node)
@@ -53,6 +58,19 @@ func New(conf config.Config, file, node string, g config.Group, at locate.Found,
 		s.required = exposure.Of(required...)
 	}
 	return s
+}
+
+// findBackendPort returns the server's own port if the key port names a proxy's, and otherwise 0. A
+// search can tell that only while the server runs. Until then the stored port counts, unless the
+// server's configuration has another one.
+func findBackendPort(at locate.Found, stored *exposure.Policy) uint16 {
+	if at.PID != 0 || stored == nil {
+		return at.BackendPort
+	}
+	if port := stored.Ports[0]; port != at.Port && cmp.Or(at.Configured.Port, port) == port {
+		return port
+	}
+	return at.BackendPort
 }
 
 // groupAddresses lists the VIPs and node ports of a group and its readers. A server that listens

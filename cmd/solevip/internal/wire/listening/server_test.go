@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/internal/db/exposure"
 	"github.com/solevip/solevip/internal/db/locate"
 )
 
@@ -52,5 +53,24 @@ func TestTheAddressesThatAConfigurationNeeds(t *testing.T) {
 	if got := s.cluster.Without(s.required).String(); got !=
 		"10.0.0.5, 10.0.0.103, 10.2.0.5, fd73:6f6c:6576::1388, fe80::101" {
 		t.Errorf("also allowed: %s", got)
+	}
+}
+
+func TestAProxysPortIsNotTakenForAStoppedServers(t *testing.T) {
+	stored := &exposure.Policy{Ports: []uint16{3306}}
+	for name, c := range map[string]struct {
+		pid                   int
+		key, configured, want uint16
+	}{
+		"stopped behind a proxy":       {key: 6033, configured: 3306, want: 3306},
+		"its configuration is unknown": {key: 6033, want: 3306},
+		"stopped without a proxy":      {key: 3306, configured: 3306},
+		"moved to the key's port":      {key: 3307, configured: 3307},
+		"running at the key's port":    {pid: 7, key: 3307, configured: 3306},
+	} {
+		at := locate.Found{Place: locate.Place{Port: c.key}, Configured: locate.Place{Port: c.configured}, PID: c.pid}
+		if got := findBackendPort(at, stored); got != c.want {
+			t.Errorf("%s: the backend port is %d, want %d", name, got, c.want)
+		}
 	}
 }
