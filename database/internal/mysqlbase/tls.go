@@ -150,14 +150,17 @@ func (h *Host) TrustProblems(status map[string]string) []database.Problem {
 	case !h.Trust.Active():
 		p.Text += "without cluster.tls the members can't exchange their servers' certificates"
 		p.Remedy = "set cluster.tls, or choose a mode in database.replication_tls"
+	case !known && !h.Trust.WasSilent(node):
+		p = database.Problem{Code: problem.BeingMended, Text: "solevip is fetching the certificate of " + node}
 	case !known:
 		p.Text += "that node hasn't reported its server's certificate yet"
 		p.Remedy = "if this persists, let the members reach each other at cluster.copy_port"
 	case h.receiverDiffers(status, want):
 		p.Text = "this replica's TLS settings don't match the certificate of " + node +
 			"; solevip reconnects it when it has no lag"
-		if p.Mendable = column(status, "seconds_behind_source") == "0" || h.lacksCA(source, want); !p.Mendable {
-			p.Remedy = "wait until the replica is connected and has caught up"
+		p.Remedy = "wait until the replica is connected and has caught up"
+		if column(status, "seconds_behind_source") == "0" || h.lacksCA(source, want) { // routine, as after an upgrade
+			p = database.Problem{Code: problem.BeingMended, Text: p.Text, Mendable: true}
 		}
 	case h.lacksCA(source, want):
 		p = database.Problem{Code: problem.BeingMended, Mendable: true}

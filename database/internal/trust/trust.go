@@ -46,6 +46,7 @@ type Peers struct {
 	log      *slog.Logger
 
 	saving sync.Mutex // no login waits for the disk
+	silent sync.Map   // the nodes that have failed to answer
 
 	mu       sync.Mutex
 	pins     map[string]pin // by node; nil until the file is read
@@ -132,6 +133,7 @@ func (p *Peers) ask(ctx context.Context, node string) (pin, error) {
 		}
 	}
 	if err != nil {
+		p.silent.Store(node, true)
 		return pin{}, fmt.Errorf("ask %s for its server's certificate: %w", node, err)
 	}
 	return p.note(node, old, known, facts), nil
@@ -289,6 +291,12 @@ func (p *Peers) HasFailed(ctx context.Context, server netip.AddrPort) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.failed[node]
+}
+
+// WasSilent reports whether a request to a node has ever failed in this process.
+func (p *Peers) WasSilent(node string) bool {
+	_, was := p.silent.Load(node)
+	return was
 }
 
 // AllOfferTLS reports whether an account that requires TLS can be copied to every member. A node of
