@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
@@ -33,7 +34,7 @@ type certificate struct {
 	// applies says that the server has no certificate file, or solevip's.
 	applies   bool
 	cert, key string
-	// options is the file that names the two, in their directory, which is root's. It is "" where
+	// options is the file that names the two, whose directory is then root's. It is "" where
 	// a Control or an operator names them.
 	options string
 }
@@ -46,12 +47,29 @@ func (of *optionFile) certificate(host *mysqlbase.Host, f facts) certificate {
 	dir := of.o.Data
 	if path := of.path(); path != "" && (!isOurs || filepath.Dir(now) == filepath.Dir(path)) {
 		dir = filepath.Dir(path)
-		ce.options = filepath.Join(dir, tlsOptionsName)
+		ce.options = filepath.Join(firstOptionDir(dir), tlsOptionsName)
 	} else if isOurs {
 		dir = filepath.Dir(now)
 	}
 	ce.cert, ce.key = filepath.Join(dir, servercert.CertName), filepath.Join(dir, servercert.KeyName)
 	return ce
+}
+
+// firstOptionDir returns Debian's conf.d if the server reads that before solevip's directory. Many
+// operators keep their settings there.
+func firstOptionDir(own string) string {
+	main, _ := confine.ReadConfig(filepath.Join(filepath.Dir(own), "my.cnf")) // other systems have none there
+	shared := filepath.Join(filepath.Dir(own), "conf.d")
+	var included []string
+	for line := range strings.Lines(string(main)) {
+		if words := strings.Fields(line); len(words) == 2 && words[0] == "!includedir" {
+			included = append(included, filepath.Clean(words[1]))
+		}
+	}
+	if i := slices.Index(included, shared); i >= 0 && i < slices.Index(included, own) {
+		return shared
+	}
+	return own
 }
 
 func isMissing(path string) bool {
