@@ -33,7 +33,8 @@ func (r *replication) follow(ctx context.Context, primary database.Peer, standby
 		if err := errors.Join(c.setAcknowledging(ctx, f, standby && !moves && f.on("rpl_semi_sync_replica_enabled")), r.host.LetIn(ctx, c.Session, true)); err != nil {
 			return err
 		}
-		if f.replica["last_io_errno"] == mysqlbase.ErrnoTLS {
+		// A former source may be dead, and commits must not wait for its node's answer.
+		if f.replica["last_io_errno"] == mysqlbase.ErrnoTLS && f.source() == primary.Address {
 			r.host.Trust.NoteRefusal(ctx, f.source())
 		}
 		there, err := r.db.remote(ctx, c, primary)

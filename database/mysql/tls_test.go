@@ -3,11 +3,13 @@
 package mysql
 
 import (
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,8 +18,10 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/internal/db/logincheck"
 	"github.com/solevip/solevip/internal/db/servercert"
 	"github.com/solevip/solevip/test/kit/companyca"
+	"github.com/solevip/solevip/test/kit/tier"
 )
 
 func TestAnExpiredCertificateDoesNotCostTheOperatorsCA(t *testing.T) {
@@ -49,4 +53,30 @@ func TestAnExpiredCertificateDoesNotCostTheOperatorsCA(t *testing.T) {
 			t.Errorf("ssl_ca = %q: the certificate is replaced: %v", ca, got)
 		}
 	}
+}
+
+// A primary that dies during a handshake leaves its replicas with a TLS error.
+func TestAReplicaDoesNotWaitForItsFormerSourcesNode(t *testing.T) {
+	tier.Lab(t)
+	a, b, l := newPair(t, "")
+	b.do("STOP REPLICA", "CHANGE REPLICATION SOURCE TO SOURCE_SSL = 1, SOURCE_SSL_CA = 'none.pem'", "START REPLICA")
+	b.await("the handshake fails", func() bool {
+		return b.get("SELECT last_error_number FROM performance_schema.replication_connection_status") == "2026"
+	})
+	type inFollow struct{}
+	o := *b.o
+	o.Account = &account.Options{Self: b.peer.Node,
+		Members: []database.Peer{b.peer, a.peer, {Node: "dead", Address: l.peer.Address}}}
+	o.Account.Logins = func(ctx context.Context, node string) (logincheck.Facts, error) {
+		if node != "dead" {
+			return a.Logins(ctx)
+		} else if ctx.Value(inFollow{}) != nil {
+			t.Error("the replica waits for the former source's node")
+		}
+		return logincheck.Facts{}, errors.New("no answer")
+	}
+	s, err := New(o)
+	must(t, err)
+	defer s.Stop()
+	must(t, s.Follow(context.WithValue(b.ctx, inFollow{}, true), a.peer, true))
 }
