@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/databases"
+	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
@@ -142,7 +142,11 @@ func (f *client) planDetach(ctx context.Context, s api.Status, p *detachPlan) er
 			return err
 		}
 	}
-	server, err := databases.LocalDriver(g, f.runDir, slog.New(slog.DiscardHandler))
+	conf, err := config.Load(s.Configuration.File, config.Options{Node: s.Node, Files: config.NeedFiles})
+	if err != nil {
+		return err
+	}
+	server, err := databases.DetachDriver(conf, s.Node, g, f.runDir)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ package databases
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"net/netip"
 	"path/filepath"
@@ -21,12 +22,31 @@ import (
 
 // LocalDriver returns the driver of a group's server, for a command that asks no other daemon.
 func LocalDriver(g config.Group, runDir string, log *slog.Logger) (dbdriver.Driver, error) {
+	return localDriver(g, runDir, log, reportsNothing)
+}
+
+// DetachDriver is [LocalDriver], but asks the other members for their servers' certificates, because
+// a detach may have to connect a replica.
+func DetachDriver(conf config.Config, self string, g config.Group, runDir string) (dbdriver.Driver, error) {
+	return localDriver(g, runDir, slog.New(slog.DiscardHandler), AccountOf(conf, self, g).Logins)
+}
+
+// reportsNothing leaves a command with the certificates that the daemon has pinned. A check of the
+// server may log in at its primary, and a driver that can't ask at all would verify nothing.
+func reportsNothing(context.Context, string) (logincheck.Facts, error) {
+	return logincheck.Facts{}, errors.New("this command asks no other node")
+}
+
+func localDriver(g config.Group, runDir string, log *slog.Logger,
+	logins func(context.Context, string) (logincheck.Facts, error)) (dbdriver.Driver, error) {
 	at, err := Locate(g, locate.Query{})
 	if err != nil {
 		return nil, err
 	}
 	g.Database.Port = at.Port
-	return Driver(g, at.Place, runDir, log, AccountOf(config.Config{}, "", g))
+	members := AccountOf(config.Config{}, "", g)
+	members.Logins = logins
+	return Driver(g, at.Place, runDir, log, members)
 }
 
 // Driver returns the driver of a group's server, with a way to reach the other members.
