@@ -39,7 +39,7 @@ func pair(t *testing.T, send func(to io.Writer) error) (asks, stranger *Service)
 	at := netip.MustParseAddrPort(ln.Addr().String())
 	gives := New(Options{Self: "db1", Peers: map[string]netip.AddrPort{"db2": at}, TLS: load(dir, "db1"),
 		Settings: func(_ context.Context, group string) (any, error) { return []string{group}, nil },
-		Keys: func(_ context.Context, group, node string) (any, error) { return []string{group, node}, nil },
+		Keys:     func(_ context.Context, group, node string) (any, error) { return []string{group, node}, nil },
 		Send: func(_ context.Context, group string, to io.Writer) error {
 			if group != "or/ders" {
 				return errors.New("no such group")
