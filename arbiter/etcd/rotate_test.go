@@ -23,7 +23,6 @@ import (
 
 // onBothReleases runs a test with Debian's etcd, and in the long tier with a current one.
 func onBothReleases(t *testing.T, test func(t *testing.T, binary string)) {
-	tier.Lab(t)
 	t.Parallel()
 	t.Run("debian", func(t *testing.T) { test(t, debianEtcd(t)) })
 	t.Run("current", func(t *testing.T) {
@@ -95,6 +94,7 @@ func (e *members) changePassword(password string) {
 }
 
 func TestThePasswordChangesInEitherOrder(t *testing.T) {
+	tier.Lab(t)
 	onBothReleases(t, func(t *testing.T, binary string) {
 		e := startEtcdAt(t, "http", nil, binary, "--bcrypt-cost", "4")
 		enableAuth(t, e.client())
@@ -130,6 +130,7 @@ func TestThePasswordChangesInEitherOrder(t *testing.T) {
 }
 
 func TestAuthenticationIsEnabledBesideClientCertificates(t *testing.T) {
+	tier.Lab(t)
 	onBothReleases(t, func(t *testing.T, binary string) {
 		server, client := issueForEtcd(t)
 		e := startEtcdAt(t, "https", &client, binary, demandingCertificates(server)...)
@@ -177,6 +178,7 @@ func TestTheAuthorityChangesInEitherOrder(t *testing.T) {
 }
 
 func TestNoLedgerIsMadeInAnOpenEtcd(t *testing.T) {
+	tier.Lab(t)
 	onBothReleases(t, func(t *testing.T, binary string) {
 		e := startEtcdAt(t, "http", nil, binary, "--bcrypt-cost", "4")
 		o := testOptions(t, e, longTTL, "orders", "a")
