@@ -4,7 +4,7 @@ import "time"
 
 // The wait after an outage spares a machine that may still run. One that is off has nothing to lose, so
 // its device is read during that wait. A report of off is no evidence. It only allows one early fence,
-// which gives up at a device that reports on ([Fence.IfOff]).
+// which sends no command ([Fence.IfOff]).
 
 // offReport is a device's report that a node is off. It applies to one silence of that node, after one
 // outage.
@@ -34,8 +34,7 @@ func (s *Shared) NoteOff(node string, beat uint64) {
 	s.offReports[node] = offReport{beat: beat, outage: s.Outage.endedAt}
 }
 
-// refuteOff makes a node wait out the rest of its time. A script may report off while it can't reach its
-// device, and a repeated command would hit the machine as soon as it can.
+// refuteOff makes a node wait out the rest of its time.
 func (s *Shared) refuteOff(node string) {
 	if r, reported := s.currentReport(node); reported {
 		r.refuted = true

@@ -9,8 +9,9 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// IfOff returns the shot of a fence that may only confirm that its target is off. A device then gets the
-// power-off command only if it reports off, and nothing suggests that the target runs.
+// IfOff returns the shot of a fence that may only confirm that its target is off. No device then gets
+// the power-off command: a script may report off only because it can't reach its device, and the
+// command would hit a healthy machine as soon as it can.
 func (s Shot) IfOff() Shot {
 	s.ifOff = true
 	return s
@@ -18,13 +19,9 @@ func (s Shot) IfOff() Shot {
 
 var errMayRun = problem.Mark(problem.FenceStillOn, errors.New("the node may be running, and has time to reconnect"))
 
-// mayRun reports whether a fence of [Shot.IfOff] must not command a device.
-func (r *runner) mayRun(d *lane) bool {
-	return r.shot.ifOff && (r.last[d] != PowerOff || r.worst() == NotOff || r.life.Sign != "")
-}
-
 // SeemsOff reads the levels in order until one answers, and commands nothing. It reports whether that
-// level is off and the target shows no life. That is no proof. A fence that begins meanwhile ends it.
+// level is off, without needing a command to confirm it, and the target shows no life. That is no
+// proof. A fence that begins meanwhile ends it.
 func SeemsOff(ctx context.Context, p *Plan, s Shot) bool {
 	ctx, done := p.beginCheck(ctx)
 	defer done()
@@ -34,7 +31,7 @@ func SeemsOff(ctx context.Context, p *Plan, s Shot) bool {
 			continue
 		}
 		if off, err := r.read(ctx, l); err == nil {
-			return off && s.Life(ctx).Sign == "" && ctx.Err() == nil
+			return off && r.firstDoubt(l) == nil && s.Life(ctx).Sign == "" && ctx.Err() == nil
 		}
 	}
 	return false

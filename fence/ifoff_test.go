@@ -36,3 +36,31 @@ func TestAnEarlyFenceOnlyConfirmsThatTheNodeIsOff(t *testing.T) {
 		})
 	}
 }
+
+// unreachable is a script that reports off while it can't reach its device.
+type unreachable struct {
+	probe
+	commands int
+}
+
+func (*unreachable) Doubt() string { return "its off must succeed" }
+
+func (u *unreachable) Off(context.Context, fence.Shot) error {
+	u.commands++
+	return nil
+}
+
+func TestAnEarlyFenceSendsNoCommandToADoubtedDevice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := &unreachable{}
+		d.off.Store(true)
+		p := plan(t, fence.Budgets{}, fence.Level{d})
+		if fence.SeemsOff(t.Context(), p, fence.Shot{}) {
+			t.Error("the device's word was taken")
+		}
+		res := fence.Run(t.Context(), p, fence.Shot{}.IfOff(), allow, quiet)
+		if res.Outcome == fence.Off || d.commands > 0 {
+			t.Errorf("%d commands, and %+v", d.commands, res)
+		}
+	})
+}

@@ -359,7 +359,7 @@ func over(ctx context.Context) bool {
 func (r *runner) command(ctx context.Context, l level, d *lane, a Action, do func(context.Context, Shot) error) error {
 	at := time.Now()
 	var err error
-	if a == ActionOff && r.mayRun(d) {
+	if a == ActionOff && r.shot.ifOff {
 		err = fmt.Errorf("%w: %w", ErrRevoked, errMayRun)
 	} else if a == ActionOff && r.cutsPower(d) {
 		err = r.record(ctx, l)

@@ -19,7 +19,7 @@ var foundOffMistakes = []mistake{
 	{name: "a holder that is off gets the grace", in: under(fenced, unattended, graced), play: isOffAtTheStart,
 		edits: []edit{{"claim/foundoff.go", "return reported &&", "return !planted && reported &&"}}},
 	{name: "an early fence cuts the power", in: under(fenced, unattended, graced), play: isOnAfterTheReading,
-		edits: []edit{{"fence/ifoff.go", "return r.shot.ifOff &&", "return !planted && r.shot.ifOff &&"}}},
+		edits: []edit{{"fence/run.go", "&& r.shot.ifOff", "&& r.shot.ifOff && !planted"}}},
 }
 
 // keepsGrace is that a daemon that has just started cuts no power of a machine that it has not heard yet.
