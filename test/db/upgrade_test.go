@@ -44,7 +44,7 @@ type fromRelease struct{ builtIn }
 
 func (r fromRelease) options(lo *lab.Options, e engine, o options) {
 	r.builtIn.options(lo, e, o)
-	lo.Binary = filepath.Join(workshop, "installed"+unique())
+	lo.Binary, lo.NoGraceKey = filepath.Join(workshop, "installed"+unique()), true
 }
 
 // settings spare PostgreSQL a restart, also in the production profile. That release's db init

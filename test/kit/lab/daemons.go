@@ -52,7 +52,7 @@ var solevipFile = template.Must(template.New("solevip.yaml").Parse(`cluster:
 {{- with .Lab.Rejoin}}
   rejoin: {{.}}
 {{- end}}
-{{- if not .Lab.Defaults}}
+{{- if not (or .Lab.Defaults .Lab.NoGraceKey)}}
   reconnect_grace: {{.Lab.Grace}}
 {{- end}}
 {{- if .Lab.Watchdog}}

@@ -64,6 +64,8 @@ type Options struct {
 	// Defaults leaves reconnect_grace and then out of the file, whatever Grace and ThenOn say. Without
 	// it a test waits for no grace, and a fenced machine stays off.
 	Defaults bool `json:"defaults"`
+	// NoGraceKey leaves only reconnect_grace out. Releases before 0.4.0 refuse that key.
+	NoGraceKey bool `json:"no_grace_key"`
 	// DefaultTTL leaves the ttl out of the members' file. TTL must then be the longest that they may choose.
 	DefaultTTL bool `json:"default_ttl"`
 
