@@ -39,6 +39,8 @@ func (s *stage) save() (file string) {
 
 // listed is a ruleset without what changes by itself, with its rules and elements in a fixed order.
 func listed(ruleset string) []string {
+	// A busy machine may take longer than the screen's short elements last.
+	ruleset = regexp.MustCompile(`elements = \{[^{}]* timeout 5s [^{}]*\}`).ReplaceAllString(ruleset, "")
 	ruleset = regexp.MustCompile(`packets \d+ bytes \d+|expires \w+|(?m:^\tflags owner.*\n)| # progname.*`).ReplaceAllString(ruleset, "")
 	return slices.Sorted(slices.Values(regexp.MustCompile(`\s*[\n,{}]\s*`).Split(ruleset, -1)))
 }
