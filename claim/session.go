@@ -107,6 +107,7 @@ func (s *Session) observe(now time.Duration, r arbiter.Record) {
 	if s.registered && is.Boot != s.self && r.Era() > s.rec.Era() { // the backup is older than this boot
 		s.registered = false
 	}
+	s.markTakenGroupsDown(r)
 	s.rec, s.seen = r, true
 	s.registered = s.registered && !r.Expects(s.self.Node) // an import has replaced the ledger
 	if !s.registered {
@@ -124,6 +125,24 @@ func (s *Session) observe(now time.Duration, r arbiter.Record) {
 				Code: problem.DeclaredDead, Node: s.self.Node, What: s.self.Node + " was declared dead, but is still running", Remedy: "reboot " + s.self.Node,
 			}
 		}
+	}
+}
+
+// markTakenGroupsDown adds the groups that this node has taken since the last record to those that
+// are not up. The answer to a beat can show a take before [Session.TellDown] has named its group, and
+// the next beat would then report that group as up.
+func (s *Session) markTakenGroupsDown(r arbiter.Record) {
+	if !s.seen || sameGroups(r, s.rec) {
+		return
+	}
+	var taken []string
+	for group := range strings.FieldsSeq(r.Nodes[s.self.Node].Down) {
+		if g := r.Groups[group]; g.Holder == s.self && g.Epoch != s.rec.Groups[group].Epoch {
+			taken = append(taken, group)
+		}
+	}
+	if len(taken) > 0 {
+		s.down = arbiter.Down(append(taken, strings.Fields(s.down)...)...)
 	}
 }
 

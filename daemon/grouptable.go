@@ -180,9 +180,6 @@ func (t *groupTable) summaries(cl *snapshot.Cluster) iter.Seq[*snapshot.Group] {
 // updateSession gives the session what the next beat reports: the groups that this node holds but
 // has not up, those that it is unfit for, its priorities, probes and database servers. It returns
 // whether any of that is new.
-//
-// Call it before the session sees a record with a group that was just taken. Otherwise the next
-// beat would report that group as up.
 func (t *groupTable) updateSession(cl *snapshot.Cluster, s *claim.Session) (news bool) {
 	var down []string
 	for name, in := range cl.Record.Groups {

@@ -36,6 +36,8 @@ type Audit struct {
 	owed       map[string]owedPower // by node
 	heard      map[*Process]bool    // daemons that read that they were declared dead
 
+	permits map[lease]bool // leases under which a VIP was allowed to come up
+
 	tenancies  map[arbiter.Boot]*tenancy
 	stopFailed map[string]bool // groups with a failed stop, until an operator resumes their failback
 
@@ -79,6 +81,7 @@ type lease struct {
 
 func newAudit(w *World) *Audit {
 	return &Audit{
+		permits:    map[lease]bool{},
 		stopFailed: map[string]bool{},
 		w:          w, holders: map[epochOf]arbiter.Boot{}, owned: map[epochOf]time.Duration{},
 		unproved: map[string]map[arbiter.Boot]bool{},
@@ -157,6 +160,7 @@ func (a *Audit) agreed(from *Process, c arbiter.Command, sent time.Duration, bef
 	a.failsBack(c, before)
 	a.drains(c, before, after)
 	a.epochs(before, after)
+	a.checkReportedUp(c, before, after)
 	a.suffices(c, before, after)
 	a.intends(c, before, after)
 	a.detached(c, after)
@@ -390,6 +394,7 @@ func (a *Audit) mayPromote(p *Process, group string) {
 // permitted is the decision to have addresses up: G4 and G6, and that the ledger agrees (G3).
 func (a *Audit) permitted(p *Process, permit claim.Permit) {
 	group, boot, n := plain(permit.Group()), p.boot, p.n
+	a.permits[lease{boot, epochOf{group, permit.Epoch()}}] = true
 	r := n.ledger.reads().Groups[group]
 	lost := r.Holder != boot || r.Epoch != permit.Epoch()
 	if lost && a.mayActWithout(n, group) {
