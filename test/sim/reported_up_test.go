@@ -12,7 +12,7 @@ func (a *Audit) checkReportedUp(c arbiter.Command, before, after arbiter.Record)
 	for _, group := range after.HeldBy(beat.Boot) {
 		held := lease{beat.Boot, epochOf{group, after.Groups[group].Epoch}}
 		if after.Up(group) && !before.Up(group) && !a.permits[held] {
-			a.w.fail("green", "%v reports %s as up at epoch %d, before it has brought it up", beat.Boot, group, held.epoch)
+			a.w.fail("green", "%v reports %s as up at epoch %d, before its VIP is", beat.Boot, group, held.epoch)
 		}
 	}
 }

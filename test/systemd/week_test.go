@@ -252,10 +252,12 @@ func (w *week) rebootWithSkippedStart() {
 }
 
 // slowStartUnit holds a starting server up for 45 s, as a large buffer pool or a recovery may. It
-// stops PostgreSQL's startup process, or another server once it has its first threads.
+// stops PostgreSQL's startup process, or another server once it has its first threads. If PostgreSQL
+// has started by then, that would stop a running standby's replay, which rightly pages.
 const slowStartUnit = `[Service]
 ExecStart=/bin/sh -ec 'until pid=$(pgrep -f "^postgres: .*startup" || ls /proc/$(systemctl show -P MainPID %s)/task 2>&- | sed -n 3p | grep .); \
-	do sleep 0.01; done; kill -STOP $$pid; sleep 45; kill -CONT $$pid; touch /run/slowed'
+	do sleep 0.01; done; kill -STOP $$pid; sleep 1; \
+	if pg_isready -q 2>&-; then result=late; else result=slow; sleep 44; fi; kill -CONT $$pid; echo $$result >/run/slowed'
 [Install]
 WantedBy=basic.target`
 
@@ -263,10 +265,18 @@ WantedBy=basic.target`
 func (w *week) rebootWithSlowStart() {
 	standby := w.settled().backup
 	w.run(standby, "cat >/etc/systemd/system/slow.service <<'END'\n"+fmt.Sprintf(slowStartUnit, w.engine.unit)+"\nEND\nsystemctl enable slow")
-	w.nothingMoves(func() {
-		w.reboot(standby)
-		w.await("the slow start has ended", func() error { return w.onAll([]string{standby}, "test -e /run/slowed") })
-	})
+	for attempt := 1; ; attempt++ {
+		w.nothingMoves(func() {
+			w.reboot(standby)
+			w.await("the server goes on", func() error { return w.onAll([]string{standby}, "test -s /run/slowed") })
+		})
+		if strings.Contains(w.run(standby, "cat /run/slowed"), "slow") {
+			break
+		}
+		if attempt == 5 {
+			w.t.Fatal("the server always started before the test could hold it up")
+		}
+	}
 	w.run(standby, "systemctl disable slow; rm /etc/systemd/system/slow.service")
 }
 
