@@ -159,9 +159,14 @@ func (s *site) runCommandsAfterUpgrade() {
 // expectVerified waits until the standby replicates from a primary that it has verified.
 func (s *site) expectVerified() {
 	standby := s.awaitPair().partner
-	check := s.engine.sql("select conninfo from pg_stat_wal_receiver") + " | grep channel_binding=require"
-	if s.engine.kind == nspawn.MariaDB {
+	var check string
+	switch s.engine.kind {
+	case nspawn.PostgreSQL:
+		check = s.engine.sql("select conninfo from pg_stat_wal_receiver") + " | grep channel_binding=require"
+	case nspawn.MariaDB:
 		check = `mariadb -e 'SHOW SLAVE STATUS\G' | grep -cE 'IO_Running: Yes|Verify_Server_Cert: Yes' | grep -x 2`
+	default:
+		check = `mysql -Ee 'SHOW REPLICA STATUS' | grep -cE 'IO_Running: Yes|CA_File: .*solevip-trust-' | grep -x 2`
 	}
 	s.await(standby+" verifies the primary", func() error { return s.onAll([]string{standby}, check) })
 }
