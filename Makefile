@@ -39,7 +39,7 @@ help: ## list the targets
 
 build demo-build test packages release: needs-go
 needs-go:
-	@[ -n "$(HAS_GO)" ] || { echo 'Go is not on the PATH. Install Go 1.26. Before "sudo make install", run "make build" without sudo.' >&2; exit 1; }
+	@[ -n "$(HAS_GO)" ] || { echo 'Go is not on the PATH. Install Go 1.27. Before "sudo make install", run "make build" without sudo.' >&2; exit 1; }
 
 build: ## build bin/solevip and bin/solevip-lab
 	$(BUILD) -o bin/solevip ./cmd/solevip

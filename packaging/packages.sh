@@ -11,8 +11,8 @@ set -eu
 umask 022
 cd "$(dirname "$0")/.."
 GO=${GO:-go}
-RELEASE_GO=${RELEASE_GO:-go1.26.8}
-NFPM=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
+RELEASE_GO=${RELEASE_GO:-go1.27.5}
+NFPM=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1
 dist=${DIST:-dist}
 
 fail() {

@@ -24,6 +24,8 @@ func relinked(file, to string) patch {
 	return patch{file, "//go:linkname runtime_rand runtime.rand\n", "//go:linkname runtime_rand runtime." + to + "\n"}
 }
 
+const mapHashing = "internal/runtime/maps/runtime_alg.go"
+
 var patches = []patch{
 	// Choices come from the seed.
 	{"runtime/select.go", "cheaprandn(uint32(norder + 1))", "seededChoice(uint32(norder + 1))"},
@@ -33,7 +35,9 @@ var patches = []patch{
 
 	// Maps look at the next number without using it up: caches make some in a program's first history only.
 	{"runtime/rand.go", "func rand() uint64 {\n", "func rand() uint64 { return seededPeek() }\n\n//go:nosplit\n//go:linkname unseededRand\nfunc unseededRand() uint64 {\n"},
-	atStart("runtime/alg.go", "func alginit()", "if seededHashKeys() { return }"),
+	// Their hash has fixed keys, and doesn't use the processor's instructions, which differ by machine.
+	{mapHashing, "hashkey[i] = uintptr(bootstrapRand())", "hashkey[i] = uintptr(uint64(i+1) * 0x9e3779b97f4a7c15)"},
+	{mapHashing, "// Install AES hash algorithms", "return\n//"},
 	relinked("os/tempfile.go", "unseededRand"),
 
 	// A context cancels its children from the oldest on, not in an order that their addresses decide.
@@ -102,14 +106,6 @@ func seededDraw() uint64 {
 }
 
 func seededChoice(n uint32) uint32 { return uint32(uint64(uint32(seededDraw())) * uint64(n) >> 32) }
-
-// seededHashKeys fixes the keys, and leaves out the processor's own hashing, which differs by machine.
-func seededHashKeys() bool {
-	for i := range hashkey {
-		hashkey[i] = uintptr(uint64(i+1) * seededStep)
-	}
-	return true
-}
 `
 
 // seededContext is the file that package context gets.

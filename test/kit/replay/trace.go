@@ -12,7 +12,7 @@ import (
 )
 
 // patchedGo is the release that the patches are kept up to date with: that of go.mod.
-const patchedGo = "go1.26"
+const patchedGo = "go1.27"
 
 // Needed ends a test of replaying in a program that can't replay. That is a failure unless the
 // program was built in another way on purpose, or by a later Go.
