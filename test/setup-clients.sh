@@ -14,8 +14,15 @@ for need in bin/javac=default-jdk-headless share/java/HikariCP.jar=libhikaricp-j
 	lib/python3/dist-packages/cryptography=python3-cryptography; do
 	[ -e "/usr/${need%%=*}" ] || missing="$missing ${need#*=}"
 done
-command -v npm >/dev/null || missing="$missing npm"
 [ -z "$missing" ] || apt_install $missing
+
+# Debian's Node.js is older than the one that the drivers are tested with.
+if ! node -e 'process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)' 2>/dev/null; then
+	conda_install /var/cache/solevip/nodejs nodejs=26
+	PATH=/var/cache/solevip/nodejs/bin:$PATH
+fi
+mkdir -p /var/cache/solevip
+ln -sf "$(command -v node)" /var/cache/solevip/node
 
 folder=/var/cache/solevip/clients
 [ ! -d "$folder" ] || exit 0

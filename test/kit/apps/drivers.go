@@ -10,8 +10,11 @@ import (
 	"sync"
 )
 
-// installed is where test/setup-clients.sh puts the packages from npm.
-const installed = "/var/cache/solevip/clients"
+// What test/setup-clients.sh installs: the packages from npm, and a link to Node.js 26 or later.
+const (
+	installed   = "/var/cache/solevip/clients"
+	nodeProgram = "/var/cache/solevip/node"
+)
 
 // Driver is a library through which applications reach a database.
 type Driver struct {
@@ -51,7 +54,7 @@ func Drivers(kind string) []Driver {
 
 // Available returns an error if a driver is not installed.
 func Available() error {
-	for _, file := range append(jars(), "/usr/bin/javac", installed+"/node_modules",
+	for _, file := range append(jars(), "/usr/bin/javac", nodeProgram, installed+"/node_modules",
 		"/usr/lib/python3/dist-packages/psycopg2", "/usr/lib/python3/dist-packages/pymysql") {
 		if _, err := os.Stat(file); err != nil {
 			return fmt.Errorf("needs the client drivers: run test/setup-clients.sh: %w", err)
@@ -77,7 +80,7 @@ func python() ([]string, error) {
 
 func node() ([]string, error) {
 	program := source("test/kit/apps/programs/app.js")
-	return []string{"env", "NODE_PATH=" + installed + "/node_modules", "node", program}, nil
+	return []string{"env", "NODE_PATH=" + installed + "/node_modules", nodeProgram, program}, nil
 }
 
 func jars() (paths []string) {
