@@ -17,8 +17,7 @@ func TestDeadlineInTheFileIsNeverNearWhileTheLeaseIsRenewed(t *testing.T) {
 		c.held()
 		written := map[int64]bool{}
 		for range 200 {
-			time.Sleep(50 * time.Millisecond)
-			synctest.Wait()
+			synctest.Sleep(50 * time.Millisecond)
 			b, err := os.ReadFile(filepath.Join(c.machine["db1"].dir, "groups", "db.json"))
 			var f struct {
 				Epoch  int
@@ -46,8 +45,7 @@ func TestFilesTellWhenTheLedgerHasANewVersion(t *testing.T) {
 		c.ledger.mu.Lock()
 		c.ledger.rec.Version = 2
 		c.ledger.mu.Unlock()
-		time.Sleep(2 * beat)
-		synctest.Wait()
+		synctest.Sleep(2 * beat)
 		for name, m := range c.machine {
 			c.want("version that the file on "+name+" has", daemon.LedgerVersion(m.dir), 2)
 		}

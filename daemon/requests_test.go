@@ -523,18 +523,15 @@ func TestWatchStreamsChanges(t *testing.T) {
 				return nil
 			})
 		}()
-		time.Sleep(10 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(10 * time.Second)
 		before := len(seen)
 		if before == 0 || seen[before-1] != "holder, quorum" {
 			t.Fatalf("it saw %q", seen)
 		}
-		time.Sleep(2 * ttl)
-		synctest.Wait()
+		synctest.Sleep(2 * ttl)
 		c.want("news while only ages and deadlines change", len(seen), before)
 		c.machine["db1"].running.replica.set(silent) // no record comes, and yet it is news
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		c.want("after the ledger was lost", seen[len(seen)-1], "holder, no quorum")
 		c.machine["db1"].running.replica.set(reachable)
 		time.Sleep(2 * time.Second)

@@ -63,11 +63,9 @@ func TestSecondBurstAndRefreshFollowTheFirst(t *testing.T) {
 		c.await("db1 announces db", 3*takeover)
 		synctest.Wait()
 		c.want("first burst", c.tape.count("db1 announces db"), 2)
-		time.Sleep(5*time.Second + time.Millisecond)
-		synctest.Wait()
+		synctest.Sleep(5*time.Second + time.Millisecond)
 		c.want("with the second burst", c.tape.count("db1 announces db"), 4)
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		c.want("with a refresh", c.tape.count("db1 announces db"), 5)
 	})
 }

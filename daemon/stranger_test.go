@@ -196,8 +196,7 @@ func TestStrangerWhileHolding(t *testing.T) {
 				link, log := neighbourhood(c)
 				c.start("db1")
 				c.await("db1 binds db", 4*takeover)
-				time.Sleep(10 * time.Minute)
-				synctest.Wait()
+				synctest.Sleep(10 * time.Minute)
 				if link.asked > 20 {
 					t.Errorf("asked %d times in ten minutes without a stranger", link.asked)
 				}

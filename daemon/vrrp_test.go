@@ -189,8 +189,7 @@ func TestForeignClaimIsAnswered(t *testing.T) {
 				before := c.tape.count("db1 announces db")
 				claim := func() {
 					_ = foreign.Send(vrrp.Advert{Version: vrrp.V3, VRID: 50, Priority: 50, Interval: time.Second})
-					time.Sleep(time.Millisecond)
-					synctest.Wait()
+					synctest.Sleep(time.Millisecond)
 				}
 				claim()
 				c.want("after one advert", c.tape.count("db1 announces db")-before, 2)

@@ -330,8 +330,7 @@ func TestTheEndWithoutAQuorumStopsTheWatchdog(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.want("runs on", c.machine["db1"].dog.runs(), false)
-		time.Sleep(5 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(5 * time.Second)
 		c.want("resets", c.tape.count("db1 is reset"), 0)
 	})
 }

@@ -115,8 +115,7 @@ func (s holdStory) reports(p Progress) { s.set(func() { s.progress = p }) }
 
 func (s holdStory) within(d time.Duration, want ...string) {
 	s.Helper()
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 	if diff := cmp.Diff(want, s.take()); diff != "" {
 		s.Errorf("(-want +got):\n%s", diff)
 	}

@@ -225,8 +225,7 @@ func (b *bench) refuseWith(err error) {
 
 // after is what was done within a time.
 func (b *bench) after(d time.Duration) []string {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 	return b.tape.take()
 }
 

@@ -8,8 +8,7 @@ import (
 
 func (s holdStory) waited(after, want time.Duration) {
 	s.Helper()
-	time.Sleep(after)
-	synctest.Wait()
+	synctest.Sleep(after)
 	if got := s.k.Report().OldestWait; got != want {
 		s.Errorf("the oldest commit has waited %v, want %v", got, want)
 	}

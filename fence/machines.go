@@ -1,11 +1,10 @@
 package fence
 
 import (
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
+	"uuid"
 )
 
 // Machines are the UUIDs of the nodes' machines, by node, as each node reads its own from its
@@ -33,13 +32,13 @@ func (m Machines) Owner(identity string) string {
 // BMCs send them as SMBIOS stores them, with the first three fields in reverse, which is how
 // package ipmi reads them. Some send them as they are printed. Firmware before SMBIOS 2.6 may have
 // the first three fields in either order.
-func sameMachine(uuid, identity string) bool {
-	own, ok := parseUUID(uuid)
-	says, is := parseUUID(identity)
-	if !ok || !is {
+func sameMachine(firmware, identity string) bool {
+	own, errOwn := uuid.Parse(firmware)
+	says, errSays := uuid.Parse(identity)
+	if errOwn != nil || errSays != nil {
 		return false
 	}
-	for _, own := range [][16]byte{own, swapFields(own)} {
+	for _, own := range []uuid.UUID{own, swapFields(own)} {
 		backwards := own
 		slices.Reverse(backwards[:])
 		if says == own || says == swapFields(backwards) {
@@ -49,14 +48,8 @@ func sameMachine(uuid, identity string) bool {
 	return false
 }
 
-func parseUUID(text string) (id [16]byte, ok bool) {
-	b, err := hex.DecodeString(strings.ReplaceAll(text, "-", ""))
-	copy(id[:], b)
-	return id, err == nil && len(b) == len(id)
-}
-
 // swapFields reverses the bytes of each of the first three fields.
-func swapFields(id [16]byte) [16]byte {
+func swapFields(id uuid.UUID) uuid.UUID {
 	slices.Reverse(id[:4])
 	slices.Reverse(id[4:6])
 	slices.Reverse(id[6:8])

@@ -119,8 +119,7 @@ func TestHolderOnly(t *testing.T) {
 		go func() { defer close(ended); h.Run(ctx, func(s Standing) { is.Store(s.State) }) }()
 		after := func(d time.Duration, want State, when string) {
 			t.Helper()
-			time.Sleep(d)
-			synctest.Wait()
+			synctest.Sleep(d)
 			if got := is.Load(); got != want {
 				t.Errorf("%s the check is %v, not %v", when, got, want)
 			}

@@ -63,16 +63,14 @@ func TestSharedAsksOnceForMany(t *testing.T) {
 			t.Errorf("%d of 100 know that it is good, asked %d times", n, asked.n.Load())
 		}
 		asked.down.Store(true)
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		if n := count(Bad); n != 100 || asked.n.Load() != 2 {
 			t.Errorf("%d of 100 know that it is bad, asked %d times", n, asked.n.Load())
 		}
 		end()
 		synctest.Wait()
 		asked.down.Store(false)
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		if good, bad := count(Good), count(Bad); good != 50 || bad != 50 {
 			t.Errorf("after the first half has ended, %d are told that it is good, and %d were told nothing more; want 50 and 50", good, bad)
 		}

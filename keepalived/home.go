@@ -24,18 +24,10 @@ func homeOf(path string) home {
 	if err != nil {
 		folder = filepath.Dir(path)
 	}
-	if root, within, found := cutLast(folder+"/", usual+"/"); found {
+	if root, within, found := strings.CutLast(folder+"/", usual+"/"); found {
 		return home{folder: folder, there: filepath.Clean(usual + "/" + within), root: root, copied: root != ""}
 	}
 	return home{folder: folder, there: usual, root: folder, copied: true}
-}
-
-func cutLast(s, sep string) (before, after string, found bool) {
-	i := strings.LastIndex(s, sep)
-	if i < 0 {
-		return "", "", false
-	}
-	return s[:i], s[i+len(sep):], true
 }
 
 // here finds where the router's file, or a pattern of files, is to be looked for.

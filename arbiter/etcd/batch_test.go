@@ -112,8 +112,7 @@ func TestOnlyACommandThatNeverLeftIsNotProposed(t *testing.T) {
 			}()
 			synctest.Wait()
 		}
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		for i, err := range got {
 			if err == nil || errors.Is(err, arbiter.ErrNotProposed) != (i == 1) {
 				t.Errorf("command %d: %v", i, err)

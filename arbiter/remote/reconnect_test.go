@@ -105,8 +105,7 @@ func TestOnlyAHolderDialsOnceABeat(t *testing.T) {
 				for _, name := range q.names {
 					q.stop(name)
 				}
-				time.Sleep(15 * time.Second)
-				synctest.Wait()
+				synctest.Sleep(15 * time.Second)
 				dials.Store(0)
 				time.Sleep(beats * beat)
 				if n := dials.Load(); n < row.least || n > row.most {

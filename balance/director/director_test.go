@@ -92,8 +92,7 @@ func (w *world) start(changes ...func(*Options)) *Director {
 
 func (w *world) after(d time.Duration, want string) {
 	w.t.Helper()
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if got := fmt.Sprintf("[%s] %v, %d alarms", balancetest.Weights(w.table[marked]), slices.Sorted(maps.Keys(w.threads)), len(w.alarms)); got != want {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"uuid"
 
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
@@ -53,7 +54,7 @@ type tail struct {
 //
 // The standby has a transaction of each run in which commits waited for it. So if a log began at a
 // server start and has none of those, somebody else made the server writable in that run.
-func findTail(log io.Reader, uuid [16]byte, last uint64) (tail, error) {
+func findTail(log io.Reader, uuid uuid.UUID, last uint64) (tail, error) {
 	r := bufio.NewReaderSize(log, 1<<16)
 	first, err := r.Peek(len(logMagic) + headerSize)
 	if err != nil {
@@ -105,7 +106,7 @@ func beganWithStart(r *bufio.Reader) bool {
 type event struct {
 	kind   byte
 	size   int64
-	uuid   [16]byte // of a gtidEvent
+	uuid   uuid.UUID // of a gtidEvent
 	number uint64
 	server uint32 // the server_id of the server that committed it first
 	// harmless says that it changes no client's data, and that later transactions apply with or
@@ -119,7 +120,7 @@ func (e event) begins() bool {
 }
 
 // origin is the UUID of a gtidEvent as text.
-func (e event) origin() string { return uuidText(e.uuid) }
+func (e event) origin() string { return e.uuid.String() }
 
 func (e event) gtid() string { return fmt.Sprintf("%s:%d", e.origin(), e.number) }
 

@@ -2,7 +2,6 @@ package mysql
 
 import (
 	"bufio"
-	"encoding/hex"
 	"errors"
 	"io"
 	"io/fs"
@@ -11,7 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
+	"uuid"
 
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
@@ -173,13 +172,12 @@ const (
 
 // uuid is the one with which the server ran last, as text and in binary. The text is empty where it
 // isn't known.
-func (d dataDir) uuid() (text string, raw [16]byte) {
+func (d dataDir) uuid() (text string, raw uuid.UUID) {
 	file, _ := local.OwnerOf(d.o.Data).ReadFile(filepath.Join(d.o.Data, uuidFile))
 	if text = d.retiredUUID(); uuidLine.Match(file) {
 		text = string(uuidLine.FindSubmatch(file)[1])
 	}
-	decoded, _ := hex.DecodeString(strings.ReplaceAll(text, "-", ""))
-	copy(raw[:], decoded)
+	raw, _ = uuid.Parse(text)
 	return text, raw
 }
 

@@ -3,13 +3,13 @@ package mysql
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
 	"fmt"
 	"iter"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"uuid"
 )
 
 // A GTID set is text such as "UUID:1-5:7,UUID:1-9". Sets are compared by the server, except where
@@ -86,13 +86,9 @@ func partOf(set, uuid string) string {
 	return ""
 }
 
-func uuidText(u [16]byte) string {
-	return fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:])
-}
-
 // interval is a range of one server's GTIDs.
 type interval struct {
-	uuid        [16]byte
+	uuid        uuid.UUID
 	first, last uint64
 }
 
@@ -102,8 +98,8 @@ type gtidSet []interval
 func parseSet(text string) (set gtidSet, ok bool) {
 	for part := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || r == '\n' }) {
 		name, intervals, _ := strings.Cut(part, ":")
-		uuid, err := hex.DecodeString(strings.ReplaceAll(name, "-", ""))
-		if err != nil || len(uuid) != 16 {
+		id, err := uuid.Parse(name)
+		if err != nil {
 			return nil, false
 		}
 		for numbers := range strings.SplitSeq(intervals, ":") {
@@ -113,7 +109,7 @@ func parseSet(text string) (set gtidSet, ok bool) {
 			if err1 != nil || err2 != nil || first > last {
 				return nil, false
 			}
-			set = append(set, interval{[16]byte(uuid), first, last})
+			set = append(set, interval{id, first, last})
 		}
 	}
 	return set, true
@@ -122,12 +118,12 @@ func parseSet(text string) (set gtidSet, ok bool) {
 func (s gtidSet) String() string {
 	parts := make([]string, len(s))
 	for n, i := range s {
-		parts[n] = fmt.Sprintf("%s:%d-%d", uuidText(i.uuid), i.first, i.last)
+		parts[n] = fmt.Sprintf("%s:%d-%d", i.uuid, i.first, i.last)
 	}
 	return strings.Join(parts, ",")
 }
 
-func (s gtidSet) has(uuid [16]byte, number uint64) bool {
+func (s gtidSet) has(uuid uuid.UUID, number uint64) bool {
 	return slices.ContainsFunc(s, func(i interval) bool { return i.uuid == uuid && i.first <= number && number <= i.last })
 }
 
@@ -142,7 +138,7 @@ func (s gtidSet) all() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for _, i := range s {
 			for n := i.first; n <= i.last; n++ {
-				if !yield(fmt.Sprintf("%s:%d", uuidText(i.uuid), n)) {
+				if !yield(fmt.Sprintf("%s:%d", i.uuid, n)) {
 					return
 				}
 			}

@@ -37,8 +37,7 @@ func TestProberBatchesAndSurvivesErrors(t *testing.T) {
 			p.Probe(group)
 			time.Sleep(batchWindow * 2 / 3)
 		}
-		time.Sleep(retryPause)
-		synctest.Wait()
+		synctest.Sleep(retryPause)
 		if len(n.asked) < 2 || fmt.Sprint(n.asked[:2]) != "[[a b] [c]]" || n.listens != 2 {
 			t.Errorf("probed %v, listened %d times", n.asked, n.listens)
 		}

@@ -89,8 +89,7 @@ func TestManyGroupsAreBoundTogether(t *testing.T) {
 					synctest.Wait()
 				}
 				q.Flush()
-				time.Sleep(10 * time.Second)
-				synctest.Wait()
+				synctest.Sleep(10 * time.Second)
 				if !slices.Equal(k.calls, tt.want) {
 					t.Errorf("calls for %v groups, want %v", k.calls, tt.want)
 				}

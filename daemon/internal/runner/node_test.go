@@ -117,8 +117,7 @@ func (n *node) hooks(promote, demote string) {
 // wait passes the conditions on, and lets time pass.
 func (n *node) wait(d time.Duration) {
 	n.Inform(n.cond)
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 func (n *node) log(call string) { n.with(func() { n.calls = append(n.calls, call) }) }

@@ -61,7 +61,7 @@ func (c *Session) EnableEvents(ctx context.Context) (scheduler bool, err error) 
 
 // enable is the statement that enables an event. Without its definer, it would run as the session's user.
 func (e event) enable(definer string) string {
-	user, host := cutLast(definer, "@")
+	user, host, _ := strings.CutLast(definer, "@")
 	return fmt.Sprintf("ALTER DEFINER = %s@%s EVENT %s ENABLE", name(user), name(host), e)
 }
 
@@ -150,14 +150,6 @@ func tableName(row map[string]string) string {
 		return row["place"] + "." + row["name"]
 	}
 	return name(row["place"]) + "." + name(row["name"])
-}
-
-func cutLast(text, sep string) (before, after string) {
-	i := strings.LastIndex(text, sep)
-	if i < 0 {
-		return text, ""
-	}
-	return text[:i], text[i+len(sep):]
 }
 
 // Asleep finds scheduled events that ran on the former writer and don't run on this one.

@@ -145,8 +145,7 @@ func TestAPeerThatDoesNotReadIsDisconnected(t *testing.T) {
 		if synctest.Wait(); !w.Sending() {
 			t.Error("a blocked write does not count as sending")
 		}
-		time.Sleep(wire.GreetLimit)
-		synctest.Wait()
+		synctest.Sleep(wire.GreetLimit)
 		if _, err := far.Read(make([]byte, 1)); err != io.EOF || w.Sending() {
 			t.Errorf("after the limit: read %v, sending %v", err, w.Sending())
 		}

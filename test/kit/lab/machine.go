@@ -4,7 +4,6 @@ package lab
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -15,6 +14,7 @@ import (
 	"strings"
 	"syscall"
 	"time"
+	"uuid"
 
 	"github.com/vishvananda/netlink"
 )
@@ -139,7 +139,7 @@ func (l *Lab) bootMachine(n Node, start func(Node) error) error {
 	if l.isGuest(n.Name) {
 		return l.startGuest(n)
 	}
-	if err := os.WriteFile(l.path(n.Name, "boot"), []byte(newBootID()), 0o600); err != nil {
+	if err := os.WriteFile(l.path(n.Name, "boot"), []byte(uuid.NewV4().String()), 0o600); err != nil {
 		return err
 	}
 	if l.Simulated() {
@@ -153,14 +153,6 @@ func (l *Lab) bootMachine(n Node, start func(Node) error) error {
 		return err
 	}
 	return start(n)
-}
-
-// newBootID is what /proc/sys/kernel/random/boot_id looks like: a random UUID.
-func newBootID() string {
-	var b [16]byte
-	rand.Read(b[:])
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
 func plantVIP() error {

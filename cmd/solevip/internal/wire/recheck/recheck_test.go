@@ -79,8 +79,7 @@ func (n *node) start() {
 // expect waits for one check, and compares the codes.
 func (n *node) expect(want ...problem.Code) {
 	n.t.Helper()
-	time.Sleep(pause + time.Second)
-	synctest.Wait()
+	synctest.Sleep(pause + time.Second)
 	var got []problem.Code
 	for _, p := range n.checker.Problems() {
 		got = append(got, p.Code)
