@@ -140,9 +140,6 @@ func (d *Device) try(ctx context.Context, suite types.CipherSuiteID, do func(*cl
 	}
 	conn := &socket{Conn: plain, grace: min(d.timeout/4, maxGrace), session: verify.Session{Password: d.password, Key: d.key}}
 	defer conn.Close()
-	// The library waits out its timeouts after ctx has ended.
-	stop := context.AfterFunc(ctx, conn.interrupt)
-	defer stop()
 
 	c, err := client.NewClient(d.address, 0, d.username, d.password)
 	if err != nil {
@@ -151,23 +148,17 @@ func (d *Device) try(ctx context.Context, suite types.CipherSuiteID, do func(*cl
 	c.WithUDPProxy(conn).WithTimeout(d.timeout).WithRetry(retries).
 		WithCipherSuiteID(suite).WithMaxPrivilegeLevel(d.privilege)
 	setKey(c, d.key)
+	defer end(ctx, c) // a login that fails late has opened a session, too
 	if err := conn.withReason(c.Connect(ctx)); err != nil {
-		if strings.Contains(err.Error(), "SetSessionPrivilegeLevel") {
-			end(ctx, c, conn) // the session is open, though of no use
-		}
 		return false, err
 	}
-	defer end(ctx, c, conn)
 	return true, conn.withReason(do(c))
 }
 
-// end ends a session, also after ctx; what the BMC thinks of it changes nothing. To be called once: the
-// library panics the second time.
-func end(ctx context.Context, c *client.Client, conn *socket) {
+// end ends the session if one is open, also after ctx. The BMC's answer changes nothing.
+func end(ctx context.Context, c *client.Client) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 	defer cancel()
-	defer context.AfterFunc(ctx, conn.interrupt)()
-	conn.resume()
 	_ = c.WithTimeout(closeTimeout / Sends).WithRetry(retries).Close(ctx)
 }
 

@@ -13,19 +13,18 @@ import (
 // maxGrace bounds [socket.grace].
 const maxGrace = time.Second
 
-// socket is handed to the library. It is ours to close, knows IPv6, and can end the library's
-// waiting. It passes only authentic answers on, because the library checks none inside a session.
+// socket is handed to the library. It is ours to close, and knows IPv6. It passes only authentic
+// answers on, because the library checks none inside a session.
 type socket struct {
 	net.Conn
 	// grace is how long a sound answer may follow a login answer that failed. The usual cause is a
 	// wrong password, so the step isn't sent again: BMCs count such attempts and lock the user out.
 	grace time.Duration
 
-	mu          sync.Mutex
-	interrupted bool      // no read waits
-	deadline    time.Time // of reads
-	session     verify.Session
-	dropped     error // why datagrams were dropped since the last one that counted
+	mu       sync.Mutex
+	deadline time.Time // of reads
+	session  verify.Session
+	dropped  error // why datagrams were dropped since the last one that counted
 }
 
 // Dial is how the library takes it.
@@ -91,15 +90,12 @@ func (s *socket) withReason(err error) error {
 	return &droppedError{err, s.dropped}
 }
 
-// SetReadDeadline sets a deadline, which is past while the socket is interrupted.
-func (s *socket) SetReadDeadline(t time.Time) error {
+// SetDeadline records the library's deadline, so that waitAtMost never extends it.
+func (s *socket) SetDeadline(t time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.interrupted {
-		t = time.Unix(1, 0)
-	}
 	s.deadline = t
-	return s.Conn.SetReadDeadline(t)
+	return s.Conn.SetDeadline(t)
 }
 
 // waitAtMost brings the deadline forward.
@@ -110,17 +106,4 @@ func (s *socket) waitAtMost(d time.Duration) {
 		s.deadline = t
 		_ = s.Conn.SetReadDeadline(t) // the next read reports a closed socket
 	}
-}
-
-func (s *socket) interrupt() {
-	s.mu.Lock()
-	s.interrupted = true
-	s.mu.Unlock()
-	_ = s.SetReadDeadline(time.Time{})
-}
-
-func (s *socket) resume() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.interrupted = false
 }
