@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/solevip/solevip/cmd/internal/flaghelp"
 	"github.com/solevip/solevip/test/kit/lab"
 	"github.com/solevip/solevip/test/kit/sandbox"
 )
@@ -97,6 +98,7 @@ func command() *cobra.Command {
 		SilenceErrors: true, SilenceUsage: true,
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 	}
+	flaghelp.ShortenBools(root)
 	root.PersistentFlags().StringVar(&p.name, "name", "lab", "which lab, when there are several")
 	root.PersistentFlags().StringVar(&p.dir, "dir", "", "the lab's files (default "+lab.DefaultRoot+"/NAME; with systemd below /var/tmp)")
 	root.AddCommand(upCommand(&p), downCommand(&p), statusCommand(&p), logsCommand(&p), switchoverCommand(&p))
