@@ -303,7 +303,7 @@ func (r *reader) blockedReplication() {
 	r.symptom("[database-not-receiving]")
 	r.step("db1")
 	r.awaitHealth()
-	r.run("db2", r.engine.sql("insert into t values (-1)"))
+	r.run("db2", r.engine.sql("set session transaction read write; insert into t values (-1)"))
 	r.awaitStatus("db2", "error 1950")
 	r.run("db2", "solevip db rebuild orders --dry-run | grep 'errant transactions: *unknown'")
 	r.step("db2")
