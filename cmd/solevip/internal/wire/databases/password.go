@@ -57,8 +57,8 @@ func choosePassword(env *startup.Env, g config.Group, at locate.Place) (kept boo
 	if err == nil && env.HasPredecessor() && previous != configured {
 		if why := try(configured); why != nil && !isRefused(try(previous)) {
 			g.Database.Password, kept = config.NewSecret(previous), true
-			env.Degrade(problem.PartMissing,
-				"the daemon keeps its previous password for the database of "+g.Name+" until the new one works", why)
+			env.Degrade(problem.PartMissing, "the daemon keeps its previous password for the database of "+g.Name+
+				" until database.password_file has one that works", why)
 		}
 	}
 	if err := os.WriteFile(path, []byte(g.Database.Password.Reveal()), 0o600); err != nil {
