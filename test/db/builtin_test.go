@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/kit/lab"
@@ -19,13 +20,18 @@ func (builtIn) String() string { return "solevip" }
 func (builtIn) settings(e engine) string { return e.promise() }
 
 func (builtIn) options(lo *lab.Options, e engine, o options) {
-	keys := fmt.Sprintf("%s, control: %s/server, alone_after: %s", e.mapping(), private, cmp.Or(o.alone, "5s"))
 	if o.rebuilds {
 		lo.Notify = noteRebuilds()
+		addDatabase(lo, e, o)
 	} else {
-		keys += ", rebuild_on_missing_log: false" // these scenarios rebuild by hand
+		addDatabase(lo, e, o, "rebuild_on_missing_log: false") // these scenarios rebuild by hand
 	}
-	lo.Group = append(lo.Group, "database: {"+keys+"}")
+}
+
+// addDatabase gives the lab's group a database, with the keys that every release knows and any others.
+func addDatabase(lo *lab.Options, e engine, o options, keys ...string) {
+	common := fmt.Sprintf("%s, control: %s/server, alone_after: %s", e.mapping(), private, cmp.Or(o.alone, "5s"))
+	lo.Group = append(lo.Group, "database: {"+strings.Join(append([]string{common}, keys...), ", ")+"}")
 	lo.Init = nil // it starts the server itself, as only the ledger knows what it will be
 }
 

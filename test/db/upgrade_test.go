@@ -42,8 +42,8 @@ func needCommit(t *testing.T, commit string) {
 // fromRelease is solevip as released, until a scenario installs the one under test.
 type fromRelease struct{ builtIn }
 
-func (r fromRelease) options(lo *lab.Options, e engine, o options) {
-	r.builtIn.options(lo, e, o)
+func (fromRelease) options(lo *lab.Options, e engine, o options) {
+	addDatabase(lo, e, o)
 	lo.Binary, lo.NoGraceKey = filepath.Join(workshop, "installed"+unique()), true
 }
 
