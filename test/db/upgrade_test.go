@@ -175,6 +175,7 @@ func (r recentRelease) playUpgrades(t *testing.T) {
 		})
 		b.awaitVerifiedReplication(standby, primary)
 		b.failsOver(primary, standby)
+		b.whole()
 		b.awaitVerifiedReplication(primary, standby)
 	}
 	halfway := func(b *bed, primary, standby string) {
