@@ -8,8 +8,10 @@ const (
 // cmdArea covers the folder cmd.
 var cmdArea = area{
 	rows: map[string]row{
+		"cmd/internal/flaghelp": {why: "it only formats the help of both commands"},
 		"cmd/solevip": {
 			may: []string{
+				"cmd/internal/flaghelp",
 				"cmd/solevip/internal/...", "api/...", "arbiter/...", "balance/...", "ipvs", "cert", "claim",
 				"config", "daemon", "database/...", "doctor", "fence/...", "health", "hook",
 				"internal/db/dbdriver", "internal/db/dbkind", "internal/db/locate",
@@ -22,6 +24,7 @@ var cmdArea = area{
 		},
 		"cmd/solevip-lab": {
 			may: []string{
+				"cmd/internal/flaghelp",
 				"test/kit/bmc", "test/kit/demo", "test/kit/fleet", "test/kit/guest", "test/kit/lab",
 				"test/kit/nspawn", "test/kit/sandbox",
 			},
@@ -238,10 +241,13 @@ var cmdArea = area{
 		},
 		{
 			"github.com/spf13/cobra",
-			[]string{"cmd/solevip", "cmd/solevip/internal/cli", "cmd/solevip/internal/scaffold", "cmd/solevip-lab"},
+			[]string{"cmd/solevip", parts + "cli", parts + "scaffold", "cmd/solevip-lab", "cmd/internal/flaghelp"},
 			"verbs and flags are the commands'",
 		},
-		{"github.com/spf13/pflag", []string{parts + "scaffold"}, "import shares the flags of init"},
+		{
+			"github.com/spf13/pflag", []string{parts + "scaffold", "cmd/internal/flaghelp"},
+			"import shares the flags of init, and the help lists them",
+		},
 		{"golang.org/x/term", []string{"cmd/solevip", "cmd/solevip/internal/cli"}, "the terminal is the command's"},
 		{
 			"github.com/coreos/go-systemd",
