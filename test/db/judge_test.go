@@ -43,7 +43,7 @@ func open(all []sight, by source) []lab.Span {
 			switch {
 			case !s.open:
 				out, span = append(out, span), lab.Span{Node: node}
-			case i > 0 && s.from.Sub(seen[i-1].to) > time.Second && closedBetween(all, seen[i-1], s):
+			case i > 0 && reopened(all, seen[i-1], s):
 				out, span = append(out, span), lab.Span{Node: node, From: s.to}
 			case span.From.IsZero():
 				span.From = s.to
@@ -54,6 +54,20 @@ func open(all []sight, by source) []lab.Span {
 		out = append(out, span)
 	}
 	return slices.DeleteFunc(out, func(s lab.Span) bool { return !s.To.After(s.From) })
+}
+
+// reopened reports whether a server was closed and opened again between two writes. After a short
+// pause it must also say that it is open, or it has taken a write while it was closed.
+func reopened(all []sight, earlier, later sight) bool {
+	const quickestReturn = 100 * time.Millisecond
+	pause := later.from.Sub(earlier.to)
+	if pause < quickestReturn || !closedBetween(all, earlier, later) {
+		return false
+	}
+	next := slices.IndexFunc(all, func(s sight) bool { // a server's answers are recorded in order
+		return s.server == later.server && s.source == byAsking && s.from.After(later.to)
+	})
+	return pause > time.Second || next >= 0 && all[next].open
 }
 
 // closedBetween reports whether a server was seen closed between two sights of it.
@@ -163,6 +177,12 @@ func TestJudgeOnTwoWritableServers(t *testing.T) {
 	saysClosed := func(server string, from int) sight {
 		return sight{server: server, source: byAsking, from: at(from), to: at(from + 1)}
 	}
+	saysOpen := func(server string, from int) sight {
+		return sight{server: server, source: byAsking, open: true, from: at(from), to: at(from + 1)}
+	}
+	quickReturn := []sight{
+		yes("db1", 0, 1), saysClosed("db1", 10), yes("db2", 200, 201), yes("db2", 386, 387), yes("db1", 750, 751),
+	}
 	tests := []struct {
 		name string
 		all  []sight
@@ -174,6 +194,11 @@ func TestJudgeOnTwoWritableServers(t *testing.T) {
 		{"a frozen server that wakes up", []sight{yes("db1", 0, 1), yes("db2", 4, 5), yes("db2", 19, 20), yes("db1", 30, 31)}, 14 * time.Millisecond},
 		{"there and back, and no client got in", []sight{yes("db1", 0, 1), saysClosed("db1", 2), yes("db2", 4, 5), yes("db2", 1999, 2000), yes("db1", 2010, 2011)}, 0},
 		{"a server that says closed, and takes writes", []sight{yes("db1", 0, 1), saysClosed("db1", 2), yes("db2", 4, 5), yes("db1", 9, 10), yes("db2", 19, 20)}, 4 * time.Millisecond},
+		{"there and back within a second", append(quickReturn, saysOpen("db1", 755)), 0},
+		{
+			"a server that takes a write, still says closed, and opens later",
+			append(quickReturn, saysClosed("db1", 755), saysOpen("db1", 765)), 185 * time.Millisecond,
+		},
 		{"nobody", nil, 0},
 	}
 	for _, tt := range tests {
