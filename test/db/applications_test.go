@@ -95,9 +95,12 @@ func (m *fromInit) prepare(b *bed) error {
 	}
 	tls := regexp.MustCompile(`  tls:.*\n(    .*\n)*`)
 	config := tls.ReplaceAllLiteralString(m.written.config, tls.FindString(string(labConfig)))
-	server := b.engine.mapping() + ", control: " + private + "/server"
-	config = strings.Replace(config, "kind: "+m.kind, server, 1)
-	return os.WriteFile(b.ConfigFile(), []byte(config), 0o644)
+	before, after, found := strings.Cut(config, "database: "+m.kind)
+	if !found {
+		b.t.Fatalf("init wrote no database:\n%s", config)
+	}
+	server := "database: {" + b.engine.mapping() + ", control: " + private + "/server}"
+	return os.WriteFile(b.ConfigFile(), []byte(before+server+after), 0o644)
 }
 
 // startAllApps starts every driver on every route that it has.
