@@ -29,6 +29,7 @@ import (
 	"github.com/solevip/solevip/internal/db/logincheck"
 	"github.com/solevip/solevip/internal/db/servercert"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 // server stands for a database server with real files. The tests in test/db use real servers.
@@ -403,9 +404,7 @@ func TestInterruptedExchangeLeavesOneSet(t *testing.T) {
 }
 
 func TestFilesNeedTheRightsOfTheServersUser(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	need.OtherUsers(t)
 	const user = 65534
 	give := func(s *server) {
 		must(0, os.Chmod(filepath.Dir(s.data), 0o755))
