@@ -1,5 +1,0 @@
-//go:build !linux
-
-package proc
-
-func checkACL(string, User) error { return nil }
