@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/text/printable"
 )
 
@@ -67,10 +68,8 @@ func (c *Client) attended(ctx context.Context) (context.Context, context.CancelF
 	ctx, give := context.WithCancelCause(ctx)
 	go func() {
 		for {
-			select {
-			case <-ctx.Done():
+			if !sleep.For(ctx, c.patience) {
 				return
-			case <-time.After(c.patience):
 			}
 			if _, err := c.Status(ctx); errors.Is(err, ErrNoDaemon) {
 				give(fmt.Errorf("%w; the request may still be carried out when the daemon resumes", err))

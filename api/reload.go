@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/network/limit"
 )
 
@@ -38,9 +39,7 @@ func (c *Client) replaced(ctx context.Context, before Configuration) (Configurat
 		if now := s.Configuration; err == nil && now.InForce && now.Since != before.Since {
 			return now, nil
 		}
-		select {
-		case <-time.After(reloadPause):
-		case <-ctx.Done():
+		if !sleep.For(ctx, reloadPause) {
 			return before, context.Cause(ctx)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/database/internal/hold"
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/network/screen"
 )
 
@@ -137,7 +138,7 @@ func (h *replyHold) awaitRelease(ctx context.Context) {
 		return
 	}
 	if poll.Briefly(ctx, releaseWithin, func() (bool, error) { return !h.guard.Holds(), nil }) {
-		poll.Sleep(ctx, hold.Every) // TCP has to send them again
+		sleep.For(ctx, hold.Every) // TCP has to send them again
 	}
 }
 

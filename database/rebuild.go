@@ -16,6 +16,7 @@ import (
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/internal/db/failpoint"
 	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // Copying is how a copy or a rewind stands. A number that isn't known is zero.
@@ -90,7 +91,7 @@ func (k *Keeper) endGap(ctx context.Context, get func() (io.ReadCloser, error)) 
 	stream.Close()
 	ctx, cancel := context.WithTimeout(ctx, control.CheckEvery+control.CheckLimit+proof.Fresh)
 	defer cancel()
-	for k.view().WhyNoCopy() != nil && poll.Sleep(ctx, control.CheckEvery/10) { // until the primary's next report
+	for k.view().WhyNoCopy() != nil && sleep.For(ctx, control.CheckEvery/10) { // until the primary's next report
 	}
 	return k.view().WhyNoCopy()
 }

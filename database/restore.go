@@ -10,8 +10,8 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/database/internal/gauge"
-	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // Restorer is a [Server] that takes new data from the operator's backup tool.
@@ -148,7 +148,7 @@ func (k *Keeper) catchUp(ctx context.Context, primary Peer) error {
 				return fmt.Errorf("the restored backup can't replicate from %s: %w", primary.Node, err)
 			}
 		}
-		if !poll.Sleep(ctx, control.CheckEvery/2) {
+		if !sleep.For(ctx, control.CheckEvery/2) {
 			return context.Cause(ctx)
 		}
 	}

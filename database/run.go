@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/control"
-	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // Run checks the server every second, and does what is due, until ctx ends. It leaves the server as it
@@ -73,7 +73,7 @@ func (k *Keeper) busy(ctx context.Context) error {
 // had begun before has ended.
 func (k *Keeper) AwaitDetached(ctx context.Context) error {
 	for !k.detached() {
-		if !poll.Sleep(ctx, 50*time.Millisecond) {
+		if !sleep.For(ctx, 50*time.Millisecond) {
 			return k.busy(ctx)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/hold"
-	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/network/screen"
 )
 
@@ -34,7 +34,7 @@ func (h *replyHold) awaitPoll(
 		}
 	}
 	if left := earliest - h.clock(); left > 0 {
-		poll.Sleep(ctx, min(left, hold.Every))
+		sleep.For(ctx, min(left, hold.Every))
 	}
 	for range len(requests) {
 		stopped = append(stopped, <-requests)

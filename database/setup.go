@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/control"
-	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // ErrStays is returned by an Undo that finds no reason to take its step back.
@@ -111,7 +111,7 @@ func AwaitAnswer(ctx context.Context, s Server) State {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	for {
-		if state := s.Look(ctx); state.Up || !poll.Sleep(ctx, control.CheckEvery/10) {
+		if state := s.Look(ctx); state.Up || !sleep.For(ctx, control.CheckEvery/10) {
 			return state
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 const (
@@ -228,5 +229,5 @@ func newBackoff() *backoff { return new(backoff(time.Millisecond)) }
 func (b *backoff) pause(ctx context.Context) bool {
 	was := time.Duration(*b)
 	*b = backoff(min(was+was/4, 100*time.Millisecond))
-	return poll.Sleep(ctx, was)
+	return sleep.For(ctx, was)
 }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/host/thread"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/vip/internal/address"
@@ -118,10 +119,7 @@ func WhoHas(ctx context.Context, addresses []Address) (found map[string]claim.St
 	var unsent error
 	for ctx.Err() == nil && !all() {
 		unsent = probeError(detector.Probe(targets))
-		select {
-		case <-time.After(probePause):
-		case <-ctx.Done():
-		}
+		sleep.For(ctx, probePause)
 	}
 	cancel()
 	reader.Wait()

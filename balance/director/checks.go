@@ -7,6 +7,7 @@ import (
 
 	"github.com/solevip/solevip/balance"
 	"github.com/solevip/solevip/health"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // Check is a health check of a real server.
@@ -75,9 +76,7 @@ func (d *Director) runCheck(ctx context.Context, c *Check, was balance.Check) {
 		o.Observe(err, 0)
 		return
 	}
-	select {
-	case <-time.After(rand.N(c.Warmup + 1)):
-	case <-ctx.Done():
+	if !sleep.For(ctx, rand.N(c.Warmup+1)) {
 		return
 	}
 	check.Run(ctx, func(s health.Standing) {

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/internal/db/logincheck"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // Server is the database server on this node.
@@ -135,7 +135,7 @@ func (c Copier) load(ctx context.Context, load Load, primary logincheck.Facts) e
 		if err == nil && !own.Serves(primary.Cert) {
 			err = errors.New("the server has not loaded the new files; see its log")
 		}
-		if err == nil || !poll.Sleep(ctx, reloadPause) {
+		if err == nil || !sleep.For(ctx, reloadPause) {
 			return err
 		}
 	}

@@ -12,9 +12,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/failpoint"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // Exchange replaces what is in a data directory, entry by entry: the directory itself may be a
@@ -79,7 +79,7 @@ const finishWithin = 2 * time.Minute
 func Finishing(parent context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(parent))
 	release := context.AfterFunc(parent, func() {
-		if poll.Sleep(ctx, finishWithin) {
+		if sleep.For(ctx, finishWithin) {
 			cancel(context.Cause(parent))
 		}
 	})

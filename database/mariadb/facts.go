@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // facts are what the server reports about itself.
@@ -72,7 +73,7 @@ func (c *session) withStatus(ctx context.Context, f facts) (facts, error) {
 			return f, nil
 		}
 		f.counts = nil
-		poll.Sleep(ctx, poll.Longest)
+		sleep.For(ctx, poll.Longest)
 		again, err := c.variables(ctx)
 		if err != nil {
 			return f, err

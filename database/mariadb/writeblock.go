@@ -11,7 +11,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -180,7 +180,7 @@ func (ro *role) endSpared(f facts, spared []string) {
 		return
 	}
 	ro.tasks.start(context.Background(), "end read-only sessions", func(ctx context.Context) {
-		for len(spared) > 0 && poll.Sleep(ctx, time.Second) && ro.host.Find() == f.process {
+		for len(spared) > 0 && sleep.For(ctx, time.Second) && ro.host.Find() == f.process {
 			ro.probe.background(ro.db.with(func(c *session, ctx context.Context) error {
 				left, err := ro.db.mover().EndUnmarked(ctx, c.Session, writableLock, spared)
 				if err == nil {

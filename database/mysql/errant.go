@@ -21,10 +21,10 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/proc"
@@ -194,7 +194,7 @@ func (e *errantCheck) recompare(ctx context.Context) error {
 			if err := there.Exec(ctx, "SET @"+offer+" = ?", is.errant); err != nil {
 				return err
 			}
-			if !poll.Sleep(ctx, stuckAfter) {
+			if !sleep.For(ctx, stuckAfter) {
 				return context.Cause(ctx)
 			}
 		}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // The server treats the position from which a replica requests the log as an acknowledgement. So
@@ -179,7 +179,7 @@ func (db connections) withoutHeartbeats(ctx context.Context, work func() error) 
 			if err != nil && ctx.Err() == nil && !errors.Is(err, errWaits) {
 				db.o.Log.Debug("could not release a heartbeat write from its semi-sync wait", "err", err)
 			}
-			poll.Sleep(ctx, stuckAfter)
+			sleep.For(ctx, stuckAfter)
 		}
 	})
 	return work()

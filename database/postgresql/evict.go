@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 var errNamesChanged = errors.New("synchronous_standby_names has changed meanwhile; solevip tries again")
@@ -121,7 +122,7 @@ func (r *replication) confirm(ctx context.Context) error {
 	}
 	end, err := wal.ParseLSN(f.Server["at"])
 	for wait := pause; err == nil && !a.MemberHasFlushed(end); wait = min(2*wait, 10*pause) {
-		if !poll.Sleep(ctx, wait) {
+		if !sleep.For(ctx, wait) {
 			return fmt.Errorf("the synchronous standby has not confirmed the WAL up to %s: %w", end, context.Cause(ctx))
 		}
 		_, a, err = r.replicas.current(ctx)

@@ -29,6 +29,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/locate"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -310,7 +311,7 @@ func (p *probe) awaitUp(ctx context.Context) database.State {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	for {
-		if state := p.observe(ctx); state.Up || !poll.Sleep(ctx, 100*time.Millisecond) {
+		if state := p.observe(ctx); state.Up || !sleep.For(ctx, 100*time.Millisecond) {
 			return state
 		}
 	}

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/internal/runner"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 const (
@@ -41,7 +41,7 @@ func (sc *syncConfig) cancelWaits(ctx context.Context) error {
 // checkpointer switches the waiting off, and it may be busy for minutes. Such a commit succeeds,
 // with a warning.
 func (sc *syncConfig) releaseCommits(ctx context.Context) {
-	for last, wait := time.Now(), releaseAfter; time.Since(last) < releasedAfter && poll.Sleep(ctx, wait); {
+	for last, wait := time.Now(), releaseAfter; time.Since(last) < releasedAfter && sleep.For(ctx, wait); {
 		if sc.cancelOnce(ctx) {
 			last, wait = time.Now(), pause
 		}

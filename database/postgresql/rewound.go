@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // startRewound starts a rewound server. It accepts no connection until it has replayed what the
@@ -58,7 +59,7 @@ const lostSegmentInterval = 2 * time.Second
 // awaitLostSegment waits until this server needs a segment that neither server has. It reports false
 // if ctx ends first. One search can race with a restartpoint or the WAL receiver, so two must agree.
 func (l logs) awaitLostSegment(ctx context.Context) bool {
-	for previous := ""; poll.Sleep(ctx, lostSegmentInterval); {
+	for previous := ""; sleep.For(ctx, lostSegmentInterval); {
 		name, err := l.lostSegment(ctx)
 		if err != nil {
 			l.pg.o.Log.Debug("could not check that the primary has the rewound server's WAL", "err", err)

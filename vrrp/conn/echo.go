@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/vrrp"
 )
 
@@ -120,10 +121,7 @@ func Try(ctx context.Context, o Options, nodes []string, listen time.Duration) (
 		for _, node := range t.silent() {
 			t.Unsent = c.sendEcho(echo{echoRequest, tagOf(node), t.nonce}, c.opts.destinations()...)
 		}
-		select {
-		case <-time.After(requestPause):
-		case <-ctx.Done():
-		}
+		sleep.For(ctx, requestPause)
 	}
 	cancel()
 	reader.Wait()

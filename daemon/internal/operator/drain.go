@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/status"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/status/drain"
 )
 
@@ -253,9 +254,7 @@ func (q *Drains) await(ctx context.Context, within time.Duration, missing func(a
 		if time.Now().After(end) {
 			return errors.New(why)
 		}
-		select {
-		case <-time.After(200 * time.Millisecond):
-		case <-ctx.Done():
+		if !sleep.For(ctx, 200*time.Millisecond) {
 			return context.Cause(ctx)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
 	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/status/verdict"
 )
@@ -314,9 +315,7 @@ func (q *Moves) planWhenProved(ctx context.Context, req api.SwitchoverRequest) (
 		if !p.unproved || time.Since(began) > limit {
 			return p, err
 		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
+		if !sleep.For(ctx, 50*time.Millisecond) {
 			return p, err
 		}
 	}

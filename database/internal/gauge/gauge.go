@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // Reading is how the work stands. A number that isn't known is zero.
@@ -173,7 +173,7 @@ func Watch(ctx context.Context, sign func() uint64) (stop func()) {
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		var last uint64
-		for pause := time.Second; poll.Sleep(ctx, pause); {
+		for pause := time.Second; sleep.For(ctx, pause); {
 			began := time.Now()
 			if now := sign(); now != last {
 				last = now

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 const (
@@ -64,7 +64,7 @@ func guard(parent context.Context) (context.Context, context.CancelCauseFunc) {
 	began := time.Now()
 	var guarding sync.WaitGroup
 	guarding.Go(func() {
-		for poll.Sleep(ctx, Silence/30) {
+		for sleep.For(ctx, Silence/30) {
 			if err := g.stalled(began); err != nil {
 				cancel(err)
 			}

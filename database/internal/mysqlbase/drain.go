@@ -11,7 +11,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/demote"
-	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // Mover does the work of [database.Mover] for the primary's own sessions.
@@ -279,7 +279,7 @@ func (c *Session) ReadOnly(ctx context.Context, variable string, patient bool, c
 			return err
 		}
 		if patient {
-			if !poll.Sleep(ctx, time.Second) { // for the writers that queued up behind it
+			if !sleep.For(ctx, time.Second) { // for the writers that queued up behind it
 				return fmt.Errorf("running writes did not finish in time: %w", context.Cause(ctx))
 			}
 			continue

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 const (
@@ -224,7 +224,7 @@ func (k *kept) add(began time.Time, widen bool) {
 			pause /= 10
 		}
 		k.mu.Unlock()
-		poll.Sleep(ctx, pause)
+		sleep.For(ctx, pause)
 		k.mu.Lock()
 	}
 	defer k.mu.Unlock()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // Lock is a kind of lock that backups take on the whole server.
@@ -169,7 +170,7 @@ func (h *Host) TakeOver(ctx context.Context, c *Session, inTheWay Lock, apply fu
 
 func (h *Host) unblock(ctx context.Context, inTheWay Lock) {
 	var since time.Time // it is blocked
-	for poll.Sleep(ctx, unblockEvery) {
+	for sleep.For(ctx, unblockEvery) {
 		if err := h.unblockOnce(ctx, inTheWay, &since); err != nil && ctx.Err() == nil {
 			h.o.Log.Debug("could not terminate the sessions that block the promotion", "error", err)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 const (
@@ -136,14 +137,14 @@ func (h *Host) knock(ctx, caller context.Context, peer database.Peer, config *my
 	for tries, asks := 0, true; ; tries++ {
 		l, err = h.connect(ctx, config)
 		locked := Is(err, errLockedMariaDB) || Is(err, errLockedMySQL) // until the primary lets this member in
-		if locked && time.Since(began) < knockTime && poll.Sleep(caller, 100*time.Millisecond) {
+		if locked && time.Since(began) < knockTime && sleep.For(caller, 100*time.Millisecond) {
 			continue
 		}
 		if !IsFull(err) || caller.Err() != nil || time.Since(began) > knockTime {
 			return l, tries > 0 || time.Since(began) > hardLogin, err
 		}
 		if asks = asks && tries < knocks && h.accounts.AskForRoom(caller, peer.Address) == nil; !asks {
-			poll.Sleep(ctx, refusalPause/2)
+			sleep.For(ctx, refusalPause/2)
 		}
 	}
 }
@@ -163,7 +164,7 @@ func (h *Host) SqueezeReceiverIn(ctx context.Context, c *Session, status map[str
 	defer cancel()
 	err := c.Exec(starting, start)
 	if unasked != nil {
-		poll.Sleep(ctx, time.Second)
+		sleep.For(ctx, time.Second)
 	}
 	return err
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // The server checks max_connections only at a login. So solevip raises it for a moment, by as little
@@ -143,7 +143,7 @@ func (h *Host) putBackSoon() {
 	h.room.pending = true
 	h.kept.start(func() {
 		for left := roomLasts; left > 0 && h.kept.life.Err() == nil; {
-			poll.Sleep(h.kept.life, left)
+			sleep.For(h.kept.life, left)
 			h.room.mu.Lock()
 			left = time.Until(h.room.until)
 			h.room.pending = left > 0

@@ -13,8 +13,8 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
-	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // The server accepts any replica's acknowledgement, and a former standby reconnects by itself. So
@@ -143,7 +143,7 @@ func (h *Host) PauseSharedAddress(ctx context.Context, c *Session, seen func(dat
 		err = cmp.Or(err, c.End(ctx, id))
 	}
 	if err == nil {
-		poll.Sleep(ctx, sharedPause)
+		sleep.For(ctx, sharedPause)
 	}
 	return true, cmp.Or(err, h.LetIn(ctx, c, true)) // after a failure the upkeep unlocks them
 }
@@ -198,7 +198,8 @@ func (h *Host) endLogins(ctx context.Context, c *Session, isRival func(map[strin
 	const nobody = "unauthenticated user"
 	sessions, err := c.Rows(ctx, "SHOW PROCESSLIST")
 	first := sessions
-	if slices.ContainsFunc(first, func(s map[string]string) bool { return s["user"] == nobody && isRival(s) }) && poll.Sleep(ctx, 50*time.Millisecond) {
+	isAnonymousRival := func(s map[string]string) bool { return s["user"] == nobody && isRival(s) }
+	if slices.ContainsFunc(first, isAnonymousRival) && sleep.For(ctx, 50*time.Millisecond) {
 		sessions, err = c.Rows(ctx, "SHOW PROCESSLIST")
 	}
 	for _, s := range sessions {

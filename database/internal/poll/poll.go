@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // The pause between two questions is an eighth of the wait so far, within these limits. So a short
@@ -22,8 +24,7 @@ func Until(ctx context.Context, is func() (bool, error)) error {
 		if done {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, min(max(time.Since(began)/8, shortest), Longest)) {
 			if err == nil {
 				return context.Cause(ctx)
 			}
@@ -31,7 +32,6 @@ func Until(ctx context.Context, is func() (bool, error)) error {
 				return err
 			}
 			return fmt.Errorf("%w (%w)", err, context.Cause(ctx))
-		case <-time.After(min(max(time.Since(began)/8, shortest), Longest)):
 		}
 	}
 }
@@ -41,14 +41,4 @@ func Briefly(ctx context.Context, limit time.Duration, is func() (bool, error)) 
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	return Until(ctx, is) == nil
-}
-
-// Sleep reports false if ctx ends first.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }

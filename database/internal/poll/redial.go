@@ -5,6 +5,8 @@ import (
 	"io"
 	"sync"
 	"time"
+
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // redialEvery is the pause between two attempts of [Redial].
@@ -18,7 +20,7 @@ func Redial[C io.Closer](ctx context.Context, dial func(context.Context) (C, err
 	defer cancel()
 	var first sync.Once
 	var attempts sync.WaitGroup
-	for again := true; again; again = Sleep(ctx, redialEvery) {
+	for again := true; again; again = sleep.For(ctx, redialEvery) {
 		attempts.Go(func() {
 			c, failed := dial(ctx)
 			used := false

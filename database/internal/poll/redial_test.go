@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 type connection struct{ open *atomic.Int32 }
@@ -45,7 +47,7 @@ func TestRedial(t *testing.T) {
 						ctx = context.WithoutCancel(ctx)
 					}
 					switch {
-					case !Sleep(ctx, takes):
+					case !sleep.For(ctx, takes):
 						return connection{}, ctx.Err()
 					case row.fails != nil:
 						return connection{}, row.fails

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/internal/db/failpoint"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // restartWithin is long, because a large server writes its memory out before it ends.
@@ -73,7 +73,7 @@ func (r Restart) After(p database.Plan, settings []database.Step) []database.Ste
 // well, so it is left alone.
 func (r Restart) settled(ctx context.Context) error {
 	for r.Runs() && !r.Look(ctx).Up {
-		if !poll.Sleep(ctx, 200*time.Millisecond) {
+		if !sleep.For(ctx, 200*time.Millisecond) {
 			return fmt.Errorf("the database server is not responding, and has not stopped; start it once it has stopped: %w", context.Cause(ctx))
 		}
 	}

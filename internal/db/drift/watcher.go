@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 const (
@@ -45,10 +46,7 @@ func (w *Watcher) Run(ctx context.Context) {
 				if !w.refresh(ctx, node) {
 					pause = askSoon
 				}
-				select {
-				case <-time.After(pause):
-				case <-ctx.Done():
-				}
+				sleep.For(ctx, pause)
 			}
 		})
 	}

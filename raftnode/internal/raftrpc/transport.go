@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/raftnode/internal/disk"
 	"github.com/solevip/solevip/raftnode/internal/election"
@@ -129,9 +130,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *
 		if err == nil || heartbeat || !t.replicatesTo(req.Term, id) {
 			return err
 		}
-		select {
-		case <-time.After(t.retryEvery):
-		case <-t.ctx.Done():
+		if !sleep.For(t.ctx, t.retryEvery) {
 			return err
 		}
 		*resp = raft.AppendEntriesResponse{}

@@ -3,11 +3,11 @@ package dbinit
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // mayAttach refuses a node that isn't the writer of a detached database.
@@ -29,10 +29,7 @@ func (i Init) attach() database.Step {
 			return i.Attach(ctx, api.DetachRequest{Group: i.For.Group, Operator: i.Operator, Undo: true})
 		},
 		Undo: func(ctx context.Context) error {
-			select {
-			case <-time.After(grace): // a proposal may still be on its way
-			case <-ctx.Done():
-			}
+			sleep.For(ctx, grace) // a proposal may still be on its way
 			if s, g, err := i.status(ctx); err != nil || !s.Quorum || g.Database.DetachedBy == "" {
 				return fmt.Errorf("%w, because the database may be attached", errKeep)
 			}

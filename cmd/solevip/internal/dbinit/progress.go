@@ -12,6 +12,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/text/printable"
 )
 
@@ -49,10 +50,8 @@ func Rebuild(ctx context.Context, d Daemon, r api.RebuildRequest, talk io.Writer
 	reporting.Go(func() {
 		var shown api.Copying
 		for last := time.Now(); ; {
-			select {
-			case <-ctx.Done():
+			if !sleep.For(ctx, copyPoll) {
 				return
-			case <-time.After(copyPoll):
 			}
 			_, g, err := Init{Daemon: d, For: database.Plan{Group: r.Group}}.status(ctx)
 			if err != nil || g.Database.Server.Copying.Phase == "" {

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // record is the step that tells the ledger who has the data. From then on the server must start
@@ -33,10 +33,7 @@ func (i Init) record() database.Step {
 	})
 	step.Settles = true
 	step.Undo = func(ctx context.Context) error {
-		select {
-		case <-time.After(grace): // a proposal may still be on its way
-		case <-ctx.Done():
-		}
+		sleep.For(ctx, grace) // a proposal may still be on its way
 		switch s, g, err := i.status(ctx); {
 		case err != nil || !s.Quorum:
 			return fmt.Errorf("%w, because the ledger may already have recorded the primary", errKeep)

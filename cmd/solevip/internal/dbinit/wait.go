@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 const askEvery = 200 * time.Millisecond
@@ -34,10 +35,8 @@ func waiting(text string, within time.Duration, obstacle func(context.Context) e
 				if ctx.Err() == nil {
 					last.Store(err.Error())
 				}
-				select {
-				case <-ctx.Done():
+				if !sleep.For(ctx, askEvery) {
 					return fmt.Errorf("%w: %s", context.Cause(ctx), last.Load())
-				case <-time.After(askEvery):
 				}
 			}
 		},

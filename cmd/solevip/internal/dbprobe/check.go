@@ -6,6 +6,8 @@ import (
 	"math"
 	"strconv"
 	"time"
+
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // Finish looks for the acknowledged rows, and waits as long as patience for one server that takes
@@ -32,7 +34,7 @@ func (p *Probe) Finish(ctx context.Context, patience time.Duration) Report {
 
 // check compares on a new connection, because a proxy may have left the old one on a former primary.
 func (p *Probe) check(ctx context.Context, patience time.Duration) (found comparison, err error) {
-	for began := time.Now(); ; sleep(ctx, retryDelay(time.Since(began))) {
+	for began := time.Now(); ; sleep.For(ctx, retryDelay(time.Since(began))) {
 		p.disconnect()
 		if p.conn, err = p.target.connectToOnly(ctx, p.o.Timeout); err == nil {
 			found, err = p.compare(ctx)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 const (
@@ -83,7 +84,7 @@ func (p *Probe) Write(ctx, writing context.Context) {
 	}
 	began := time.Now()
 	for writing.Err() == nil && p.timeWrite(func() error { return p.writeRow(ctx, writing) }) {
-		sleep(writing, p.o.Interval)
+		sleep.For(writing, p.o.Interval)
 	}
 	p.report.DurationMS = time.Since(began).Milliseconds()
 }
@@ -137,7 +138,7 @@ func (p *Probe) disconnect() {
 
 // writeRow tries until a row is acknowledged, the table is gone, or writing ends.
 func (p *Probe) writeRow(ctx, writing context.Context) error {
-	for began := time.Now(); ; sleep(writing, retryDelay(time.Since(began))) {
+	for began := time.Now(); ; sleep.For(writing, retryDelay(time.Since(began))) {
 		if p.conn == nil {
 			if p.conn = p.target.reconnect(writing, p.o.Timeout, p.failed); p.conn == nil {
 				return context.Cause(writing)
@@ -188,7 +189,7 @@ func (p *Probe) wait(ctx context.Context) (w *Waiting) {
 			w.LongestMS, w.Open = max(w.LongestMS, late.Milliseconds()), ctx.Err() != nil && late >= shortestPause
 		}
 		c.close()
-		sleep(ctx, retryDelay(0))
+		sleep.For(ctx, retryDelay(0))
 	}
 	return w
 }

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 // fakeServer lets these tests choose the moment of a fault. test/db runs the real servers.
@@ -34,7 +36,7 @@ func (s *fakeServer) pooled(context.Context) bool { return false }
 
 func (s *fakeServer) query(ctx context.Context, statement string) ([]string, error) {
 	if statement == "sleep" {
-		sleep(ctx, sleepTime)
+		sleep.For(ctx, sleepTime)
 	}
 	rows, answered := s.answer(statement)
 	if !answered {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/text/mask"
 	"github.com/solevip/solevip/internal/text/printable"
 )
@@ -203,7 +204,7 @@ func (t *Target) reconnect(ctx context.Context, timeout time.Duration, failed fu
 					}
 				} else if ctx.Err() == nil {
 					failed(err)
-					sleep(ctx, retryDelay(time.Since(began)))
+					sleep.For(ctx, retryDelay(time.Since(began)))
 				}
 			}
 		})
@@ -215,11 +216,4 @@ func (t *Target) reconnect(ctx context.Context, timeout time.Duration, failed fu
 // retryDelay spares the servers in a long outage, and adds at most 1 % to its measured length.
 func retryDelay(waited time.Duration) time.Duration {
 	return min(max(waited/100, 50*time.Millisecond), time.Second)
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/ledgers"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/network"
 	"github.com/solevip/solevip/doctor"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/raftnode"
 	"github.com/solevip/solevip/vrrp/conn"
@@ -242,9 +243,7 @@ func (e *clusterExam) freshStatus(ctx context.Context, t *trials) api.Status {
 		if !slices.ContainsFunc(s.Nodes, inDoubt) {
 			return s
 		}
-		select {
-		case <-time.After(statusPause):
-		case <-ctx.Done():
+		if !sleep.For(ctx, statusPause) {
 			return s
 		}
 	}

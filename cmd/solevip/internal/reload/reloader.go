@@ -20,6 +20,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/perm"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -214,9 +215,7 @@ func (r *Reloader) leave(ctx context.Context, keep []string) error {
 	ctx, cancel := context.WithTimeout(ctx, settleTime+r.work+extra)
 	defer cancel()
 	for !r.requests.TryLock() {
-		select {
-		case <-time.After(settlePause):
-		case <-ctx.Done():
+		if !sleep.For(ctx, settlePause) {
 			return &api.Error{What: "another operator command is still running", Hint: "try again when that command has finished"}
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -133,7 +133,7 @@ func awaitCopies(ctx context.Context, query Query, names []string) error {
 		if err != nil || !slices.ContainsFunc(names, func(name string) bool { return !has(slots, name, failsOver) }) {
 			return err
 		}
-		if !poll.Sleep(ctx, 200*time.Millisecond) {
+		if !sleep.For(ctx, 200*time.Millisecond) {
 			return context.Cause(ctx)
 		}
 	}

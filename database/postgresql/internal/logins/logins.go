@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -133,7 +133,7 @@ func (p *Probe) try(ctx context.Context) error {
 		if err := p.Login(ctx); ctx.Err() == nil && !errors.Is(err, syscall.EAGAIN) {
 			return err
 		}
-		if !poll.Sleep(ctx, every/10) {
+		if !sleep.For(ctx, every/10) {
 			return ctx.Err()
 		}
 	}

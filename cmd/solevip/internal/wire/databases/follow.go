@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/durable"
 	"github.com/solevip/solevip/internal/db/dbdriver"
 	"github.com/solevip/solevip/internal/db/locate"
+	"github.com/solevip/solevip/internal/host/sleep"
 )
 
 const firstPause, longestPause = 2 * time.Second, 30 * time.Second // between two searches
@@ -62,10 +63,7 @@ func (s server) follow(ctx context.Context, g config.Group, log *slog.Logger, re
 				}
 			}
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		sleep.For(ctx, pause)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
+	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/service"
 	"github.com/solevip/solevip/internal/service/agent"
 	"github.com/solevip/solevip/internal/service/mount"
@@ -70,9 +71,7 @@ func retry(ctx context.Context, log *slog.Logger, warning string, f func(context
 			return
 		}
 		log.Warn(warning, "error", err, "retry_in", pause)
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !sleep.For(ctx, pause) {
 			return
 		}
 	}
