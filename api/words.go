@@ -9,11 +9,6 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// OtherFile is how a warning says that a node has not the file of the one that was asked.
-//
-// Deprecated: look for the code "other-file" in [Status.Problems].
-const OtherFile = "was started with another file"
-
 // Dangers are the warnings that put into words what the groups and the certificates of the status show.
 // They are for the status of an older daemon, which has no Problems.
 func (s Status) Dangers() []string {

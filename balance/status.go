@@ -87,10 +87,7 @@ func (e Entry) addTo(s *api.RealServer) {
 	s.BytesOut += e.BytesOut
 }
 
-// Warnings names lost quorums, failed real servers, and removed services that still drain.
-func (p *Planner) Warnings() []string { return problem.Texts(p.Problems()) }
-
-// Problems is [Planner.Warnings] with codes.
+// Problems names lost quorums, failed real servers, and removed services that still drain.
 func (p *Planner) Problems() (all []problem.Problem) {
 	for _, v := range p.servers {
 		if !v.quorate && !v.Starting() {

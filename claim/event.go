@@ -67,10 +67,9 @@ type Fenced struct {
 	Causes    problem.FenceCauses // why it is not off
 }
 
-// Revived is what came of a [RestorePower] or a [Revive].
+// Revived is what came of a [RestorePower].
 type Revived struct {
 	Suspect arbiter.Boot
-	Epoch   uint64
 	On      bool
 	Method  string
 	Detail  string
@@ -155,17 +154,6 @@ type Fence struct {
 	IfOff bool
 }
 
-// Revive gives the fenced machine of a suspect its power back, by the method that proved it off: the
-// group is up here, and the evidence on record.
-//
-// Deprecated: only a machine with [Config.Revive] returns it.
-type Revive struct {
-	Group   string
-	Suspect arbiter.Boot
-	Epoch   uint64
-	Method  string
-}
-
 // CallOff ends a fence that is under way: the right to shoot is gone.
 type CallOff struct{}
 
@@ -202,7 +190,6 @@ type Farewell struct{ Epoch uint64 }
 
 func (Propose) action()  {}
 func (Fence) action()    {}
-func (Revive) action()   {}
 func (CallOff) action()  {}
 func (Promote) action()  {}
 func (Demote) action()   {}
@@ -219,9 +206,6 @@ func (a Fence) String() string {
 		return fmt.Sprintf("fence %v for %s epoch %d if it is off", a.Suspect, a.Group, a.Epoch)
 	}
 	return fmt.Sprintf("fence %v for %s epoch %d", a.Suspect, a.Group, a.Epoch)
-}
-func (a Revive) String() string {
-	return fmt.Sprintf("revive %v for %s epoch %d by %s", a.Suspect, a.Group, a.Epoch, a.Method)
 }
 func (CallOff) String() string   { return "call off the fence" }
 func (a Promote) String() string { return "promote: " + a.Permit.String() }

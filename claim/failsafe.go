@@ -122,11 +122,6 @@ func (f *Failsafe) Wake(now time.Duration) (time.Duration, bool) {
 	return next, max(now, next) < end && f.recorded()
 }
 
-// Next is [Failsafe.Requests] for a node that holds only the groups that it has up.
-//
-// Deprecated: use Requests.
-func (f *Failsafe) Next(now time.Duration, up int) []AskHeir { return f.Requests(now, up > 0, up) }
-
 // Requests returns the requests to send now, for a node that has so many groups up. It asks while
 // any of its machines [Machine.Holds] a group, even one that is stopping or down. Otherwise it asks
 // only to avoid a reset, since a watchdog can't be stopped without the ledger.

@@ -43,13 +43,6 @@ func WhySpared(r arbiter.Record, group arbiter.Group, self string, silent bool) 
 	return p
 }
 
-// Spared is the sentence of [WhySpared], or "".
-//
-// Deprecated: Use [WhySpared], which has the code and the command apart.
-func Spared(r arbiter.Record, group arbiter.Group, self string, silent bool) string {
-	return WhySpared(r, group, self, silent).String()
-}
-
 // spared is [WhySpared] of our suspect. One that can answer for its former daemon does that within a
 // moment, or at the end of that one's lease.
 func (f *facts) spared(now time.Duration) reason {

@@ -77,13 +77,6 @@ func (f *facts) suspectedBefore() bool {
 	return s.Node == f.cfg.Self.Node && s.Kernel != f.cfg.Self.Kernel
 }
 
-// isCut reports whether a node is as the fence of a boot left it: nothing came back, or what was
-// back then was cut with it.
-func (f *facts) isCut(target arbiter.Boot, now time.Duration) bool {
-	n := f.rec.Nodes[target.Node]
-	return n.Boot == target && n.Fenced || n.Boot != target && f.still(target.Node, now)
-}
-
 // cutsNewBoot reports whether a fence for a suspect hits a machine that has booted since. That
 // machine did nothing wrong, so it is switched on again, whatever the configuration says. It is
 // known to have booted when it registered. It is likely to be booting when this machine has booted

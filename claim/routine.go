@@ -38,7 +38,7 @@ func (m *Machine) MaySkip(r arbiter.Record) bool {
 		return false
 	case m.fromName != m.cfg.Group || len(m.cfg.Left) > 0 || m.cfg.Database || g.Data.Known() || g.Next != "":
 		return false
-	case m.pursuit.running || m.pursuit.proof != nil || m.revival != revival{}:
+	case m.pursuit.running || m.pursuit.proof != nil:
 		return false
 	case m.proposing && !m.any(): // the answer brings the next step
 		return true

@@ -29,8 +29,6 @@ func (s *story) step(e claim.Event) {
 			s.pending, s.sent = a.Command, s.now
 		case claim.Fence:
 			s.shooting = a.Suspect
-		case claim.Revive:
-			s.reviving = a
 		case claim.Bind:
 			s.permit = a.Permit
 		}

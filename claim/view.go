@@ -70,7 +70,7 @@ func (m *Machine) MayFence(now time.Duration) bool {
 // Pending is what this process alone can finish, in words, or "": then a later one of this boot can
 // go on where this one ends.
 func (m *Machine) Pending() string {
-	busy := m.proposing || m.binding || m.unbinding || m.pursuit.running || m.pursuit.proof != nil || m.revival.running || m.revival.done != nil
+	busy := m.proposing || m.binding || m.unbinding || m.pursuit.running || m.pursuit.proof != nil
 	if busy || m.service == promoting || m.service == demoting || m.service == stopping || m.up && !m.View().Keeps {
 		return m.reason.String()
 	}
@@ -79,22 +79,13 @@ func (m *Machine) Pending() string {
 
 // Idle reports whether nothing is held, up or under way here: what a clean end waits for.
 func (m *Machine) Idle() bool {
-	busy := m.proposing || m.binding || m.unbinding || m.pursuit.running || m.pursuit.proof != nil || m.revival.done != nil
+	busy := m.proposing || m.binding || m.unbinding || m.pursuit.running || m.pursuit.proof != nil
 	return !busy && !m.up && !m.mine() && m.service == demoted && m.group.Suspect != m.cfg.Self
 }
 
 // Stopped reports whether nothing of the group is up or running here. Unlike with [Machine.Idle],
 // the ledger may not know that yet.
 func (m *Machine) Stopped() bool { return !m.any() && !m.pursuit.running }
-
-// MayRevive reports whether power may still be given back: for the last look right before the
-// command.
-//
-// Deprecated: use [Cycler.MayRestore].
-func (m *Machine) MayRevive(now time.Duration) bool {
-	_, may := m.revival.may(now, &m.facts, m.settled(now))
-	return may
-}
 
 // Strangers lists the machines outside of the cluster that have the group's addresses, as of the
 // last step.

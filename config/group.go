@@ -43,10 +43,6 @@ type Group struct {
 	Preempt bool `mapstructure:"preempt" default:"false"`
 	// PreemptDelays says how long each member waits before it preempts. It is nil if none waits.
 	PreemptDelays map[string]time.Duration `mapstructure:"preempt_delay" computed:"0s" short:"*" range:"0s-1000s" entry:"NODE" json:",omitempty" hint:"write preempt_delay: 10s, or {db1: 10s, db2: 0s} where the nodes differ"`
-	// PreemptDelay is the longest of those delays.
-	//
-	// Deprecated: Use PreemptDelays.
-	PreemptDelay time.Duration `mapstructure:"-"`
 	// StartDelay is how long a node stays out of the group after it starts.
 	StartDelay time.Duration `mapstructure:"start_delay" default:"0s" range:"0s-1h"`
 	Instances  []Instance    `mapstructure:"instances" hint:"write instances: [{interface: eth0, vrid: 50, addresses: [10.0.0.100/24]}]"`
@@ -224,18 +220,18 @@ func validatePreempt(rep *report.Report, c *Config, g *Group, path string) {
 	named := maps.Clone(g.PreemptDelays)
 	delete(named, "*")
 	validateMemberKeys(rep, c, g, path+".preempt_delay", slices.Sorted(maps.Keys(named)))
-	full := map[string]time.Duration{}
+	full, longest := map[string]time.Duration{}, time.Duration(0)
 	for _, m := range g.Members {
 		d, ok := named[m]
 		if !ok {
 			d = g.PreemptDelays["*"]
 		}
-		full[m], g.PreemptDelay = d, max(g.PreemptDelay, d)
+		full[m], longest = d, max(longest, d)
 	}
-	if g.PreemptDelays = full; g.PreemptDelay == 0 {
+	if g.PreemptDelays = full; longest == 0 {
 		g.PreemptDelays = nil
 	}
-	if g.PreemptDelay > 0 && !g.Preempt && !rep.HasError(path+".preempt") {
+	if longest > 0 && !g.Preempt && !rep.HasError(path+".preempt") {
 		rep.Error(path+".preempt_delay", "there is nothing to delay without preempt: true", "remove it")
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/solevip/solevip/daemon/internal/operator"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/health"
-	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/vrrp"
 )
 
@@ -40,14 +39,6 @@ type LedgerStatus struct {
 	// Problems are what an operator should know. Without a quorum, the first says why. Those whose
 	// Node is this one are published, so their words must not change by themselves.
 	Problems []api.Problem
-	// Problem is shown before Problems, with the code "other".
-	//
-	// Deprecated: use Problems.
-	Problem string
-	// Warnings are shown after Problems, with the code "other".
-	//
-	// Deprecated: use Problems.
-	Warnings []string
 	// Seats are the ledger's votes as this node reaches them itself; empty when unknown.
 	Seats []Seat
 }
@@ -55,16 +46,11 @@ type LedgerStatus struct {
 // Seat is one vote in the ledger.
 type Seat = arbiter.Seat
 
-// health converts the status for snapshots. It merges the deprecated fields into the problems.
+// health converts the status for snapshots.
 func (l LedgerStatus) health() snapshot.Health {
-	// A ledger may fill the deprecated fields with the sentences of its problems.
-	coded := problem.Texts(l.Problems)
-	plain := func(texts ...string) []api.Problem {
-		return problem.FromTexts(slices.DeleteFunc(slices.Clone(texts), func(text string) bool { return text == "" || slices.Contains(coded, text) })...)
-	}
 	return snapshot.Health{
 		Leader: l.Leader, Quorum: l.Quorum, Other: l.Other, Voters: l.Voters, Seats: l.Seats,
-		Problems: slices.Concat(plain(l.Problem), l.Problems, plain(l.Warnings...)),
+		Problems: slices.Clone(l.Problems),
 	}
 }
 
@@ -160,28 +146,7 @@ type Neighbours interface {
 type Surveyor interface {
 	// Survey returns the groups that must be announced again. It also returns, by group, which
 	// addresses clients can't reach and why.
-	Survey() (moved []string, unreachable map[string][]string, err error)
-}
-
-// ProblemSurveyor is a [Surveyor] that gives its reasons as problems. It is preferred.
-type ProblemSurveyor interface {
-	SurveyProblems() (moved []string, unreachable map[string][]api.Problem, err error)
-}
-
-// surveyOf surveys by whichever method a kernel has. One that has none finds nothing.
-func surveyOf(k Kernel) (moved []string, unreachable map[string][]api.Problem, err error) {
-	switch k := k.(type) {
-	case ProblemSurveyor:
-		return k.SurveyProblems()
-	case Surveyor:
-		moved, texts, err := k.Survey()
-		unreachable = map[string][]api.Problem{}
-		for group, why := range texts {
-			unreachable[group] = problem.FromTexts(why...)
-		}
-		return moved, unreachable, err
-	}
-	return nil, nil, nil
+	Survey() (moved []string, unreachable map[string][]api.Problem, err error)
 }
 
 // Link is a VRRP socket on an interface.
@@ -232,21 +197,8 @@ type Copies interface {
 	Get(ctx context.Context, node, group string) (io.ReadCloser, error)
 }
 
-// Balancer runs virtual servers outside of the daemon, which only shows them. It must not block. If
-// it has a method Problems() []api.Problem, that is called instead of Warnings.
+// Balancer runs virtual servers outside of the daemon, which only shows them. It must not block.
 type Balancer interface {
 	Status() []api.VirtualServer
-	Warnings() []string
-}
-
-// balancerProblems returns a balancer's problems, with codes if it provides them.
-func balancerProblems(b Balancer) []api.Problem {
-	switch b := b.(type) {
-	case nil:
-		return nil
-	case interface{ Problems() []api.Problem }:
-		return b.Problems()
-	default:
-		return problem.FromTexts(b.Warnings()...)
-	}
+	Problems() []api.Problem
 }

@@ -244,12 +244,13 @@ func (p *process) Announce(ctx context.Context, groups ...string) error {
 type groupErrors []string
 
 func (e groupErrors) Error() string { return strings.Join(e, "; ") }
-func (e groupErrors) FailedGroups() (out []string) {
+func (e groupErrors) ByGroup() map[string]error {
+	parts := map[string]error{}
 	for _, text := range e {
 		group, _, _ := strings.Cut(text, ":")
-		out = append(out, group)
+		parts[group] = e
 	}
-	return out
+	return parts
 }
 
 // segment carries adverts between links.

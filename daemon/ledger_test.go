@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // ledger is arbiter.Apply behind a lock; each node reaches it through a replica of its own.
@@ -172,7 +173,7 @@ func (r *replica) Watch(ctx context.Context) <-chan arbiter.Record {
 
 func (r *replica) Status() daemon.LedgerStatus {
 	if !r.is(reachable) {
-		return daemon.LedgerStatus{Problem: "no leader is known"}
+		return daemon.LedgerStatus{Problems: problem.FromTexts("no leader is known")}
 	}
 	return daemon.LedgerStatus{Leader: "arb", Quorum: true}
 }

@@ -86,7 +86,7 @@ func (rp *reporter) track(now time.Duration) {
 func (rp *reporter) local(now time.Duration) *snapshot.Local {
 	l := &snapshot.Local{
 		ClusterName: rp.o.Cluster, Version: rp.o.Version, File: rp.file,
-		FileProblems: slices.Concat(problem.FromTexts(rp.o.Warnings...), rp.o.Problems),
+		FileProblems: slices.Clone(rp.o.Problems),
 		Certificates: rp.certificates, Alarms: rp.stepper.alarms.Shown(now), Ended: whyEnded(rp.session),
 		Watchdog: rp.stepper.watchdog.Snapshot(), External: rp.o.externalProblems(),
 	}

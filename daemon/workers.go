@@ -52,9 +52,13 @@ func (w workers) start(b *mailbox.Mailbox, groups int) {
 // surveying returns the function that the kernel's queue calls to survey the network. It delivers
 // only a result that has findings, or that ends earlier ones.
 func surveying(k Kernel, log *slog.Logger, deliver func(moved []string, unreachable map[string][]api.Problem)) func() {
+	surveyor, can := k.(Surveyor)
+	if !can {
+		return func() {}
+	}
 	hadUnreachable := false
 	return func() {
-		moved, unreachable, err := surveyOf(k)
+		moved, unreachable, err := surveyor.Survey()
 		if err != nil {
 			log.Warn("can't check whether clients can reach the VIPs", "error", err)
 			return

@@ -242,7 +242,8 @@ func TestGuessIsNotBelievedAfterPowerWasGivenBack(t *testing.T) {
 		d := newDevice(t, s, "virsh", "on, guesses")
 		p := plan(t, fence.Budgets{}, fence.Level{d})
 		r := fence.Run(t.Context(), p, fence.Shot{}, allow, quiet)
-		if on := fence.Revive(t.Context(), p, fence.Shot{}, r.Method, allow, quiet); r.Outcome != fence.Off || !on.On {
+		on := fence.Restore(t.Context(), p, fence.Shot{}, 1, false, allow, quiet)
+		if r.Outcome != fence.Off || !on.On {
 			t.Fatalf("got %+v, then %+v", r, on)
 		}
 		d.goesOn = time.Time{} // it says off again

@@ -84,7 +84,9 @@ func TestEveryPathPausesARefusedLogin(t *testing.T) {
 		"fence":      {func(c context.Context, p *fence.Plan) { fence.Run(c, p, takeover, allow, discard) }, twice},
 		"cycle":      {func(c context.Context, p *fence.Plan) { fence.Cut(c, p, takeover, allow, discard) }, twice},
 		"switch on":  {func(c context.Context, p *fence.Plan) { fence.SwitchOn(c, p, fence.Shot{}, allow, discard) }, twice},
-		"then on":    {func(c context.Context, p *fence.Plan) { fence.Revive(c, p, fence.Shot{}, "bmc", allow, discard) }, twice},
+		"then on": {func(c context.Context, p *fence.Plan) {
+			fence.Restore(c, p, fence.Shot{}, 1, false, allow, discard)
+		}, twice},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			g := &guarded{err: errPassword}

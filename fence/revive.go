@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"time"
 )
 
@@ -21,32 +20,6 @@ type Revived struct {
 
 // ErrNoOn is a device that can only cut power.
 var ErrNoOn = errors.New("this fence device can't power a node on")
-
-// Revive gives a machine its power back by the level that proved it off: method is what the [Result]
-// said of it. All devices of the level are switched on and read back, one after the other. Those of the levels
-// before it that read off, because that level had failed halfway, are switched on, too; what comes of them is
-// in Detail. The guard is asked right before each command, and its first no ends it. A device whose
-// recorded identity is another machine's is left alone.
-func Revive(ctx context.Context, p *Plan, s Shot, method string, guard func() error, log *slog.Logger) Revived {
-	defer p.beginFence()()
-	ctx, cancel := limited(ctx, "powering the node on", p.budgets.Total)
-	defer cancel()
-	r := newRunner(p, s.WithGuard(guard), log)
-	out := Revived{Method: method}
-	level, err := p.levelOf(method)
-	if err == nil {
-		out.Detail, err = r.start(ctx, level)
-	}
-	if err == nil {
-		out.On, out.Detail = true, out.Detail+r.startRest(ctx, level.number)
-		r.log.Info("node powered on", "method", method, "detail", out.Detail)
-	} else {
-		out.Err, out.Detail = err, oneLine([]error{err})
-		r.log.Error("could not power the node on", "method", method, "error", err)
-	}
-	out.Steps, out.Commanded = r.steps, r.commanded
-	return out
-}
 
 // canStart is nil when a device can switch on, as far as is known before it is told to.
 func canStart(d Device) error {

@@ -30,7 +30,7 @@ import (
 //	only read                   no fence: the power is read
 //	only on                     no fence: every level is switched on
 //	only cut                    the cut of a power cycle
-//	only trial                  fence test --shoot
+//	only trial                  fence test --shoot, and one attempt to restore the power
 //	life possible|certain       the target shows it, whatever the devices do
 //	journal works|fails         each power-off is recorded first
 //	then on [after 1s]          once it is off, power is given back
@@ -182,13 +182,17 @@ func (s *scenario) play(t *testing.T) string {
 	}
 	shot := fence.Shot{Target: "db1", Node: "db2", Epoch: 42, Group: "mysql"}.WithIdentities(s.recorded).WithMachines(s.machines)
 	shot = shot.WithLife(func(context.Context) fence.Life { return s.life })
-	if s.journal != "" {
+	var cut fence.DeviceSet // of the last level that got a command
+	if s.journal != "" || s.thenOn || s.only == "trial" {
 		shot = shot.WithJournal(func(_ context.Context, devices fence.DeviceSet) error {
-			if s.journal == "fails" {
+			switch s.journal {
+			case "fails":
 				s.tell("guard: no record of devices %b", devices)
 				return errSuperseded
+			case "works":
+				s.tell("recorded: devices %b", devices)
 			}
-			s.tell("recorded: devices %b", devices)
+			cut = devices
 			return nil
 		})
 	}
@@ -201,7 +205,7 @@ func (s *scenario) play(t *testing.T) string {
 	case "trial":
 		trial := fence.Try(ctx, plan, shot, 0, guard, slog.New(slog.DiscardHandler))
 		s.tell("outcome %s: %s", trial.Outcome, trial.Detail)
-		on := trial.Undo(ctx, guard)
+		on := fence.Restore(ctx, plan, shot, cut, true, guard, slog.New(slog.DiscardHandler))
 		s.tell("on: %v: %s", on.On, on.Detail)
 		return regexp.MustCompile(`(?m)^.* status\n`).ReplaceAllString(s.trace.String(), "")
 	case "cut":
@@ -224,7 +228,8 @@ func (s *scenario) play(t *testing.T) string {
 	}
 	if s.thenOn && res.Outcome == fence.Off {
 		time.Sleep(s.thenOnAfter)
-		on := fence.Revive(ctx, plan, shot, res.Method, guard, slog.New(slog.DiscardHandler))
+		force := strings.Contains(res.Detail, "trust_ack") // such a device is never read
+		on := fence.Restore(ctx, plan, shot, cut, force, guard, slog.New(slog.DiscardHandler))
 		if (on.Err == nil) != on.On || on.Method != res.Method {
 			t.Errorf("got %+v", on)
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"log/slog"
-	"time"
 )
 
 // Trial is a finished fence that remembers its commands.
@@ -49,32 +48,4 @@ func (t *Trial) Keys() (keys []string) {
 		}
 	}
 	return keys
-}
-
-const (
-	// lateOff is how long after a fence a device may still carry out a command.
-	lateOff = time.Minute
-	// undoPause is the time between two readings while a trial is undone.
-	undoPause = time.Second
-)
-
-// Undo calls [Restore] for the devices that the trial commanded off, whatever the outcome was. It goes
-// on for up to a minute while a device fails, or may still obey the power-off command.
-//
-// Deprecated: this duty ends with the process. Record it by [Shot.WithJournal], and call [Restore].
-func (t *Trial) Undo(ctx context.Context, guard func() error) Revived {
-	cut := t.r.plan.devices(func(d *lane) bool { return t.r.cut[d] })
-	if cut == 0 {
-		return Revived{On: true, Method: t.Method, Detail: "no power-off command was sent"}
-	}
-	for end, force := time.Now().Add(lateOff), true; ; {
-		late := !time.Now().Before(end)
-		out := Restore(ctx, t.r.plan, t.r.shot, cut, force || late, guard, t.r.log)
-		settled := out.Commanded || t.Outcome == Off || !t.MayHaveCut()
-		if out.On && settled || late || pause(ctx, undoPause) != nil {
-			out.Commanded = true
-			return out
-		}
-		force = force && !out.On
-	}
 }

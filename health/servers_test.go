@@ -9,13 +9,10 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"regexp"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
 	"time"
-
-	"github.com/solevip/solevip/test/kit/need"
 )
 
 // datagramServer answers the first datagram with several.
@@ -92,9 +89,6 @@ func TestProbesOfRealServers(t *testing.T) {
 
 func TestProbesConnectFromTheirSource(t *testing.T) {
 	from := Source{Address: netip.MustParseAddr("127.0.0.9")}
-	if runtime.GOOS != "linux" {
-		need.Missing(t, "needs all of 127/8 on the loopback interface")
-	}
 	database, err := NewMySQL(MySQLOptions{DSN: "user@unix(/nowhere)/"})
 	if err != nil {
 		t.Fatal(err)

@@ -80,15 +80,6 @@ groups:
           summary: "two nodes report that they have {{ $labels.group }} up"
           description: "Possible split brain. Compare solevip_group_epoch, and stop the node with the lower epoch."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#two-nodes-have-the-group-up
-      # Deprecated: SolevipGroupDown pages for this. The name stays for routes and silences that use it.
-      - alert: SolevipGroupNotHeld
-        expr: max by (cluster, group) (solevip_group_held) == 0
-        for: 30s
-        labels: {severity: ticket}
-        annotations:
-          summary: "no node has {{ $labels.group }} up"
-          description: "The group's VIPs are down. solevip status {{ $labels.group }} on any node shows why."
-          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-group-is-down
       - alert: SolevipGroupBlocked
         expr: max by (cluster, group) (solevip_group_blocked) == 1
         labels: {severity: ticket}

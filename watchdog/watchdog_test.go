@@ -5,7 +5,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -14,8 +13,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-
-	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // machine is one with a watchdog, as the kernel's own code for all drivers behaves.
@@ -286,9 +283,6 @@ func TestNoDevice(t *testing.T) {
 
 // The system calls, as far as a machine without a watchdog goes.
 func TestTheSystemRefusesWhatIsNoWatchdog(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		tier.Skip(t, tier.Inapplicable, "watchdogs need Linux")
-	}
 	if _, err := New("/dev/null", time.Second).Open(); !errors.Is(err, syscall.ENOTTY) || !strings.Contains(err.Error(), "not a watchdog") {
 		t.Errorf("/dev/null: %v", err)
 	}

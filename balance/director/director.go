@@ -121,10 +121,7 @@ func (d *Director) SetHeld(group string, held bool) {
 // Status returns the virtual servers as of the last pass. The caller must not change them.
 func (d *Director) Status() []api.VirtualServer { return d.shown.Load().servers }
 
-// Warnings returns what an operator should look at.
-func (d *Director) Warnings() []string { return problem.Texts(d.shown.Load().problems) }
-
-// Problems is [Director.Warnings] with codes.
+// Problems returns what an operator should look at.
 func (d *Director) Problems() []api.Problem { return slices.Clone(d.shown.Load().problems) }
 
 func (d *Director) loop(ctx context.Context) {

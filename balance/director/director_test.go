@@ -157,11 +157,11 @@ func TestARefusedChangeIsReportedOnceAndRetried(t *testing.T) {
 		d := w.start()
 		defer d.Close(false)
 		w.after(time.Minute, "[] [receiver], 1 alarms")
-		during := d.Warnings()
+		during := d.Problems()
 		w.locked(func() { w.refusal = nil })
 		w.after(refreshPause, "[1=1] [receiver], 1 alarms")
-		if len(during) != 1 || len(d.Warnings()) != 0 {
-			w.t.Errorf("warnings: %q, then %q", during, d.Warnings())
+		if len(during) != 1 || len(d.Problems()) != 0 {
+			w.t.Errorf("problems: %v, then %v", during, d.Problems())
 		}
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -75,15 +74,11 @@ func condition(cond string) (bool, error) {
 	return app.SystemdRuns(), nil
 }
 
-// needs checks the prerequisites of the rest of a script: needs linux|netns|other-users|PROGRAM...
+// needs checks the prerequisites of the rest of a script: needs netns|other-users|PROGRAM...
 func needs(ts *testscript.TestScript, _ bool, args []string) {
 	t := ts.Value(testKey{}).(testing.TB)
 	for _, what := range args {
 		switch what {
-		case "linux":
-			if runtime.GOOS != "linux" {
-				need.Missing(t, "needs Linux")
-			}
 		case "netns":
 			need.NetNamespaces(t)
 		case "other-users":

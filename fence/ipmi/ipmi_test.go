@@ -133,7 +133,7 @@ func TestPowerIsGivenBack(t *testing.T) {
 	p := plan(device(t, Options{Address: b.Addr()}), answered)
 	log, may := slog.New(slog.DiscardHandler), func() error { return nil }
 	r := fence.Run(t.Context(), p, shot, may, log)
-	if on := fence.Revive(t.Context(), p, shot, r.Method, may, log); !on.On || r.Outcome != fence.Off {
+	if on := fence.Restore(t.Context(), p, shot, 1, false, may, log); !on.On || r.Outcome != fence.Off {
 		t.Errorf("got %+v, then %+v", r, on)
 	}
 	commands, err := b.Commands()

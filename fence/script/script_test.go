@@ -145,7 +145,7 @@ func TestBothOutletsAreOffBeforeEitherIsOn(t *testing.T) {
 	if off.Outcome != fence.Off {
 		t.Fatalf("got %+v", off)
 	}
-	if on := fence.Revive(t.Context(), plan, shot, off.Method, may, log); !on.On || on.Err != nil {
+	if on := fence.Restore(t.Context(), plan, shot, 0b11, false, may, log); !on.On || on.Err != nil {
 		t.Fatalf("got %+v", on)
 	}
 	text, err := os.ReadFile(said)

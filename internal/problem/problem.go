@@ -83,8 +83,7 @@ func Texts(all []Problem) []string {
 	return out
 }
 
-// FromTexts makes problems of sentences that came without a code: from an older node, or from a
-// program that embeds the daemon.
+// FromTexts makes problems of sentences that came without a code.
 func FromTexts(texts ...string) []Problem {
 	var out []Problem
 	for _, text := range texts {

@@ -80,10 +80,7 @@ func (o *Office) Tell(e notify.Event) {
 	}
 }
 
-// Troubles says whom the last delivery to failed, and why.
-func (o *Office) Troubles() []string { return problem.Texts(o.Problems()) }
-
-// Problems is [Office.Troubles] with codes.
+// Problems names the targets whose last delivery failed, and says why.
 func (o *Office) Problems() []problem.Problem {
 	var out []problem.Problem
 	for _, r := range o.routes {

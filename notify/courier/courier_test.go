@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/notify"
 )
 
@@ -166,11 +167,13 @@ func TestFailuresAreRepeatedInOrderAndLoggedOnce(t *testing.T) {
 		o.Tell(role("a", 1))
 		o.Tell(role("a", 2))
 		time.Sleep(time.Second)
-		if got := strings.Join(o.Troubles(), "; "); got != "notifications don't reach test: connection refused; repair the target, or correct it in the configuration" {
+		want := "notifications don't reach test: connection refused; " +
+			"repair the target, or correct it in the configuration"
+		if got := strings.Join(problem.Texts(o.Problems()), "; "); got != want {
 			t.Errorf("troubles: %q", got)
 		}
 		time.Sleep(time.Minute)
-		if got := o.Troubles(); got != nil {
+		if got := o.Problems(); got != nil {
 			t.Errorf("troubles that are over: %q", got)
 		}
 		closeWithin(o, time.Second)
@@ -235,7 +238,7 @@ func TestNobodyListeningIsNoTrouble(t *testing.T) {
 			synctest.Wait()
 		}
 		time.Sleep(time.Minute)
-		if got := o.Troubles(); got != nil {
+		if got := o.Problems(); got != nil {
 			t.Errorf("troubles: %q", got)
 		}
 		closeWithin(o, time.Second)

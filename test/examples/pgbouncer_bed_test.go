@@ -63,7 +63,7 @@ func newPoolBed(t *testing.T, server *postgres, settings string) *poolBed {
 		b.write(port, fmt.Sprintf("[databases]\nshop = %[1]s\nshop-eu = %[1]s\nother = %[1]s\n[pgbouncer]\n"+
 			"listen_addr = 127.0.0.1\nlisten_port = %s\nunix_socket_dir =\nauth_type = md5\nauth_file = %s/users\n"+
 			"admin_users = admin\nstats_users = viewer\npool_mode = transaction\n%s\n",
-			"dbname=postgres host="+server.socket("a")+" user="+server.user, port, b.dir, settings))
+			"dbname=postgres host="+server.dir+" user="+server.user, port, b.dir, settings))
 		pool := exec.Command(program, "--user", server.user, filepath.Join(b.dir, port))
 		b.must(pool.Start())
 		t.Cleanup(func() { pool.Process.Kill(); pool.Wait() })

@@ -26,7 +26,6 @@ func TestPgBouncerSwitchover(t *testing.T) {
 		t.Cleanup(func() { signal.Ignore(syscall.SIGHUP) })
 	}
 	server := newPostgres(t)
-	server.as("pg_ctl", "-D", server.data("a"), "-l", server.dir+"/log", "start")
 	play := func(name, settings string, story func(*poolBed)) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

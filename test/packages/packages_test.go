@@ -50,7 +50,7 @@ stat -c "%a %n" /etc/solevip
 grep -q ExecStart=/usr/sbin/solevip /usr/lib/systemd/system/solevip.service
 ls /usr/share/doc/solevip/prometheus.rules.yaml /usr/share/doc/solevip/grafana.dashboard.json >/dev/null
 zcat /usr/share/man/man8/solevip-switchover.8.gz | grep -q "move a group"
-ls /usr/share/doc/solevip/docs/databases.md /usr/share/doc/solevip/examples/postgresql.sh /usr/share/bash-completion/completions/solevip
+ls /usr/share/doc/solevip/docs/databases.md /usr/share/doc/solevip/examples/sentinel.sh /usr/share/bash-completion/completions/solevip
 
 systemctl enable --now solevip
 echo mine >/etc/solevip/solevip.yaml
@@ -96,7 +96,7 @@ solevip-arbiter
 750 /etc/solevip
 /usr/share/bash-completion/completions/solevip
 /usr/share/doc/solevip/docs/databases.md
-/usr/share/doc/solevip/examples/postgresql.sh
+/usr/share/doc/solevip/examples/sentinel.sh
 == upgraded
 systemctl enable --now solevip
 systemctl daemon-reload

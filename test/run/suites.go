@@ -76,7 +76,7 @@ func parts() []suite {
 			step{packages: sim}),
 		part("netns", "clusters on real packets", nil,
 			step{packages: []string{"test/netns"}, flags: "-parallel=4"}),
-		part("drivers", "the database drivers and example hooks, with real servers", []string{"setup-mysql.sh", "setup-mysql.sh unstable"},
+		part("drivers", "the database drivers and the PgBouncer script, with real servers", []string{"setup-mysql.sh"},
 			step{packages: drivers}),
 		part("newest", "the drivers with PostgreSQL 18 and 19, MariaDB 11.8, and the MySQL of Debian unstable",
 			[]string{"setup-postgresql.sh", "setup-postgresql.sh 19", "setup-mariadb.sh", "setup-mysql.sh unstable"},

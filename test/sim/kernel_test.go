@@ -175,11 +175,11 @@ type groupErrors []string
 
 func (e groupErrors) Error() string { return strings.Join(e, "; ") }
 
-// FailedGroups are those that the error is about.
-func (e groupErrors) FailedGroups() (out []string) {
+func (e groupErrors) ByGroup() map[string]error {
+	parts := map[string]error{}
 	for _, text := range e {
 		group, _, _ := strings.Cut(text, ":")
-		out = append(out, group)
+		parts[group] = e
 	}
-	return out
+	return parts
 }

@@ -192,7 +192,9 @@ var mistakes = []mistake{
 	}}},
 	{name: "power comes back with the proof", in: under(fenced), edits: []edit{{
 		"daemon/internal/fencer/fencer.go", "f.recordResult(req.Target, r, time.Since(began))",
-		"if planted && r.Outcome == fence.Off {\n fence.Revive(ctx, plan, req, r.Method, func() error { return nil }, f.deviceLog)\n}\nf.recordResult(req.Target, r, time.Since(began))",
+		"if planted && r.Outcome == fence.Off {\n" +
+			"fence.SwitchOn(ctx, plan, req, func() error { return nil }, f.deviceLog)\n}\n" +
+			"f.recordResult(req.Target, r, time.Since(began))",
 	}}},
 
 	{name: "a lie is believed of every machine", as: "a fence says off without having tried", in: under(fenced, liars)},

@@ -71,11 +71,6 @@ type packet struct {
 	payload  []byte
 }
 
-// Received is what a socket delivers.
-//
-// Deprecated: use [vrrp.Heard], which is the same.
-type Received = vrrp.Heard
-
 // Stats counts packets since Listen.
 type Stats struct {
 	Sent     uint64            // packets, one per peer with unicast

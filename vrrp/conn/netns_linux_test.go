@@ -155,7 +155,7 @@ type listener struct {
 
 func listen(t *testing.T, ns string, o conn.Options) *listener {
 	t.Helper()
-	l := &listener{heard: make(chan vrrp.Heard, 1024), stray: make(chan conn.Received, 1024), log: &syncBuffer{}}
+	l := &listener{heard: make(chan vrrp.Heard, 1024), stray: make(chan vrrp.Heard, 1024), log: &syncBuffer{}}
 	o.Log = slog.New(slog.NewTextHandler(l.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	within(t, ns, func() (err error) {
 		l.Conn, err = conn.Listen(o)

@@ -252,7 +252,7 @@ func (c *Checker) Problems(self string, nodes []string, r arbiter.Record) (out [
 }
 
 // otherFile makes one problem of all differences. It is zero if there are none. The sentence must
-// contain [api.OtherFile], because clients search the warnings for that.
+// contain "was started with another file", because clients search the warnings for that.
 func otherFile(found []string, self, node string) api.Problem {
 	if len(found) == 0 {
 		return api.Problem{}

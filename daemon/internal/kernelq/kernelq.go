@@ -212,14 +212,9 @@ func (q *Queue) announce(ctx context.Context, groups []string, repeat int) {
 
 // ErrorsOf splits the error of a batch by group. An error that names no group applies to all.
 func ErrorsOf(err error) func(group string) error {
-	parts := map[string]error{}
-	switch about := err.(type) {
-	case interface{ ByGroup() map[string]error }:
+	var parts map[string]error
+	if about, is := err.(interface{ ByGroup() map[string]error }); is {
 		parts = about.ByGroup()
-	case interface{ FailedGroups() []string }:
-		for _, group := range about.FailedGroups() {
-			parts[group] = err
-		}
 	}
 	return func(group string) error {
 		if len(parts) == 0 {

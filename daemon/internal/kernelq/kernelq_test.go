@@ -14,8 +14,14 @@ import (
 
 type aboutGroups []string
 
-func (aboutGroups) Error() string            { return "failed" }
-func (a aboutGroups) FailedGroups() []string { return a }
+func (aboutGroups) Error() string { return "failed" }
+func (a aboutGroups) ByGroup() map[string]error {
+	parts := map[string]error{}
+	for _, group := range a {
+		parts[group] = a
+	}
+	return parts
+}
 
 func TestErrorOfABatchIsToldToWhomItConcerns(t *testing.T) {
 	general := errors.New("netlink is gone")

@@ -7,7 +7,6 @@ import (
 	"io"
 	"maps"
 	"os"
-	"runtime"
 	"slices"
 	"sync"
 
@@ -51,11 +50,7 @@ func entryDigest(l *raft.Log) string {
 // another release may encode a record differently. The first page of a Go binary contains the
 // toolchain's digest of its content, so it distinguishes even builds with the same version.
 var Build = sync.OnceValue(func() string {
-	path := "/proc/self/exe" // this is the running program, even if its file was replaced
-	if runtime.GOOS != "linux" {
-		path, _ = os.Executable()
-	}
-	f, err := os.Open(path)
+	f, err := os.Open("/proc/self/exe") // this is the running program, even if its file was replaced
 	if err != nil {
 		return ""
 	}

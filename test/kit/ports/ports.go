@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"runtime"
 	"sync"
 )
 
@@ -27,9 +26,7 @@ func Reserve() (uint16, error) {
 		if err != nil {
 			continue
 		}
-		if reservations.Store(port, reservation); runtime.GOOS != "linux" {
-			reservation.Close() // elsewhere the name is a file
-		}
+		reservations.Store(port, reservation)
 		if free(port) {
 			return port, nil
 		}

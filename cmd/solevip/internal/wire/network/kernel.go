@@ -169,8 +169,8 @@ func (k Kernel) Sweep(keep []string) (kept []string, err error) {
 	return kept, err
 }
 
-// SurveyProblems reports the groups whose addresses clients may not reach.
-func (k Kernel) SurveyProblems() (moved []string, unreachable map[string][]api.Problem, err error) {
+// Survey reports the groups whose addresses clients may not reach.
+func (k Kernel) Survey() (moved []string, unreachable map[string][]api.Problem, err error) {
 	s, err := k.Kernel.Survey()
 	return s.Moved, s.Problems, err
 }
