@@ -18,9 +18,9 @@ func StatusSocket(runDir string) string { return filepath.Join(runDir, "status.s
 // ReadOnly passes requests for the status to a [Handler], and refuses all others.
 func ReadOnly(h http.Handler) http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("GET /v1/status", h)
-	mux.Handle("GET /v1/watch", h)
-	mux.HandleFunc(extraPath, func(w http.ResponseWriter, _ *http.Request) {
+	mux.Handle(statusRoute.pattern(), h)
+	mux.Handle(watchRoute.pattern(), h)
+	mux.HandleFunc(extraRoute.path, func(w http.ResponseWriter, _ *http.Request) {
 		reply(w, http.StatusForbidden, &Error{
 			What: "permission denied: only root may read the rows and statements of a database",
 			Hint: "run this command as root; solevip db status shows the positions and the tables",

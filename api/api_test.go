@@ -19,6 +19,7 @@ import (
 
 // node answers as it is told and notes what it was asked.
 type node struct {
+	api.Node
 	status   api.Status
 	stream   []api.Status
 	ends     chan struct{} // the daemon's end, for a watch
@@ -83,7 +84,7 @@ func (n *node) FenceConfirm(_ context.Context, r api.ConfirmRequest) error {
 	return n.err
 }
 
-func (n *node) ExportLedger(_ context.Context, stale bool) (api.LedgerBackup, error) {
+func (n *node) LedgerExport(_ context.Context, stale bool) (api.LedgerBackup, error) {
 	return api.LedgerBackup{Format: api.BackupFormat, Cluster: "orders", Current: !stale, Record: []byte(`{"index":7}`)}, n.err
 }
 

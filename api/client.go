@@ -59,7 +59,7 @@ const statusTimeout = 5 * time.Second
 func (c *Client) Status(ctx context.Context) (Status, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.patience, fmt.Errorf("%w: no answer within %v at %s", ErrHangs, c.patience, Socket(c.runDir)))
 	defer cancel()
-	return call[Status](ctx, c, http.MethodGet, "/v1/status", nil)
+	return statusRoute.call(ctx, c, nil)
 }
 
 // attended is a context for a request that may take as long as it must (a fence, a planned move): it ends
@@ -79,48 +79,26 @@ func (c *Client) attended(ctx context.Context) (context.Context, context.CancelF
 	return ctx, func() { give(nil) }
 }
 
-// ask makes a request that may take long.
-func ask[T any](ctx context.Context, c *Client, path string, in any) (T, error) {
+// call sends a request, and reads its answer.
+func (r route[Request, Answer]) call(ctx context.Context, c *Client, in Request) (none Answer, _ error) {
+	resp, err := c.do(ctx, r.method, r.path, in)
+	if err != nil {
+		return none, err
+	}
+	return decode[Answer](c, resp)
+}
+
+// ask is call for a request that may take long.
+func (r route[Request, Answer]) ask(ctx context.Context, c *Client, in Request) (Answer, error) {
 	ctx, cancel := c.attended(ctx)
 	defer cancel()
-	return call[T](ctx, c, http.MethodPost, path, in)
+	return r.call(ctx, c, in)
 }
 
-// Switchover moves a group.
-func (c *Client) Switchover(ctx context.Context, r SwitchoverRequest) (SwitchoverAnswer, error) {
-	return ask[SwitchoverAnswer](ctx, c, "/v1/switchover", r)
-}
-
-// FenceTest asks a node's fence devices for its power and identity.
-func (c *Client) FenceTest(ctx context.Context, r FenceTestRequest) ([]DeviceCheck, error) {
-	return ask[[]DeviceCheck](ctx, c, "/v1/fence/test", r)
-}
-
-// FenceOff orders that a node's power be cut.
-func (c *Client) FenceOff(ctx context.Context, r FenceOffRequest) (FenceOffAnswer, error) {
-	return ask[FenceOffAnswer](ctx, c, "/v1/fence/off", r)
-}
-
-// Maintenance begins or ends a time in which nobody is fenced automatically.
-func (c *Client) Maintenance(ctx context.Context, r MaintenanceRequest) (MaintenanceAnswer, error) {
-	return ask[MaintenanceAnswer](ctx, c, "/v1/maintenance", r)
-}
-
-// FenceUnfence lets a node that came back after a fence hold groups again.
-func (c *Client) FenceUnfence(ctx context.Context, r UnfenceRequest) error {
-	_, err := ask[struct{}](ctx, c, "/v1/fence/unfence", r)
+// run is ask without the empty answer.
+func (r command[Request]) run(ctx context.Context, c *Client, in Request) error {
+	_, err := r.ask(ctx, c, in)
 	return err
-}
-
-// FenceConfirm records an operator's word that a node is dead.
-func (c *Client) FenceConfirm(ctx context.Context, r ConfirmRequest) error {
-	_, err := ask[struct{}](ctx, c, "/v1/fence/confirm", r)
-	return err
-}
-
-// ChangeCluster gives a node a vote in the ledger, or takes it away.
-func (c *Client) ChangeCluster(ctx context.Context, r ClusterRequest) (ClusterAnswer, error) {
-	return ask[ClusterAnswer](ctx, c, "/v1/cluster", r)
 }
 
 // Watch calls each with every changed Status until ctx ends, which is no error, or the daemon does. One that is reloaded goes on.
@@ -146,7 +124,7 @@ func (c *Client) Watch(ctx context.Context, each func(Status) error) error {
 func (c *Client) watch(ctx context.Context, each func(Status) error) error {
 	attended, cancel := c.attended(ctx)
 	defer cancel()
-	resp, err := c.do(attended, http.MethodGet, "/v1/watch", nil)
+	resp, err := c.do(attended, watchRoute.method, watchRoute.path, nil)
 	if err != nil {
 		return err
 	}
@@ -213,15 +191,6 @@ func refusal(resp *http.Response) error {
 		e = &Error{What: "the daemon answered " + resp.Status}
 	}
 	return printable.Copy(e)
-}
-
-func call[T any](ctx context.Context, c *Client, method, path string, in any) (T, error) {
-	var out T
-	resp, err := c.do(ctx, method, path, in)
-	if err != nil {
-		return out, err
-	}
-	return decode[T](c, resp)
 }
 
 // decode reads an answer, and closes it.

@@ -1,9 +1,7 @@
 package api
 
 import (
-	"context"
 	"fmt"
-	"net/http"
 	"slices"
 
 	"github.com/solevip/solevip/internal/problem"
@@ -195,14 +193,6 @@ func (p DatabaseProblem) Advice() string {
 	return Problem{Remedy: p.Remedy, Command: p.Command}.Advice()
 }
 
-// DatabaseNodes is a [Node] that answers what operators ask of databases.
-type DatabaseNodes interface {
-	// Entrust records an operator's word that a node has the data that count.
-	Entrust(ctx context.Context, r EntrustRequest) error
-	// Rebuild replaces this node's copy of a group's data by one of the writer's.
-	Rebuild(ctx context.Context, r RebuildRequest) (RebuildAnswer, error)
-}
-
 // RebuildRequest asks for a new copy of a group's data.
 type RebuildRequest struct {
 	Group string `json:"group"`
@@ -226,34 +216,4 @@ type EntrustRequest struct {
 	Reason   string `json:"reason"`
 	// First says that nobody may have been entrusted before.
 	First bool `json:"first,omitempty"`
-}
-
-func databaseRoutes(mux *http.ServeMux, n DatabaseNodes) {
-	mux.HandleFunc("POST /v1/database/entrust", func(w http.ResponseWriter, r *http.Request) {
-		req, err := body[EntrustRequest](w, r)
-		if err == nil {
-			err = n.Entrust(r.Context(), req)
-		}
-		answer(w, struct{}{}, err)
-	})
-	mux.HandleFunc("POST /v1/database/rebuild", func(w http.ResponseWriter, r *http.Request) {
-		req, err := body[RebuildRequest](w, r)
-		if err != nil {
-			answer(w, nil, err)
-			return
-		}
-		a, err := n.Rebuild(r.Context(), req)
-		answer(w, a, err)
-	})
-}
-
-// Rebuild replaces the node's copy of a group's data by one of the writer's.
-func (c *Client) Rebuild(ctx context.Context, r RebuildRequest) (RebuildAnswer, error) {
-	return ask[RebuildAnswer](ctx, c, "/v1/database/rebuild", r)
-}
-
-// Entrust records an operator's word that a node has the data that count.
-func (c *Client) Entrust(ctx context.Context, r EntrustRequest) error {
-	_, err := ask[struct{}](ctx, c, "/v1/database/entrust", r)
-	return err
 }

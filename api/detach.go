@@ -1,17 +1,9 @@
 package api
 
 import (
-	"context"
 	"fmt"
-	"net/http"
 	"slices"
 )
-
-// DetachNode is a [Node] that can end its care of a database.
-type DetachNode interface {
-	// Detach has the ledger agree, and returns when the node leaves its server alone. It doesn't change the server.
-	Detach(ctx context.Context, r DetachRequest) error
-}
 
 // DetachRequest says that the server of the node that is asked is to be an ordinary one.
 type DetachRequest struct {
@@ -37,20 +29,4 @@ func (g Group) detached() string {
 // IsDetached reports whether db detach ran on a node, and db init did not since.
 func (d Database) IsDetached(node string) bool {
 	return slices.ContainsFunc(d.Nodes, func(n DatabaseNode) bool { return n.Node == node && n.Detached })
-}
-
-func detachRoute(mux *http.ServeMux, n DetachNode) {
-	mux.HandleFunc("POST /v1/database/detach", func(w http.ResponseWriter, r *http.Request) {
-		req, err := body[DetachRequest](w, r)
-		if err == nil {
-			err = n.Detach(r.Context(), req)
-		}
-		answer(w, struct{}{}, err)
-	})
-}
-
-// Detach has the ledger agree that the node's server is to be an ordinary one.
-func (c *Client) Detach(ctx context.Context, r DetachRequest) error {
-	_, err := ask[struct{}](ctx, c, "/v1/database/detach", r)
-	return err
 }

@@ -49,11 +49,6 @@ func (d Drain) Text() string {
 	return fmt.Sprintf("%s has the drain lock (%s: %s), and %s", d.Node, d.Operator, d.Reason, doing)
 }
 
-// DrainNode is a [Node] that serves the drain lock.
-type DrainNode interface {
-	Drain(ctx context.Context, r DrainRequest) (DrainAnswer, error)
-}
-
 // DrainStep is one step of a drain. Only one client on a node may take the first three at a time.
 type DrainStep string
 
@@ -99,11 +94,9 @@ type DrainAnswer struct {
 	Released *Drain `json:"released,omitempty"`
 }
 
-const drainPath = "/v1/drain"
-
 // Drain takes a step of a drain.
 func (c *Client) Drain(ctx context.Context, r DrainRequest) (DrainAnswer, error) {
-	a, err := askOptional[DrainAnswer](ctx, c, drainPath, r)
+	a, err := askOptional[DrainAnswer](ctx, c, drainRoute.path, r)
 	if errors.Is(err, errors.ErrUnsupported) {
 		a.Refusal, err = &Error{What: "the running daemon is too old for node drain", Hint: "run solevip reload"}, nil
 	}

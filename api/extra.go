@@ -5,13 +5,7 @@ import (
 	"errors"
 )
 
-// ExtraNode is a [Node] that shows the rows and statements which its status leaves out. Only the
-// control socket passes that request on: see [ReadOnly].
-type ExtraNode interface {
-	Extra(ctx context.Context, r ExtraRequest) (ExtraAnswer, error)
-}
-
-// ExtraRequest asks for them.
+// ExtraRequest asks for the rows and statements that the status leaves out.
 type ExtraRequest struct {
 	Group string `json:"group"`
 }
@@ -24,12 +18,10 @@ type ExtraAnswer struct {
 	Messages []string `json:"messages,omitempty"`
 }
 
-const extraPath = "/v1/database/extra"
-
 // Extra asks for the rows and statements that the status leaves out. An older daemon has them in its
 // status, so its answer is empty.
 func (c *Client) Extra(ctx context.Context, r ExtraRequest) (ExtraAnswer, error) {
-	a, err := askOptional[ExtraAnswer](ctx, c, extraPath, r)
+	a, err := askOptional[ExtraAnswer](ctx, c, extraRoute.path, r)
 	if errors.Is(err, errors.ErrUnsupported) {
 		return a, nil
 	}

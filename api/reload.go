@@ -4,15 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/solevip/solevip/internal/host/sleep"
-	"github.com/solevip/solevip/internal/network/limit"
 )
-
-// ReloadPath is where a reload is asked for.
-const ReloadPath = "/v1/reload"
 
 // Reload has the daemon put its file, as it is now, into force, and returns what is in force then: Refused says why it is not the file.
 func (c *Client) Reload(ctx context.Context) (Configuration, error) {
@@ -21,7 +16,7 @@ func (c *Client) Reload(ctx context.Context) (Configuration, error) {
 		return Configuration{}, err
 	}
 	before := s.Configuration
-	answer, err := ask[Configuration](ctx, c, ReloadPath, struct{}{})
+	answer, err := reloadRoute.ask(ctx, c, struct{}{})
 	if err != nil && !errors.Is(err, errEnded) || len(answer.Refused) > 0 {
 		return answer, err
 	}
@@ -50,11 +45,3 @@ const (
 	reloadAbsence = 5 * time.Second // a new file that cuts its node off has half a lease
 	reloadPause   = 20 * time.Millisecond
 )
-
-func reloadRoute(mux *http.ServeMux, n Node) {
-	mux.HandleFunc("POST "+ReloadPath, func(w http.ResponseWriter, r *http.Request) {
-		limit.Pin(r)
-		c, err := n.Reload(r.Context())
-		answer(w, c, err)
-	})
-}

@@ -23,6 +23,8 @@ import (
 
 // Daemon is one running node. [New] creates it for a single call of [Daemon.Run].
 type Daemon struct {
+	api.Requests
+
 	mailbox  *mailbox.Mailbox
 	ledger   *ledger.Tracker
 	watchers *watchers
@@ -30,7 +32,6 @@ type Daemon struct {
 	reload   *reload
 	failsafe *failsafe
 	reporter *reporter
-	requests requests
 }
 
 // New returns a daemon that has done nothing yet.
@@ -110,12 +111,13 @@ func New(o Options) (*Daemon, error) {
 		return nil, err
 	}
 	handlers := newRequests(&o, groups, loopAccess{box, groups, s, rp}, pr.client, fences)
-	handlers.drains = operator.NewDrains(handlers.moves, func(ctx context.Context) (api.Status, error) {
+	handlers.Drains = operator.NewDrains(handlers.Moves, func(ctx context.Context) (api.Status, error) {
 		return mailbox.Ask(ctx, box, rp.status)
 	})
-	pe.moves, l.drains = handlers.moves, handlers.drains
+	pe.moves, l.drains = handlers.Moves, handlers.Drains
 	return &Daemon{
-		mailbox: box, ledger: tracker, watchers: watching, loop: l, reload: rl, reporter: rp, failsafe: fs, requests: handlers,
+		mailbox: box, ledger: tracker, watchers: watching, loop: l, reload: rl, reporter: rp, failsafe: fs,
+		Requests: handlers,
 	}, nil
 }
 

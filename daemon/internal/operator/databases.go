@@ -111,7 +111,9 @@ func planDetach(cl *snapshot.Cluster, g *snapshot.Group, req api.DetachRequest) 
 func (q *Databases) Entrust(ctx context.Context, req api.EntrustRequest) error {
 	c, silent, err := q.prepareEntrust(ctx, req)
 	if err == nil && silent != "" {
-		if _, err = q.Fences.Off(ctx, api.FenceOffRequest{Node: silent, Operator: req.Operator, Reason: req.Reason}); err == nil {
+		if _, err = q.Fences.FenceOff(ctx, api.FenceOffRequest{
+			Node: silent, Operator: req.Operator, Reason: req.Reason,
+		}); err == nil {
 			c, _, err = q.prepareEntrust(ctx, req)
 		}
 	}
@@ -132,7 +134,9 @@ func (q *Databases) CheckEntrust(ctx context.Context, req api.EntrustRequest) er
 	case !q.Client.HasLedger():
 		err = &api.Error{What: "no group of this cluster has a database", Hint: "see solevip status"}
 	case silent != "":
-		_, err = q.Fences.Off(ctx, api.FenceOffRequest{Node: silent, Operator: req.Operator, Reason: req.Reason, DryRun: true})
+		_, err = q.Fences.FenceOff(ctx, api.FenceOffRequest{
+			Node: silent, Operator: req.Operator, Reason: req.Reason, DryRun: true,
+		})
 	default:
 		err = q.Client.Try(ctx, c)
 	}

@@ -44,8 +44,8 @@ func NewDrains(moves *Moves, status func(context.Context) (api.Status, error)) *
 	return &Drains{Moves: moves, status: status, busy: make(chan struct{}, 1)}
 }
 
-// Serve takes one step of a drain.
-func (q *Drains) Serve(ctx context.Context, req api.DrainRequest) (api.DrainAnswer, error) {
+// Drain takes one step of a drain.
+func (q *Drains) Drain(ctx context.Context, req api.DrainRequest) (api.DrainAnswer, error) {
 	if !q.Client.HasLedger() {
 		return api.DrainAnswer{Refusal: &api.Error{
 			What: "no group of this cluster has a ledger, so there is no drain lock",

@@ -34,9 +34,9 @@ type Fences struct {
 	Log       *slog.Logger
 }
 
-// Off cuts a node's power. The ledger agrees to the order first, so that only one node fences, only
-// once, and the operator is on record.
-func (q *Fences) Off(ctx context.Context, req api.FenceOffRequest) (api.FenceOffAnswer, error) {
+// FenceOff cuts a node's power. The ledger agrees to the order first, so that only one node fences,
+// only once, and the operator is on record.
+func (q *Fences) FenceOff(ctx context.Context, req api.FenceOffRequest) (api.FenceOffAnswer, error) {
 	plan, err := q.planFor(req.Node)
 	switch {
 	case err != nil:
@@ -117,8 +117,8 @@ func (q *Fences) planFor(node string) (*fence.Plan, error) {
 	return plan, nil
 }
 
-// Unfence lets a node that came back after a fence hold groups again.
-func (q *Fences) Unfence(ctx context.Context, req api.UnfenceRequest) error {
+// FenceUnfence lets a node that came back after a fence hold groups again.
+func (q *Fences) FenceUnfence(ctx context.Context, req api.UnfenceRequest) error {
 	if !q.Client.HasLedger() {
 		return &api.Error{What: "no group of this cluster has a ledger: no node is fenced"}
 	}
@@ -133,8 +133,9 @@ func (q *Fences) Unfence(ctx context.Context, req api.UnfenceRequest) error {
 	return nil
 }
 
-// Confirm records an operator's statement that a node is dead, unless anything shows that it runs.
-func (q *Fences) Confirm(ctx context.Context, req api.ConfirmRequest) error {
+// FenceConfirm records an operator's statement that a node is dead, unless anything shows that it
+// runs.
+func (q *Fences) FenceConfirm(ctx context.Context, req api.ConfirmRequest) error {
 	if !q.Client.HasLedger() {
 		return &api.Error{What: "no group of this cluster has a ledger: there is nothing to confirm"}
 	}
@@ -289,9 +290,9 @@ func outlived(r arbiter.Record, node string) []arbiter.Boot {
 	return out
 }
 
-// Test reads the power state and the identity from a node's devices, and records the identity. It
-// never cuts the power.
-func (q *Fences) Test(ctx context.Context, req api.FenceTestRequest) ([]api.DeviceCheck, error) {
+// FenceTest reads the power state and the identity from a node's devices, and records the identity.
+// It never cuts the power.
+func (q *Fences) FenceTest(ctx context.Context, req api.FenceTestRequest) ([]api.DeviceCheck, error) {
 	plan, err := q.planFor(req.Node)
 	if err != nil {
 		return nil, err

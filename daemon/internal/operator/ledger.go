@@ -57,9 +57,9 @@ func (q *Ledger) backup() api.LedgerBackup {
 	return api.LedgerBackup{Format: api.BackupFormat, Cluster: q.Cluster, Node: q.Self, At: time.Now().UTC().Format(time.RFC3339), Current: true, Backend: q.BackendName}
 }
 
-// Export returns a backup from a read that a majority agreed on. If that fails and stale is set, it
-// returns the last record that this node saw.
-func (q *Ledger) Export(ctx context.Context, stale bool) (api.LedgerBackup, error) {
+// LedgerExport returns a backup from a read that a majority agreed on. If that fails and stale is
+// set, it returns the last record that this node saw.
+func (q *Ledger) LedgerExport(ctx context.Context, stale bool) (api.LedgerBackup, error) {
 	b := q.backup()
 	if !q.Client.HasLedger() {
 		return b, errNoLedger
@@ -80,8 +80,8 @@ func (q *Ledger) Export(ctx context.Context, stale bool) (api.LedgerBackup, erro
 	return b, err
 }
 
-// Seal freezes the ledger for a move, and exports it.
-func (q *Ledger) Seal(ctx context.Context, req api.SealRequest) (api.LedgerBackup, error) {
+// LedgerSeal freezes the ledger for a move, and exports it.
+func (q *Ledger) LedgerSeal(ctx context.Context, req api.SealRequest) (api.LedgerBackup, error) {
 	if !q.Client.HasLedger() {
 		return api.LedgerBackup{}, errNoLedger
 	}
@@ -95,12 +95,12 @@ func (q *Ledger) Seal(ctx context.Context, req api.SealRequest) (api.LedgerBacku
 		return api.LedgerBackup{}, ledger.Explain(err)
 	}
 	q.Log.Warn("an operator froze the cluster state to migrate it to another store: no failover or fencing until that is done", "operator", req.Operator)
-	return q.Export(ctx, true) // a stale record will do: the loop has seen the seal
+	return q.LedgerExport(ctx, true) // a stale record will do: the loop has seen the seal
 }
 
-// Unseal calls a move off. The ledger imports its own export. It skips the era of any
+// LedgerUnseal calls a move off. The ledger imports its own export. It skips the era of any
 // other import of that export, so nodes that have joined such a ledger may come back.
-func (q *Ledger) Unseal(ctx context.Context, req api.SealRequest) error {
+func (q *Ledger) LedgerUnseal(ctx context.Context, req api.SealRequest) error {
 	if !q.Client.HasLedger() {
 		return errNoLedger
 	}
@@ -236,8 +236,8 @@ func tended(l ledger.Backend) (Tended, error) {
 	return nil, &api.Error{What: "this cluster's ledger is not on etcd", Hint: "ledger gc and ledger confirm are for backend: etcd"}
 }
 
-// GC removes from the ledger what is left of nodes and groups that the file doesn't name.
-func (q *Ledger) GC(ctx context.Context) (api.LedgerGCAnswer, error) {
+// LedgerGC removes from the ledger what is left of nodes and groups that the file doesn't name.
+func (q *Ledger) LedgerGC(ctx context.Context) (api.LedgerGCAnswer, error) {
 	t, err := tended(q.Backend)
 	if err != nil {
 		return api.LedgerGCAnswer{}, err
@@ -250,8 +250,8 @@ func (q *Ledger) GC(ctx context.Context) (api.LedgerGCAnswer, error) {
 	return api.LedgerGCAnswer{Removed: removed, Kept: kept}, nil
 }
 
-// Confirm records an operator's statement that a ledger which went back in time may be used.
-func (q *Ledger) Confirm(ctx context.Context, r api.LedgerConfirmRequest) error {
+// LedgerConfirm records an operator's statement that a ledger which went back in time may be used.
+func (q *Ledger) LedgerConfirm(ctx context.Context, r api.LedgerConfirmRequest) error {
 	t, err := tended(q.Backend)
 	if err != nil {
 		return err

@@ -12,8 +12,20 @@ import (
 	"context"
 	"time"
 
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 )
+
+// Requests implements [api.Requests] with the methods of the five families.
+type Requests struct {
+	*Moves
+	*Drains
+	*Fences
+	*Databases
+	*Ledger
+}
+
+var _ api.Requests = Requests{}
 
 // Loop is the event loop, as requests use it.
 type Loop interface {

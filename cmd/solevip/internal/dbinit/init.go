@@ -18,7 +18,8 @@ import (
 
 // Daemon is the one on this node.
 type Daemon interface {
-	api.DatabaseNodes
+	Entrust(context.Context, api.EntrustRequest) error
+	Rebuild(context.Context, api.RebuildRequest) (api.RebuildAnswer, error)
 	Status(context.Context) (api.Status, error)
 }
 

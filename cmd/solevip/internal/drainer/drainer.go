@@ -19,7 +19,7 @@ import (
 
 // Daemon is the local daemon's client.
 type Daemon interface {
-	api.DrainNode
+	Drain(ctx context.Context, r api.DrainRequest) (api.DrainAnswer, error)
 	Status(ctx context.Context) (api.Status, error)
 }
 
