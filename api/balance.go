@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // VirtualServer is a load-balanced service as the node that was asked sees it.
@@ -55,11 +57,7 @@ type ServerCheck struct {
 // Summary describes a virtual server in one line.
 func (v VirtualServer) Summary() string {
 	const shown = 3
-	text := strings.Join(v.Services[:min(len(v.Services), shown)], ", ")
-	if more := len(v.Services) - shown; more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
-	text += ", scheduler " + v.Scheduler
+	text := printable.ListFirst(v.Services, shown) + ", scheduler " + v.Scheduler
 	if !v.Active {
 		text += ", ready as backup of " + v.Group
 	}

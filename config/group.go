@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/config/internal/report"
 	"github.com/solevip/solevip/config/internal/validate"
 	"github.com/solevip/solevip/internal/service"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // Protection is what a group demands before a claim.
@@ -275,7 +276,8 @@ func validateAccept(rep *report.Report, c *Config, g *Group, path string) {
 	}
 	for _, k := range requiredEvidence {
 		if !slices.Contains(g.Accept, k) {
-			rep.Error(path, fmt.Sprintf("%q is missing, and a group without it could be blocked for ever", k), "add it; only "+strings.Join(optionalEvidence[:2], ", ")+" and "+optionalEvidence[2]+" may be left out")
+			rep.Error(path, fmt.Sprintf("%q is missing, and a group without it could be blocked for ever", k),
+				"add it; only "+printable.List(optionalEvidence)+" may be left out")
 		}
 	}
 	g.NewBootAnywhere = slices.Contains(g.Accept, newBoot)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // Action is what was done to a device.
@@ -101,10 +102,7 @@ const detailLimit = 1000
 func oneLine(errs []error) string {
 	texts := make([]string, len(errs))
 	for i, err := range errs {
-		texts[i] = err.Error()
-		if len(texts[i]) > detailLimit {
-			texts[i] = strings.ToValidUTF8(texts[i][:detailLimit], "") + "..."
-		}
+		texts[i] = printable.Truncate(err.Error(), detailLimit, "...")
 	}
 	return strings.Join(texts, "; ")
 }

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // The file is text, so that it can say things between the keys. Lines in which a key follows the # at once are what
@@ -294,8 +296,5 @@ func quote(s string) string {
 // comment makes a text fit for a comment: one line, and not endless.
 func comment(s string) string {
 	const longest = 300
-	if s = clean(s); len(s) > longest {
-		return strings.ToValidUTF8(s[:longest], "") + " ..."
-	}
-	return s
+	return printable.Truncate(clean(s), longest, " ...")
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // Kind is what an event is about.
@@ -184,7 +185,7 @@ func cut(s string, most int) string {
 		return r
 	}, strings.ToValidUTF8(s, "?"))
 	if len(s) > most {
-		s = strings.ToValidUTF8(s[:most-len("...")], "") + "..."
+		s = printable.Truncate(s, most-len("..."), "...")
 	}
 	return s
 }

@@ -23,8 +23,11 @@ import (
 	"os/exec"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"time"
+
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 const (
@@ -383,8 +386,5 @@ const lineLimit = 200
 func lastLine(output []byte) string {
 	output = bytes.TrimSpace(output)
 	line := bytes.TrimSpace(output[bytes.LastIndexByte(output, '\n')+1:])
-	if len(line) > lineLimit {
-		line = append(bytes.Clone(line[:lineLimit]), "..."...)
-	}
-	return string(bytes.ToValidUTF8(line, []byte("?")))
+	return printable.Truncate(strings.ToValidUTF8(string(line), "?"), lineLimit, "...")
 }

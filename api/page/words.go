@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // listed names a few things, and counts the rest.
@@ -12,26 +14,17 @@ func listed(names []string) string { return listedOf(names, len(names)) }
 // listedOf is listed where only some of the names are known.
 func listedOf(names []string, count int) string {
 	const most = 3
-	rest := ""
 	if count > min(len(names), most+1) {
-		names = names[:min(len(names), most)]
-		rest = fmt.Sprintf("%d more", count-len(names))
-	} else if len(names) > 1 {
-		names, rest = names[:len(names)-1], names[len(names)-1]
+		shown := min(len(names), most)
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), count-shown)
 	}
-	if rest == "" {
-		return strings.Join(names, "")
-	}
-	return strings.Join(names, ", ") + " and " + rest
+	return printable.List(names)
 }
 
 // brief cuts what others said to what is read at a glance; solevip status has the rest.
 func brief(text string) string {
 	const most = 160
-	if runes := []rune(text); len(runes) > most {
-		return string(runes[:most]) + "…"
-	}
-	return text
+	return printable.Truncate(text, most, "…")
 }
 
 // plural is the verb for so many.

@@ -17,6 +17,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/internal/status/outage"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // proofTime is how long a command waits for the proof that a database's partner is complete, as a
@@ -134,11 +135,8 @@ func warnOfDoubt(w io.Writer, groups, to, why string) {
 func groupNames(moves []outage.Move) string {
 	const most = 10
 	var names []string
-	for _, m := range moves[:min(len(moves), most)] {
+	for _, m := range moves {
 		names = append(names, m.Group.Name)
 	}
-	if len(moves) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), len(moves)-most)
-	}
-	return strings.Join(names, ", ")
+	return printable.ListFirst(names, most)
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/internal/db/locate"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // installer plans the steps of db init and db detach.
@@ -55,13 +56,11 @@ func (in *installer) cautions(ctx context.Context, p database.Plan) ([]database.
 	postponed := in.conns.using(ctx, in.conns.steps, func(c *session) error { return in.postponed(ctx, c) })
 	out = append(out, accounts.Postponed(postponed)...)
 	names, first, err := in.unloggedTables(ctx)
-	if len(names) > 5 {
-		names = append(names[:5], fmt.Sprintf("and %d more", len(names)-5))
-	}
 	if len(names) > 0 {
 		out = append(out, database.Problem{
-			Code:   problem.UnsafeTables,
-			Text:   "under solevip, unlogged tables lose their rows at each restart and each switchover: " + strings.Join(names, ", "),
+			Code: problem.UnsafeTables,
+			Text: "under solevip, unlogged tables lose their rows at each restart and each switchover: " +
+				printable.ListFirst(names, 5),
 			Remedy: "to keep the rows: ALTER TABLE " + first + " SET LOGGED",
 		})
 	}

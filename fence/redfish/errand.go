@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/internal/network/web"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 const (
@@ -188,8 +189,5 @@ func (e *errand) presentable(text string) string {
 		text = strings.ReplaceAll(text, s, "***")
 	}
 	text = strings.ToValidUTF8(strings.Join(strings.Fields(text), " "), "?")
-	if len(text) > saidLimit {
-		text = strings.ToValidUTF8(text[:saidLimit], "") + "..."
-	}
-	return text
+	return printable.Truncate(text, saidLimit, "...")
 }

@@ -2,7 +2,8 @@ package problem
 
 import (
 	"cmp"
-	"strings"
+
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // Step is a part of a group's start or stop on a member. The values are stored in the ledger.
@@ -67,8 +68,7 @@ func (f Failure) On(group string, nodes ...string) Problem {
 	if f.IsZero() || len(nodes) == 0 {
 		return Problem{}
 	}
-	first, last := nodes[0], len(nodes)-1
-	where := join(strings.Join(nodes[:last], ", "), " and ", nodes[last])
+	first, where := nodes[0], printable.List(nodes)
 	p := Problem{Code: PromoteFailed, Group: group, Node: first, What: f.Step.String() + " fails on " + where}
 	if f.Detail != "" {
 		p.What += " (" + f.Detail + ")"

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"slices"
 	"strings"
+
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // fenceCodes has the words and the remedy of each cause. Without words, the device's own are shown.
@@ -51,9 +53,7 @@ const saidLimit = 80
 
 // NewFenceCause returns a cause with the words of its code. Where that has none, said is shortened.
 func NewFenceCause(level int, device string, code Code, said string) FenceCause {
-	if runes := []rune(said); len(runes) > saidLimit {
-		said = string(runes[:saidLimit]) + "…"
-	}
+	said = printable.Truncate(said, saidLimit, "…")
 	return FenceCause{level, device, code, cmp.Or(rowOf(code).words, said)}
 }
 

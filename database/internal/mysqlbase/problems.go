@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 const (
@@ -123,12 +124,7 @@ func (c *Session) OtherEngines(ctx context.Context) ([]database.Problem, error) 
 }
 
 // Few shows no more than five.
-func Few(names []string) string {
-	if len(names) > 5 {
-		names = append(names[:5:5], "...")
-	}
-	return strings.Join(names, ", ")
-}
+func Few(names []string) string { return printable.ListFirst(names, 5) }
 
 // BlockedApplier says which lock a replica's applier waits for, such as a backup's, or "". The
 // server still calls such an applier running.

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/text/mask"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 const maxRedirects = 3
@@ -123,7 +124,7 @@ const saidLimit = 16 << 10
 // Said is the beginning of what a server says, on one line and without secrets.
 func Said(body io.Reader, secrets []string, limit int) string {
 	text := strings.Join(strings.Fields(masked(body, secrets)), " ")
-	return strings.ToValidUTF8(text[:min(len(text), limit)], "")
+	return printable.Truncate(strings.ToValidUTF8(text, ""), limit, "")
 }
 
 // masked is what a server says without secrets, as far as it is read. Its last word then goes, too, as it may be a part of one.

@@ -209,11 +209,4 @@ func (e *eviction) failure(v view) error {
 	return errors.New(printable.Line(v.use()))
 }
 
-func list(names []string) string {
-	const most = 8
-	text := printable.Line(strings.Join(names[:min(len(names), most)], ", "))
-	if len(names) > most {
-		text += fmt.Sprintf(" and %d more", len(names)-most)
-	}
-	return text
-}
+func list(names []string) string { return printable.Line(printable.ListFirst(names, 8)) }

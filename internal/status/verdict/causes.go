@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // These are the words for what keeps a member from a group. None names the group.
@@ -153,7 +154,8 @@ func onlyMember(g *Group) Cause {
 
 func unfitFor(group, why string, nodes ...string) problem.Problem {
 	return problem.Problem{
-		Code: problem.NodeUnfit, Group: group, Node: nodes[0], What: listed(nodes) + " can't hold the group: " + why,
+		Code: problem.NodeUnfit, Group: group, Node: nodes[0],
+		What:   printable.List(nodes) + " can't hold the group: " + why,
 		Remedy: "to see the state and the health checks of " + nodes[0], Command: problem.Solevip("status", group), RunOn: nodes[0],
 	}
 }

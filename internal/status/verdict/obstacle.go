@@ -185,12 +185,3 @@ func (o obstacle) amongAlike(all []obstacle) string {
 	}
 	return o.What
 }
-
-// listed joins names: "a, b and c".
-func listed(names []string) string {
-	last := len(names) - 1
-	if last < 1 {
-		return strings.Join(names, "")
-	}
-	return strings.Join(names[:last], ", ") + " and " + names[last]
-}

@@ -61,6 +61,14 @@ func Shorten(text string, limit int) string {
 	return strings.ToValidUTF8(text[:half]+gap+text[len(text)-half:], "")
 }
 
+// Truncate keeps at most limit bytes from the start of a text. It adds the mark if it cuts.
+func Truncate(text string, limit int, mark string) string {
+	if len(text) <= limit {
+		return text
+	}
+	return strings.ToValidUTF8(text[:limit], "") + mark
+}
+
 // Copy returns a copy of v with [Line] applied to every exported string in it.
 func Copy[T any](v T) T {
 	return rewrite.Strings(v, func(_ reflect.StructField, text string) string { return Line(text) })

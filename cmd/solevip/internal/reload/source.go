@@ -24,6 +24,7 @@ import (
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/text/printable"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -357,9 +358,7 @@ const (
 func (s *Source) truncate(lines []string, more int) []string {
 	kept := slices.Clone(lines[:min(len(lines), maxLines)])
 	for i, line := range kept {
-		if len(line) > maxLineBytes {
-			kept[i] = strings.ToValidUTF8(line[:maxLineBytes/2]+" ... "+line[len(line)-maxLineBytes/2:], "")
-		}
+		kept[i] = printable.Shorten(line, maxLineBytes)
 	}
 	if more += len(lines) - len(kept); more > 0 {
 		kept = append(kept, fmt.Sprintf("and %d more; see all of them with: %s", more, problem.Solevip("check", "-c", s.file, "--node", s.node)))
