@@ -4,6 +4,7 @@ package vip
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -236,11 +237,7 @@ func TestClientsThatWaitedConnectAtOnce(t *testing.T) {
 
 func (s *stage) listen(port int) {
 	s.t.Helper()
-	var listener net.Listener
-	var err error
-	s.inside(s.nodeFile, func() { listener, err = net.ListenTCP("tcp", &net.TCPAddr{Port: port}) })
-	s.must(err)
-	s.t.Cleanup(func() { listener.Close() })
+	s.listenAt(s.nodeFile, fmt.Sprintf(":%d", port))
 }
 
 func TestASuspensionStopsOnlyNewConnectionsToOnePort(t *testing.T) {

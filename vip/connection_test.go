@@ -15,13 +15,8 @@ import (
 func (s *stage) talk(addr netip.Addr) (client, server net.Conn) {
 	s.t.Helper()
 	var err error
-	var listener net.Listener
 	at := netip.AddrPortFrom(addr, 5432).String()
-	s.inside(s.nodeFile, func() { listener, err = net.Listen("tcp", at) })
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	s.t.Cleanup(func() { listener.Close() })
+	listener := s.listenAt(s.nodeFile, at)
 	accepted := make(chan net.Conn, 1)
 	go func() {
 		defer close(accepted)

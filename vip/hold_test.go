@@ -4,6 +4,7 @@ package vip
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/netip"
@@ -31,10 +32,7 @@ type pair struct {
 func (s *stage) connect(from namespace, addr netip.Addr, port uint16) (p pair) {
 	s.t.Helper()
 	var err error
-	var listener *net.TCPListener
-	awaitClosed()
-	s.inside(s.nodeFile, func() { listener, err = net.ListenTCP("tcp", &net.TCPAddr{Port: int(port)}) })
-	s.must(err)
+	listener := s.listenAt(s.nodeFile, fmt.Sprintf(":%d", port))
 	defer listener.Close()
 	s.inside(from, func() {
 		p.client, err = net.DialTimeout("tcp", netip.AddrPortFrom(addr, port).String(), patience)

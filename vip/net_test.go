@@ -10,6 +10,7 @@ import (
 	"os"
 	"regexp"
 	"runtime"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -97,11 +98,17 @@ func (s *stage) mac(ns namespace) net.HardwareAddr {
 	return wire.HardwareAddr
 }
 
-// inside runs f on a thread that is in the namespace; sockets that f opens stay there.
+// inside runs f on a thread that is in the namespace; sockets that f opens stay there. A panic
+// of f, as by must, fails this test and not all others.
 func (s *stage) inside(ns namespace, f func()) {
 	s.t.Helper()
 	done := make(chan error)
 	go func() {
+		defer func() {
+			if cause := recover(); cause != nil {
+				done <- fmt.Errorf("%v\n%s", cause, debug.Stack())
+			}
+		}()
 		runtime.LockOSThread() // never unlocked: the thread ends with the goroutine
 		err := netns.Set(ns)
 		if err == nil {
@@ -112,6 +119,17 @@ func (s *stage) inside(ns namespace, f func()) {
 	if err := <-done; err != nil {
 		s.t.Fatalf("namespace: %v", err)
 	}
+}
+
+// listenAt listens for TCP connections until the test ends. The port may have been closed just now.
+func (s *stage) listenAt(ns namespace, address string) (l net.Listener) {
+	s.t.Helper()
+	awaitClosed()
+	var err error
+	s.inside(ns, func() { l, err = net.Listen("tcp", address) })
+	s.must(err)
+	s.t.Cleanup(func() { l.Close() })
+	return l
 }
 
 func (s *stage) run(command ...string) string {

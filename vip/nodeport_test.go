@@ -32,12 +32,6 @@ type portStage struct {
 	hosts  map[namespace][]string
 }
 
-func (s *stage) listenAt(ns namespace, address string) (l net.Listener) {
-	s.inside(ns, func() { l = must(net.Listen("tcp", address)) })
-	s.t.Cleanup(func() { l.Close() })
-	return l
-}
-
 func (s portStage) dial(from namespace, host, port string) (c net.Conn, err error) {
 	s.inside(from, func() { c, err = net.DialTimeout("tcp", net.JoinHostPort(host, port), patience) })
 	if err == nil {

@@ -4,6 +4,7 @@ package vip
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"syscall"
@@ -23,10 +24,7 @@ func (s *stage) refuse(k *Kernel) {
 // attempt is how a client's connection ends while a server listens on the node.
 func (s *stage) attempt(addr netip.Addr, port uint16, limit time.Duration) (err error) {
 	s.t.Helper()
-	var listener *net.TCPListener
-	awaitClosed()
-	s.inside(s.nodeFile, func() { listener, err = net.ListenTCP("tcp", &net.TCPAddr{Port: int(port)}) })
-	s.must(err)
+	listener := s.listenAt(s.nodeFile, fmt.Sprintf(":%d", port))
 	defer listener.Close()
 	s.inside(s.clientFile, func() {
 		var conn net.Conn

@@ -94,13 +94,7 @@ const late = 'L' // what is sent when the permit is over
 
 func (s *stage) sink(at namespace) *sink {
 	s.t.Helper()
-	var l net.Listener
-	var err error
-	s.inside(at, func() { l, err = net.Listen("tcp", fmt.Sprintf(":%d", inside)) })
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	s.t.Cleanup(func() { l.Close() })
+	l := s.listenAt(at, fmt.Sprintf(":%d", inside))
 	k := &sink{}
 	go func() {
 		for {
