@@ -6,12 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
 const module = "github.com/solevip/solevip"
+
+// crashLine finds the reason why a test program ended early. The summary repeats it, because a CI
+// service may keep only the last lines of a run.
+var crashLine = regexp.MustCompile(`(?m)^(?:panic|fatal error|signal): .*`)
 
 // event is a line of "go test -json"; see "go doc test2json".
 type event struct {
@@ -26,6 +31,7 @@ type result struct {
 	output      []byte
 	skip        skip
 	ended       bool
+	paused      bool // it waits for its turn among the parallel tests
 	hasChildren bool
 	failed      bool // it, or a test below it
 }
@@ -74,6 +80,8 @@ func (r *results) handle(e event) {
 		fmt.Fprint(r.out, e.Output)
 	case "output":
 		res.output = append(res.output, e.Output...)
+	case "pause", "cont":
+		res.paused = e.Action == "pause"
 	case "attr":
 		if cause := tier.Cause(e.Key); headings[cause] != "" {
 			res.skip = skip{cause, e.Value}
@@ -103,9 +111,10 @@ func (r *results) endTest(id testID, action string) {
 }
 
 func (r *results) endPackage(id testID, e event) {
-	// After a panic or a timeout, the stack is in the output of a test that never ended.
+	// After a panic or a timeout, the stack is in the output of a test that never ended. Tests that
+	// still waited for their turn would only bury it.
 	for other, res := range r.byID {
-		if other.dir == id.dir && !res.ended {
+		if other.dir == id.dir && !res.ended && !res.paused {
 			r.fail(other, " (did not end)")
 		}
 	}
@@ -122,6 +131,9 @@ func (r *results) fail(id testID, note string) {
 	r.out.Write(res.output)
 	if !res.failed {
 		r.summary.failed = append(r.summary.failed, id.String()+note)
+		if line := crashLine.Find(res.output); line != nil {
+			r.summary.failed[len(r.summary.failed)-1] += ": " + string(line)
+		}
 	}
 	for _, each := range append(r.parents(id), res) {
 		each.failed = true

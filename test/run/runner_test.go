@@ -32,6 +32,8 @@ func TestRunner(t *testing.T) {
 		{"all runs everything", "good", tier.LevelAll, false, []string{"4 passed, 2 failed, 0 skipped"}},
 		{"each failure counts once", "bad", tier.LevelQuick, false, []string{
 			"the wrong value", "the last output", "bad TestFails/row\n", "TestSkips (skipped without a cause", "bad TestExits", "0 passed, 3 failed, 0 skipped"}},
+		{"a crash names its cause, and no waiting test", "crash", tier.LevelQuick, false, []string{
+			"crash TestPanics (did not end): panic: port in use\n", "0 passed, 1 failed, 0 skipped"}},
 		{"examples with output count", "examples", tier.LevelQuick, false, []string{
 			"examples Example_wrong\n", "1 passed, 1 failed, 0 skipped"}},
 		{"a test that never ran fails", "silent", tier.LevelQuick, false, []string{"TestNeverRuns (did not run)", "0 passed, 1 failed"}},
