@@ -18,6 +18,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
@@ -244,9 +245,9 @@ func (g *group) refuseClients(log *slog.Logger) {
 }
 
 // keeperInput is what a group's keeper must know of the ledger and of the other members.
-func keeperInput(cl *snapshot.Cluster, g *snapshot.Group, peers []database.Peer) database.Standing {
+func keeperInput(cl *snapshot.Cluster, g *snapshot.Group, peers []dbstate.Peer) dbstate.Standing {
 	in := cl.Record.Groups[g.LedgerName]
-	s := database.Standing{Self: cl.Self, Group: g.LedgerName, Data: in.Data, Aside: cl.Record.Maintenance.On, Sealed: cl.Record.Sealed()}
+	s := dbstate.Standing{Self: cl.Self, Group: g.LedgerName, Data: in.Data, Maintenance: cl.Record.Maintenance.On, Sealed: cl.Record.Sealed()}
 	s.KnowsCopies, s.Heartbeat = cl.Record.KnowsCopies(), cl.Record.NewestHeartbeat(g.LedgerName)
 	s.CutOff, s.Failsafe = cl.CutOff(), cl.Failsafe(cl.Self)
 	if in.Holder == cl.Boot {
@@ -272,8 +273,8 @@ func keeperInput(cl *snapshot.Cluster, g *snapshot.Group, peers []database.Peer)
 	for _, p := range peers {
 		n := cl.Record.Nodes[p.Node]
 		reported, _ := n.Server(g.LedgerName)
-		s.Members = append(s.Members, database.Member{
-			Peer: p, Life: reported.Life, Alive: !n.Fenced && !cl.Silent(p.Node), Told: reported, Fresh: cl.Fresh(p.Node),
+		s.Members = append(s.Members, dbstate.Member{
+			Peer: p, Life: reported.Life, Alive: !n.Fenced && !cl.Silent(p.Node), Report: reported, Fresh: cl.Fresh(p.Node),
 			Unfit: fitness.Obstacle(cl, g, p.Node), Outdated: cl.Outdated(p.Node), Promised: cl.Promised(p.Node),
 			OutOfService: n.Standby != "", Async: slices.Contains(g.Config.Async, p.Node),
 		})

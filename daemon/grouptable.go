@@ -22,6 +22,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/timerheap"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
@@ -313,8 +314,8 @@ func (t *groupTable) servers() map[string]operator.Server {
 }
 
 // drift returns the result of Database.Drift for each database that is not detached.
-func (t *groupTable) drift(r arbiter.Record) map[string][]database.Problem {
-	out := map[string][]database.Problem{}
+func (t *groupTable) drift(r arbiter.Record) map[string][]dbstate.Problem {
+	out := map[string][]dbstate.Problem{}
 	for _, g := range t.all {
 		if g.keeper != nil && g.o.Database.Drift != nil && !r.Groups[g.nameIn(r)].Data.IsDetached() {
 			out[g.o.Name] = g.o.Database.Drift()

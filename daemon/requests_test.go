@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/vrrp"
 )
 
@@ -688,13 +689,13 @@ type switchable struct {
 	writable atomic.Bool
 }
 
-func (s *switchable) Look(context.Context) database.State {
-	return database.State{Up: true, Life: "life", Writable: s.writable.Load()}
+func (s *switchable) Look(context.Context) dbstate.State {
+	return dbstate.State{Up: true, Life: "life", Writable: s.writable.Load()}
 }
-func (s *switchable) Complete(ctx context.Context) (database.State, error) { return s.Look(ctx), nil }
-func (s *switchable) Open(context.Context, bool) error                     { s.writable.Store(true); return nil }
-func (s *switchable) Close(context.Context, bool) error                    { s.writable.Store(false); return nil }
-func (s *switchable) Follow(context.Context, database.Peer, bool) error    { return nil }
+func (s *switchable) Complete(ctx context.Context) (dbstate.State, error) { return s.Look(ctx), nil }
+func (s *switchable) Open(context.Context, bool) error                    { s.writable.Store(true); return nil }
+func (s *switchable) Close(context.Context, bool) error                   { s.writable.Store(false); return nil }
+func (s *switchable) Follow(context.Context, dbstate.Peer, bool) error    { return nil }
 
 // entrust says on db2 that a node has the data, or forgets the database.
 func (c *cluster) entrust(to string) {
@@ -711,7 +712,7 @@ func (c *cluster) detached(on string) map[string]*switchable {
 	servers := map[string]*switchable{"db1": {}, "db2": {}}
 	c.alter = func(node string, o *daemon.Options) {
 		if s := servers[node]; s != nil {
-			o.Groups[0].Database = &daemon.Database{Server: s, Peers: []database.Peer{{Node: "db1"}, {Node: "db2"}}, CloseWithin: time.Second}
+			o.Groups[0].Database = &daemon.Database{Server: s, Peers: []dbstate.Peer{{Node: "db1"}, {Node: "db2"}}, CloseWithin: time.Second}
 		}
 	}
 	c.start("db1", "db2")

@@ -20,8 +20,8 @@ import (
 	"github.com/solevip/solevip/daemon/internal/runner"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/health"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/status/lasterror"
 	"github.com/solevip/solevip/vrrp"
@@ -337,7 +337,7 @@ func (s *stepper) tendDatabase(now time.Duration, g *group) {
 		return
 	}
 	if r := is.Server.Report; r.Serves && entry.Data.Writer == cl.Self && !entry.Data.IsDetached() {
-		crashed := !r.Up && r.Process == database.ProcessGone && !r.Stop.Ordered
+		crashed := !r.Up && r.Process == dbstate.ProcessGone && !r.Stop.Ordered
 		s.notifier.Changed(g.o.Name, s.publisher.Restarted(cl, &g.stopwatch, g.o.Name, crashed, r.Up && r.Writable))
 	}
 	g.keeper.Tell(keeperInput(cl, is, g.o.Database.Peers))

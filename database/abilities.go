@@ -3,6 +3,8 @@ package database
 import (
 	"context"
 	"io"
+
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // A [Server] may have the abilities below, and those in prover.go, mover.go, rehearsal.go and setup.go.
@@ -10,7 +12,7 @@ import (
 // Stoppable is a [Server] that can tell an operator's stop from a crash.
 type Stoppable interface {
 	// Stopped reports a stop that somebody ordered from the service manager. It returns at once.
-	Stopped() Stop
+	Stopped() dbstate.Stop
 }
 
 // ExitWatcher is a [Server] whose end is noticed at once, and not at the next check.
@@ -40,7 +42,7 @@ type Meter interface {
 	Progress(ctx context.Context) (Progress, error)
 	// Sessions lists the TCP connections that have logged in. One is listed before its client can
 	// learn of that. It is called before some calls of Progress.
-	Sessions(ctx context.Context) ([]Session, error)
+	Sessions(ctx context.Context) ([]dbstate.Session, error)
 }
 
 // Progress is how far the standby has confirmed the primary's commits.
@@ -67,7 +69,7 @@ type Progress struct {
 // one.
 type BacklogMeter interface {
 	// Backlog is called just before Progress while the standby is behind.
-	Backlog(ctx context.Context) (Backlog, error)
+	Backlog(ctx context.Context) (dbstate.Backlog, error)
 }
 
 // Trimmer is a [Server] that can't find out by itself which of its commits were never acknowledged.
@@ -112,5 +114,5 @@ type GapMarker interface {
 type Upkeeper interface {
 	// Upkeep performs one task, beside other tasks, heartbeats and steps. It checks the task's
 	// condition again. The keeper ends all tasks before Complete and Close.
-	Upkeep(ctx context.Context, task Task) error
+	Upkeep(ctx context.Context, task dbstate.Task) error
 }

@@ -8,25 +8,26 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // busy is a server that answers no look until some time.
 type busy struct {
 	Server
 	until time.Time
-	state State
+	state dbstate.State
 	done  []string
 }
 
-func (b *busy) Look(context.Context) State {
+func (b *busy) Look(context.Context) dbstate.State {
 	if time.Now().Before(b.until) {
 		time.Sleep(time.Second)
-		return State{}
+		return dbstate.State{}
 	}
 	return b.state
 }
 
-func (b *busy) Complete(context.Context) (State, error) {
+func (b *busy) Complete(context.Context) (dbstate.State, error) {
 	b.done = append(b.done, "complete")
 	return b.state, nil
 }
@@ -39,12 +40,12 @@ func (b *busy) Open(context.Context, bool) error {
 func TestADetachDoesNotCloseABusyWriter(t *testing.T) {
 	for name, row := range map[string]struct {
 		silent time.Duration
-		state  State
+		state  dbstate.State
 		done   []string
 		fails  bool
 	}{
 		"an open one is left alone": {3 * time.Second, open, nil, false},
-		"a closed one is opened":    {3 * time.Second, State{Up: true}, []string{"complete", "open"}, false},
+		"a closed one is opened":    {3 * time.Second, dbstate.State{Up: true}, []string{"complete", "open"}, false},
 		"one that hangs is named":   {time.Hour, open, nil, true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -102,7 +103,7 @@ func TestAPlannedMoveDoesNotKillABusyWriter(t *testing.T) {
 				b.Keeper.mu.Unlock()
 				b.prover.missesLooks(row.silent)
 				if row.silent == time.Hour {
-					b.stalls(func(*State) {})
+					b.stalls(func(*dbstate.State) {})
 				}
 				b.after(row.before)
 				began := time.Now()

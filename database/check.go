@@ -10,21 +10,21 @@ import (
 )
 
 // check reads the server's state, and passes it to the machine. It changes nothing on the server.
-func (k *Keeper) check(ctx context.Context) State {
+func (k *Keeper) check(ctx context.Context) dbstate.State {
 	ctx, cancel := context.WithTimeout(ctx, control.CheckLimit)
 	defer cancel()
 	e := control.Observed{Observe: k.send(control.CheckBegan{}).(control.Observe)}
 	s := k.o.Server.Look(ctx)
-	if e.State = s.forMachine(); k.prover != nil && e.IsReplica(e.State) {
+	if e.State = s; k.prover != nil && e.IsReplica(e.State) {
 		e.Reading = k.readHeartbeats(ctx, e.Primary())
 	}
 	if ctx.Err() != nil && errors.Is(context.Cause(ctx), context.Canceled) {
 		return s // the end of this process says nothing about the server
 	}
-	if server, can := k.o.Server.(Killable); can && !s.Up && s.Process == ProcessRuns {
+	if server, can := k.o.Server.(Killable); can && !s.Up && s.Process == dbstate.ProcessRuns {
 		e.KillCommand = server.KillCommand()
 	}
-	e.Stop = dbstate.Stop(k.stopped()) // last, because a stop is noted before the server ends
+	e.Stop = k.stopped() // last, because a stop is noted before the server ends
 	k.readNote(ctx, s)
 	k.send(e)
 	k.saveNote(ctx, s)
@@ -38,7 +38,7 @@ func (k *Keeper) check(ctx context.Context) State {
 const busyChecks = 10
 
 // checkPatiently repeats a check that gets no response. Checks of a dead server fail at once.
-func (k *Keeper) checkPatiently(ctx context.Context) State {
+func (k *Keeper) checkPatiently(ctx context.Context) dbstate.State {
 	s := k.check(ctx)
 	for tries := 1; !s.Up && tries < busyChecks && !k.view().FailsOver() && ctx.Err() == nil; tries++ {
 		s = k.check(ctx)
@@ -51,7 +51,7 @@ func (k *Keeper) readHeartbeats(ctx context.Context, primary proof.Side) control
 	ctx, cancel := context.WithTimeout(ctx, control.SlowHeartbeat)
 	defer cancel()
 	row, err := k.prover.LastHeartbeat(ctx)
-	out := control.Reading{Applied: dbstate.Heartbeat(row), Received: row.Number, Err: err}
+	out := control.Reading{Applied: row, Received: row.Number, Err: err}
 	if err != nil || primary.Position == "" || primary.Applied <= row.Number {
 		return out
 	}
@@ -62,11 +62,11 @@ func (k *Keeper) readHeartbeats(ctx context.Context, primary proof.Side) control
 	return out
 }
 
-func (k *Keeper) stopped() Stop {
+func (k *Keeper) stopped() dbstate.Stop {
 	if server, can := k.o.Server.(Stoppable); can {
 		return server.Stopped()
 	}
-	return Stop{}
+	return dbstate.Stop{}
 }
 
 func (k *Keeper) testDisks(ctx context.Context) error {

@@ -24,6 +24,8 @@ import (
 	"context"
 	"errors"
 	"io"
+
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Server is the database server on this machine. Every method may be repeated, and returns soon after ctx
@@ -34,18 +36,18 @@ import (
 type Server interface {
 	// Look changes nothing, and answers even when the server hangs or is down: then with Up false, and
 	// a problem that says why. It takes a second at most.
-	Look(ctx context.Context) State
+	Look(ctx context.Context) dbstate.State
 	// Start starts a server that is down. It comes up read-only.
 	Start(ctx context.Context, role Role) error
 	// Pair makes replication synchronous, and returns when the standby has all earlier commits.
 	// While the standby is far behind, it fails and no commit waits. After other errors commits may
 	// wait.
-	Pair(ctx context.Context, partner Peer) error
+	Pair(ctx context.Context, partner dbstate.Peer) error
 	// Unpair makes replication asynchronous, and releases waiting commits. The ledger agrees first.
 	Unpair(ctx context.Context) error
 	// Complete stops receiving, applies all that was received, and leaves the server read-only. It
 	// fails rather than skip a transaction, and returns the state and incarnation of that moment.
-	Complete(ctx context.Context) (State, error)
+	Complete(ctx context.Context) (dbstate.State, error)
 	// Open promotes the server. With wait, a commit ends only when a replica has it.
 	Open(ctx context.Context, wait bool) error
 	// Close demotes the server, and ends all sessions that could write. Afterwards no commit is
@@ -60,7 +62,7 @@ type Server interface {
 	// Follow makes it a read-only replica; with partner it acknowledges what it receives. It may
 	// save and remove unacknowledged commits. It keeps other errant transactions, and returns an
 	// [*Extra].
-	Follow(ctx context.Context, writer Peer, partner bool) error
+	Follow(ctx context.Context, writer dbstate.Peer, partner bool) error
 	// Send writes a copy of all data, for [Server.Replace] on another machine. The server goes on working.
 	Send(ctx context.Context, to io.Writer) error
 	// Replace installs a copy, and starts the server read-only. The old data stay until the copy is

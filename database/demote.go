@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // killLimit is how long a kill may take.
@@ -102,7 +103,7 @@ func (k *Keeper) untilStranded(ctx context.Context) (_ context.Context, stop fun
 	if !k.o.Unfenced {
 		return ctx, func() {}
 	}
-	var was State
+	var was dbstate.State
 	return cancelWhen(ctx, control.CheckEvery/2, func() error {
 		is := k.check(ctx)
 		if k.view().MayBeDeposed() && was.Waiting > 0 && is.Waiting > 0 && is.Commits == was.Commits {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 func TestADeposedPrimaryLetsNoReplyOut(t *testing.T) {
@@ -19,7 +20,7 @@ func TestADeposedPrimaryLetsNoReplyOut(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			playHold(t, false, func(s holdStory) {
 				s.getsStuck()
-				s.k.Tell(Standing{Self: "a", Taken: true, Data: data})
+				s.k.Tell(dbstate.Standing{Self: "a", Taken: true, Data: data})
 				s.within(time.Minute)
 				if err := s.k.Demote(s.Context(), time.Second, false); err != nil {
 					s.Fatal(err)
@@ -34,15 +35,15 @@ func TestAPrimaryThatMayBeDeposedIsKilledPromptly(t *testing.T) {
 	demote := func(k *Keeper, ctx context.Context) { _ = k.Demote(ctx, time.Minute, false) }
 	for name, row := range map[string]struct {
 		unfenced, stalls, killed bool
-		g                        Standing
+		g                        dbstate.Standing
 		run                      func(*Keeper, context.Context)
 	}{
-		"by a new daemon without a ledger": {true, true, true, Standing{CutOff: true}, demote},
-		"by the keeper itself":             {true, true, true, Standing{Aside: true, Data: arbiter.Data{Writer: "db2", Epoch: 4}}, (*Keeper).Run},
-		"after a detach":                   {true, true, true, Standing{Data: arbiter.Data{Writer: "db2", Epoch: 4, Former: "db1", Clean: true, Position: "1", DetachedBy: "root"}}, (*Keeper).Run},
-		"not for a long statement":         {true, false, false, Standing{CutOff: true}, demote},
+		"by a new daemon without a ledger": {true, true, true, dbstate.Standing{CutOff: true}, demote},
+		"by the keeper itself":             {true, true, true, dbstate.Standing{Maintenance: true, Data: arbiter.Data{Writer: "db2", Epoch: 4}}, (*Keeper).Run},
+		"after a detach":                   {true, true, true, dbstate.Standing{Data: arbiter.Data{Writer: "db2", Epoch: 4, Former: "db1", Clean: true, Position: "1", DetachedBy: "root"}}, (*Keeper).Run},
+		"not for a long statement":         {true, false, false, dbstate.Standing{CutOff: true}, demote},
 		"not while it has the lease":       {true, true, false, serving, demote},
-		"not where a fence comes first":    {false, true, false, Standing{CutOff: true}, demote},
+		"not where a fence comes first":    {false, true, false, dbstate.Standing{CutOff: true}, demote},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -13,11 +13,12 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 var (
-	db1 = database.Peer{Node: "db1", Address: netip.MustParseAddrPort("192.0.2.11:5432")}
-	db2 = database.Peer{Node: "db2", Address: netip.MustParseAddrPort("192.0.2.12:5432")}
+	db1 = dbstate.Peer{Node: "db1", Address: netip.MustParseAddrPort("192.0.2.11:5432")}
+	db2 = dbstate.Peer{Node: "db2", Address: netip.MustParseAddrPort("192.0.2.12:5432")}
 )
 
 // This example runs the keeper of node db1 over a server of your own. The keeper promotes the
@@ -33,7 +34,7 @@ func Example() {
 	keeper = database.NewKeeper(database.Options{
 		Group:      "orders",
 		Boot:       boot,
-		Server:     &memoryServer{state: database.State{Up: true, Life: "db1-run-1"}},
+		Server:     &memoryServer{state: dbstate.State{Up: true, Life: "db1-run-1"}},
 		AloneAfter: time.Minute,
 		Clock:      func() time.Duration { return time.Since(started) },
 		// A real program proposes the command to a replicated ledger here.
@@ -106,17 +107,17 @@ func newLedger(self arbiter.Boot) (record arbiter.Record) {
 }
 
 // standing is what the keeper of db1 needs to know of a record.
-func standing(record arbiter.Record) database.Standing {
+func standing(record arbiter.Record) dbstate.Standing {
 	group := record.Groups["orders"]
-	s := database.Standing{Self: "db1", Group: "orders", Data: group.Data, Holds: group.Writes()}
+	s := dbstate.Standing{Self: "db1", Group: "orders", Data: group.Data, Holds: group.Writes()}
 	if group.Holder.Node == s.Self {
 		s.Epoch = group.Epoch
 	}
-	for _, peer := range []database.Peer{db1, db2} {
+	for _, peer := range []dbstate.Peer{db1, db2} {
 		// A real program sets Alive and Fresh only while it sees the member renew its lease.
 		told, _ := record.Nodes[peer.Node].Server("orders")
-		s.Members = append(s.Members, database.Member{
-			Peer: peer, Life: told.Life, Told: told, Alive: true, Fresh: true,
+		s.Members = append(s.Members, dbstate.Member{
+			Peer: peer, Life: told.Life, Report: told, Alive: true, Fresh: true,
 		})
 	}
 	return s
@@ -125,16 +126,16 @@ func standing(record arbiter.Record) database.Standing {
 // memoryServer is a [database.Server] without data. A real one sends statements to a database.
 type memoryServer struct {
 	mu    sync.Mutex
-	state database.State
+	state dbstate.State
 }
 
-func (m *memoryServer) Look(context.Context) database.State {
+func (m *memoryServer) Look(context.Context) dbstate.State {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.state
 }
 
-func (m *memoryServer) step(name string, change func(*database.State)) error {
+func (m *memoryServer) step(name string, change func(*dbstate.State)) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	fmt.Println("server:", name)
@@ -143,43 +144,43 @@ func (m *memoryServer) step(name string, change func(*database.State)) error {
 }
 
 func (m *memoryServer) Start(context.Context, database.Role) error {
-	return m.step("start", func(s *database.State) { *s = database.State{Up: true, Life: rand.Text()} })
+	return m.step("start", func(s *dbstate.State) { *s = dbstate.State{Up: true, Life: rand.Text()} })
 }
 
-func (m *memoryServer) Complete(ctx context.Context) (database.State, error) {
-	err := m.step("apply the received log", func(s *database.State) { *s = database.State{Up: true, Life: s.Life} })
+func (m *memoryServer) Complete(ctx context.Context) (dbstate.State, error) {
+	err := m.step("apply the received log", func(s *dbstate.State) { *s = dbstate.State{Up: true, Life: s.Life} })
 	return m.Look(ctx), err
 }
 
 func (m *memoryServer) Open(_ context.Context, wait bool) error {
-	return m.step("promote", func(s *database.State) {
+	return m.step("promote", func(s *dbstate.State) {
 		s.Writable, s.Waits = true, wait
 		s.Answering = []netip.Addr{db2.Address.Addr()} // here, db2 connects at once
 	})
 }
 
-func (m *memoryServer) Pair(_ context.Context, standby database.Peer) error {
-	return m.step("make commits wait for "+standby.Node, func(s *database.State) { s.Waits = true })
+func (m *memoryServer) Pair(_ context.Context, standby dbstate.Peer) error {
+	return m.step("make commits wait for "+standby.Node, func(s *dbstate.State) { s.Waits = true })
 }
 
 func (m *memoryServer) Unpair(context.Context) error {
-	return m.step("stop waiting for a standby", func(s *database.State) { s.Waits = false })
+	return m.step("stop waiting for a standby", func(s *dbstate.State) { s.Waits = false })
 }
 
 func (m *memoryServer) Close(context.Context, bool) error {
-	return m.step("demote", func(s *database.State) { s.Writable = false })
+	return m.step("demote", func(s *dbstate.State) { s.Writable = false })
 }
 
 func (m *memoryServer) Reopen(context.Context) error {
-	return m.step("undo the demotion", func(s *database.State) { s.Writable = true })
+	return m.step("undo the demotion", func(s *dbstate.State) { s.Writable = true })
 }
 
 func (m *memoryServer) Kill(context.Context) error {
-	return m.step("kill", func(s *database.State) { *s = database.State{Process: database.ProcessGone} })
+	return m.step("kill", func(s *dbstate.State) { *s = dbstate.State{Process: dbstate.ProcessGone} })
 }
 
-func (m *memoryServer) Follow(_ context.Context, primary database.Peer, synchronous bool) error {
-	return m.step("follow "+primary.Node, func(s *database.State) {
+func (m *memoryServer) Follow(_ context.Context, primary dbstate.Peer, synchronous bool) error {
+	return m.step("follow "+primary.Node, func(s *dbstate.State) {
 		s.Writable, s.Source, s.Connected, s.Applying, s.Acknowledges = false, primary.Address, true, true, synchronous
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -18,10 +19,10 @@ import (
 var ready = proof.Facts{Up: true, Source: "db1", Receiving: true, Acknowledges: true, Applying: true, Data: "D", Applied: 50, Received: 1000}
 
 // partnerSays tells the keeper of a report of its partner.
-func (b *proving) partnerSays(f proof.Facts, change func(*Standing)) {
+func (b *proving) partnerSays(f proof.Facts, change func(*dbstate.Standing)) {
 	g := *b.standing.Load()
 	g.Members = slices.Clone(g.Members)
-	g.Members[1].Told.Facts, g.Members[1].Fresh = f.String(), true
+	g.Members[1].Report.Facts, g.Members[1].Fresh = f.String(), true
 	if change != nil {
 		change(&g)
 	}
@@ -29,35 +30,35 @@ func (b *proving) partnerSays(f proof.Facts, change func(*Standing)) {
 }
 
 // stalls has heartbeats hang, and the server show a state.
-func (b *proving) stalls(change func(*State)) {
+func (b *proving) stalls(change func(*dbstate.State)) {
 	b.prover.set(func() {
 		b.prover.commit = func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
 		change(&b.prover.state)
 	})
 }
 
-func on(o Obstacle) func(*State) { return func(s *State) { s.Stall.On = o } }
+func on(o dbstate.Obstacle) func(*dbstate.State) { return func(s *dbstate.State) { s.Stall.On = o } }
 
 func (b *proving) warns(code problem.Code) bool {
-	return slices.ContainsFunc(b.Report().Problems, func(p Problem) bool { return p.Code == code && p.Warns })
+	return slices.ContainsFunc(b.Report().Problems, func(p dbstate.Problem) bool { return p.Code == code && p.Warns })
 }
 
 func TestOnlyItsOwnFaultsMakeAWriterHandOver(t *testing.T) {
 	for name, row := range map[string]struct {
-		state func(*State)
+		state func(*dbstate.State)
 		moves bool
 		warns problem.Code
 	}{
-		"its storage":                         {on(OnStorage), true, ""},
-		"its storage, while clients wait":     {func(s *State) { s.Stall.On, s.Waiting = OnStorage, 3 }, true, ""},
-		"its server":                          {on(OnServer), true, ""},
-		"a full disk":                         {func(s *State) { s.FullDisk = "/data" }, true, ""},
-		"a server that hangs":                 {func(s *State) { *s = State{Process: ProcessRuns} }, true, ""},
-		"a server that keeps solevip out":     {func(s *State) { *s = State{} }, false, ""},
-		"a lock":                              {on(OnLock), false, problem.WritesHeldUp},
-		"a lock on a disk that's nearly full": {func(s *State) { s.Stall.On, s.FullDisk = OnLock, "/data" }, false, problem.WritesHeldUp},
-		"a queue":                             {on(OnQueue), false, problem.WritesHeldUp},
-		"nobody knows what":                   {on(OnUnknown), false, ""},
+		"its storage":                         {on(dbstate.OnStorage), true, ""},
+		"its storage, while clients wait":     {func(s *dbstate.State) { s.Stall.On, s.Waiting = dbstate.OnStorage, 3 }, true, ""},
+		"its server":                          {on(dbstate.OnServer), true, ""},
+		"a full disk":                         {func(s *dbstate.State) { s.FullDisk = "/data" }, true, ""},
+		"a server that hangs":                 {func(s *dbstate.State) { *s = dbstate.State{Process: dbstate.ProcessRuns} }, true, ""},
+		"a server that keeps solevip out":     {func(s *dbstate.State) { *s = dbstate.State{} }, false, ""},
+		"a lock":                              {on(dbstate.OnLock), false, problem.WritesHeldUp},
+		"a lock on a disk that's nearly full": {func(s *dbstate.State) { s.Stall.On, s.FullDisk = dbstate.OnLock, "/data" }, false, problem.WritesHeldUp},
+		"a queue":                             {on(dbstate.OnQueue), false, problem.WritesHeldUp},
+		"nobody knows what":                   {on(dbstate.OnUnknown), false, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -83,26 +84,26 @@ func TestOnlyItsOwnFaultsMakeAWriterHandOver(t *testing.T) {
 }
 
 func TestAStalledWriterStaysUnlessItsPartnerDoesBetter(t *testing.T) {
-	for name, change := range map[string]func(*proof.Facts, *Standing){
-		"it is down":        func(f *proof.Facts, _ *Standing) { f.Up = false },
-		"it doesn't apply":  func(f *proof.Facts, _ *Standing) { f.Applying = false },
-		"its disk is full":  func(f *proof.Facts, _ *Standing) { f.FullDisk = "/data" },
-		"it is far behind":  func(f *proof.Facts, _ *Standing) { f.Applied = 20 },
-		"it is unfit":       func(_ *proof.Facts, g *Standing) { g.Members[1].Unfit = "on standby" },
-		"it has restarted":  func(f *proof.Facts, g *Standing) { g.Members[1].Life, f.Receiving = "another", false },
-		"its node is dead":  func(_ *proof.Facts, g *Standing) { g.Members[1].Alive = false },
-		"maintenance is on": func(_ *proof.Facts, g *Standing) { g.Aside = true },
+	for name, change := range map[string]func(*proof.Facts, *dbstate.Standing){
+		"it is down":        func(f *proof.Facts, _ *dbstate.Standing) { f.Up = false },
+		"it doesn't apply":  func(f *proof.Facts, _ *dbstate.Standing) { f.Applying = false },
+		"its disk is full":  func(f *proof.Facts, _ *dbstate.Standing) { f.FullDisk = "/data" },
+		"it is far behind":  func(f *proof.Facts, _ *dbstate.Standing) { f.Applied = 20 },
+		"it is unfit":       func(_ *proof.Facts, g *dbstate.Standing) { g.Members[1].Unfit = "on standby" },
+		"it has restarted":  func(f *proof.Facts, g *dbstate.Standing) { g.Members[1].Life, f.Receiving = "another", false },
+		"its node is dead":  func(_ *proof.Facts, g *dbstate.Standing) { g.Members[1].Alive = false },
+		"maintenance is on": func(_ *proof.Facts, g *dbstate.Standing) { g.Maintenance = true },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newProving(t, 5*time.Second, open, serving)
 				b.after(1100 * time.Millisecond)
-				b.partnerSays(ready, func(g *Standing) {
+				b.partnerSays(ready, func(g *dbstate.Standing) {
 					f := ready
 					change(&f, g)
-					g.Members[1].Told.Facts = f.String()
+					g.Members[1].Report.Facts = f.String()
 				})
-				b.stalls(on(OnStorage))
+				b.stalls(on(dbstate.OnStorage))
 				want(t, b.after(time.Minute))
 				if why := b.Fault(); why != "" || !b.warns(problem.WritesHang) {
 					t.Errorf("the fault is %q, and the problems are %v", why, b.Report().Problems)
@@ -116,8 +117,8 @@ func TestAStallCountsFromTheLedgersReturn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, 5*time.Second, open, serving)
 		b.after(1100 * time.Millisecond)
-		b.partnerSays(ready, func(g *Standing) { g.CutOff = true })
-		b.stalls(on(OnStorage))
+		b.partnerSays(ready, func(g *dbstate.Standing) { g.CutOff = true })
+		b.stalls(on(dbstate.OnStorage))
 		b.after(15 * time.Second)
 		b.partnerSays(ready, ledgerReturns)
 		if b.after(defaultDownAfter / 2); b.Fault() != "" {
@@ -133,7 +134,7 @@ func TestALockBehindASilentPartnerIsThePartnersFault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, 5*time.Second, open, serving)
 		b.after(1100 * time.Millisecond)
-		b.stalls(func(s *State) { s.Stall.On, s.Waiting = OnLock, 1 })
+		b.stalls(func(s *dbstate.State) { s.Stall.On, s.Waiting = dbstate.OnLock, 1 })
 		if did := b.after(8 * time.Second); len(did) == 0 || did[0] != "ledger: arbiter.Alone" {
 			t.Errorf("the writer doesn't go on alone: %q", did)
 		}
@@ -141,12 +142,12 @@ func TestALockBehindASilentPartnerIsThePartnersFault(t *testing.T) {
 }
 
 func TestALateHeartbeatCostsNoPartnerWhileClientsCommit(t *testing.T) {
-	for _, obstacle := range []Obstacle{OnUnknown, OnLock, OnStorage, OnServer} {
+	for _, obstacle := range []dbstate.Obstacle{dbstate.OnUnknown, dbstate.OnLock, dbstate.OnStorage, dbstate.OnServer} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newProving(t, 5*time.Second, open, serving)
 			b.partnerSays(ready, nil)
 			b.after(1100 * time.Millisecond)
-			b.stalls(func(s *State) { s.Stall.On, s.Waiting = obstacle, 3 })
+			b.stalls(func(s *dbstate.State) { s.Stall.On, s.Waiting = obstacle, 3 })
 			for range 20 {
 				b.prover.set(func() { b.prover.state.Commits += "+" })
 				want(t, b.after(time.Second))
@@ -182,7 +183,7 @@ func TestACrashedWriterLeavesTheGroupToItsPartnerForOneTurn(t *testing.T) {
 		b := newProving(t, 5*time.Second, open, serving)
 		b.partnerSays(ready, nil)
 		b.after(1100 * time.Millisecond)
-		b.prover.becomes(State{Process: ProcessGone}, Stop{})
+		b.prover.becomes(dbstate.State{Process: dbstate.ProcessGone}, dbstate.Stop{})
 		want(t, b.after(control.CheckEvery))
 		if b.Fault() == "" || !b.Report().Undecided {
 			t.Fatalf("it keeps the group, or its unit may restart it: %+v", b.Report())
@@ -190,7 +191,7 @@ func TestACrashedWriterLeavesTheGroupToItsPartnerForOneTurn(t *testing.T) {
 		if err := b.Demote(t.Context(), time.Second, false); err != nil {
 			t.Error(err)
 		}
-		b.partnerSays(ready, func(g *Standing) { g.Epoch, g.Holds = 0, false })
+		b.partnerSays(ready, func(g *dbstate.Standing) { g.Epoch, g.Holds = 0, false })
 		if want(t, b.after(control.StandbyTurn-control.CheckEvery), "server: kill"); b.Fault() == "" {
 			t.Error("it asks for the group before its partner has had its turn")
 		}
@@ -205,10 +206,10 @@ func (s *server) KillCommand() string { return "kill -9 42" }
 func TestASilentServerIsLeftToAHumanWhereNoMoveHelps(t *testing.T) {
 	alone := serving
 	alone.Data.Partner, alone.Data.Life = "", ""
-	for name, g := range map[string]Standing{"a lone writer": alone, "a replica": follows} {
+	for name, g := range map[string]dbstate.Standing{"a lone writer": alone, "a replica": follows} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newBench(t, 5*time.Second, State{Process: ProcessRuns}, g)
+				b := newBench(t, 5*time.Second, dbstate.State{Process: dbstate.ProcessRuns}, g)
 				b.Inherit(g.Epoch)
 				want(t, b.after(3*time.Minute))
 				if p := b.Report().Problems; len(p) != 1 || !strings.HasSuffix(p[0].Advice(), "kill -9 42") {
@@ -237,7 +238,7 @@ func TestAServerThatRecoversIsNotKilledWhenItsPromotionEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := serving
 		g.Epoch, g.Data.Partner, g.Data.Life = 4, "", ""
-		b := newBench(t, 5*time.Second, State{Process: ProcessRuns}, g)
+		b := newBench(t, 5*time.Second, dbstate.State{Process: dbstate.ProcessRuns}, g)
 		b.server.fail("start", errHangs)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -254,11 +255,11 @@ func TestAServerThatRecoversIsNotKilledWhenItsPromotionEnds(t *testing.T) {
 }
 
 func TestAWriterThatFailsToOpenKeepsItsPartner(t *testing.T) {
-	closed := State{Up: true, Life: "life1"}
+	closed := dbstate.State{Up: true, Life: "life1"}
 	full := closed
 	full.FullDisk = "/data"
 	for name, row := range map[string]struct {
-		state State
+		state dbstate.State
 		did   []string
 	}{
 		"its disk is full":   {full, []string{"server: complete"}},
@@ -283,7 +284,7 @@ func TestAServerThatIsTooBusyForLooksIsWellWhileHeartbeatsEnd(t *testing.T) {
 		b := newProving(t, 5*time.Second, open, serving)
 		b.partnerSays(ready, nil)
 		b.after(1100 * time.Millisecond)
-		b.prover.becomes(State{Process: ProcessRuns}, Stop{})
+		b.prover.becomes(dbstate.State{Process: dbstate.ProcessRuns}, dbstate.Stop{})
 		if did := b.after(3 * control.LeastTolerance); b.Fault() != "" {
 			t.Errorf("%s, after %q", b.Fault(), did)
 		}
@@ -307,7 +308,7 @@ func TestAPartnerThatOnlyReceivesIsAWitnessOfCommits(t *testing.T) {
 }
 
 func TestAWriterLeavesNothingToAPartnerThatMayLackWrites(t *testing.T) {
-	for _, process := range []Process{ProcessRuns, ProcessGone} {
+	for _, process := range []dbstate.Process{dbstate.ProcessRuns, dbstate.ProcessGone} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newProving(t, 5*time.Second, open, serving)
 			b.partnerSays(ready, nil)
@@ -316,9 +317,9 @@ func TestAWriterLeavesNothingToAPartnerThatMayLackWrites(t *testing.T) {
 			b.refuse = errHangs
 			b.mu.Unlock()
 			b.prover.set(func() { b.prover.fails["start"] = errHangs })
-			b.stalls(func(s *State) { s.Waits = false })
+			b.stalls(func(s *dbstate.State) { s.Waits = false })
 			b.after(2 * control.CheckEvery)
-			b.prover.becomes(State{Process: process}, Stop{})
+			b.prover.becomes(dbstate.State{Process: process}, dbstate.Stop{})
 			if b.after(3 * control.LeastTolerance); b.data().Partner == "" || b.Fault() != "" {
 				t.Errorf("process %d: the ledger has %+v, and the fault is %q", process, b.data(), b.Fault())
 			}
@@ -331,11 +332,11 @@ func TestAHandOverDoesNotWaitUntilACrashedServerIsTakenDown(t *testing.T) {
 		b := newProving(t, 5*time.Second, open, serving)
 		b.partnerSays(ready, nil)
 		b.after(1100 * time.Millisecond)
-		b.prover.becomes(State{Process: ProcessRuns, Hangs: true, Exiting: true}, Stop{})
+		b.prover.becomes(dbstate.State{Process: dbstate.ProcessRuns, Hangs: true, Exiting: true}, dbstate.Stop{})
 		if want(t, b.after(control.CheckEvery)); b.Fault() == "" || b.Demote(t.Context(), time.Second, false) != nil {
 			t.Error("it keeps the group")
 		}
-		b.partnerSays(ready, func(g *Standing) { g.Epoch, g.Data = 0, follows.Data })
+		b.partnerSays(ready, func(g *dbstate.Standing) { g.Epoch, g.Data = 0, follows.Data })
 		want(t, b.after(time.Minute)) // neither a kill nor a start
 	})
 }
@@ -350,7 +351,7 @@ func TestASilentWriterIsSparedWhileItsPartnerReceivesCommits(t *testing.T) {
 		fed := ready
 		fed.Fed = true
 		b.partnerSays(fed, nil)
-		b.stalls(func(s *State) { *s = State{Process: ProcessRuns} })
+		b.stalls(func(s *dbstate.State) { *s = dbstate.State{Process: dbstate.ProcessRuns} })
 		if b.after(time.Minute); b.Fault() != "" {
 			t.Error(b.Fault())
 		}
@@ -376,12 +377,12 @@ func TestAloneAfterCountsFromTheFirstCommitThatWaits(t *testing.T) {
 		s := meteredServer{&heldServer{server: &server{tape: b.tape, state: open}}}
 		b.Keeper = NewKeeper(Options{Server: s, Guard: s, AloneAfter: 5 * time.Second, Agree: b.agree, Clock: func() time.Duration { return time.Since(began) + time.Hour }})
 		g, lonely := serving, open
-		g.Self, g.Members, lonely.Answering = "db1", []Member{one, two}, nil
+		g.Self, g.Members, lonely.Answering = "db1", []dbstate.Member{one, two}, nil
 		b.Tell(g)
 		b.Inherit(3)
 		go b.Run(t.Context())
 		b.after(1200 * time.Millisecond)
-		s.becomes(lonely, Stop{})
+		s.becomes(lonely, dbstate.Stop{})
 		want(t, b.after(5*time.Second), "guard: hold")
 		want(t, b.after(300*time.Millisecond), "ledger: alone", "server: unpair")
 	})
@@ -393,7 +394,7 @@ func TestAHeartbeatThatACrashEndedIsNoFaultOfTheRestartedServer(t *testing.T) {
 		b.after(1100 * time.Millisecond)
 		b.prover.set(func() { b.prover.commit = func(context.Context) error { return errors.New("connection lost") } })
 		b.after(proof.Every)
-		b.stalls(func(s *State) { s.Writable, s.Life = false, "another" })
+		b.stalls(func(s *dbstate.State) { s.Writable, s.Life = false, "another" })
 		b.after(3 * control.CheckEvery)
 		b.partnerSays(ready, nil)
 		if did := b.after(2 * control.LeastTolerance); !b.Report().Writable || b.Fault() != "" || b.warns(problem.WritesHang) {
@@ -416,10 +417,10 @@ func TestASilentWriterGetsItsPatienceAnewWhenItsWitnessWasInterrupted(t *testing
 			synctest.Test(t, func(t *testing.T) {
 				b := newProving(t, 5*time.Second, open, serving)
 				b.after(1100 * time.Millisecond)
-				b.partnerSays(fed, func(g *Standing) { g.Members[1].Alive = row.alive })
-				b.stalls(func(s *State) { *s = State{Process: ProcessRuns} })
+				b.partnerSays(fed, func(g *dbstate.Standing) { g.Members[1].Alive = row.alive })
+				b.stalls(func(s *dbstate.State) { *s = dbstate.State{Process: dbstate.ProcessRuns} })
 				b.after(time.Minute)
-				b.partnerSays(row.then, func(g *Standing) { g.Members[1].Alive = true })
+				b.partnerSays(row.then, func(g *dbstate.Standing) { g.Members[1].Alive = true })
 				if b.after(defaultDownAfter / 2); b.Fault() != "" {
 					t.Errorf("too early: %s", b.Fault())
 				}
@@ -434,8 +435,8 @@ func TestASilentWriterGetsItsPatienceAnewWhenItsWitnessWasInterrupted(t *testing
 // The daemon asks from the loop that Changed posts to.
 func TestAskingForTheFaultNeverCallsBack(t *testing.T) {
 	now, calls, g := time.Hour, 0, serving
-	k := NewKeeper(Options{Server: &server{state: State{Process: ProcessRuns}}, Clock: func() time.Duration { return now }, Changed: func() { calls++ }})
-	g.Self, g.Members = "db1", []Member{one, two}
+	k := NewKeeper(Options{Server: &server{state: dbstate.State{Process: dbstate.ProcessRuns}}, Clock: func() time.Duration { return now }, Changed: func() { calls++ }})
+	g.Self, g.Members = "db1", []dbstate.Member{one, two}
 	k.Tell(g)
 	k.Inherit(3)
 	k.check(t.Context())

@@ -9,21 +9,24 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // ledgerIsLate is the start of an outage, when the other member still seems alive.
-func ledgerIsLate(g *Standing) { g.CutOff, g.Members[1].Outdated = true, true }
+func ledgerIsLate(g *dbstate.Standing) { g.CutOff, g.Members[1].Outdated = true, true }
 
-func ledgerIsAway(g *Standing) {
+func ledgerIsAway(g *dbstate.Standing) {
 	ledgerIsLate(g)
 	g.Failsafe, g.Members[1].Promised = g.Epoch != 0, g.Epoch == 0
 	g.Members[1].Alive, g.Members[1].Fresh = false, false
 }
 
-func ledgerReturns(g *Standing) { g.CutOff, g.Failsafe, g.Members[1].Alive = false, false, true }
+func ledgerReturns(g *dbstate.Standing) {
+	g.CutOff, g.Failsafe, g.Members[1].Alive = false, false, true
+}
 
 // withoutLedger plays a story of db1 after the ledger has gone.
-func withoutLedger(t *testing.T, s State, g Standing, play func(*testing.T, *proving)) {
+func withoutLedger(t *testing.T, s dbstate.State, g dbstate.Standing, play func(*testing.T, *proving)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, 5*time.Second, s, g)
 		b.after(1100 * time.Millisecond)
@@ -35,19 +38,21 @@ func withoutLedger(t *testing.T, s State, g Standing, play func(*testing.T, *pro
 	})
 }
 
-func (b *proving) shows(change func(*State)) { b.prover.set(func() { change(&b.prover.state) }) }
+func (b *proving) shows(change func(*dbstate.State)) {
+	b.prover.set(func() { change(&b.prover.state) })
+}
 
 func TestWithoutLedgerCommitsWaitForThePartner(t *testing.T) {
 	for _, partnerFirst := range []bool{true, false} {
 		withoutLedger(t, open, serving, func(t *testing.T, b *proving) {
-			b.shows(func(s *State) { s.Answering = nil })
+			b.shows(func(s *dbstate.State) { s.Answering = nil })
 			want(t, b.after(10*time.Minute))
 			if doing := b.Report().Doing; b.Fault() != "" || b.Ails() || !strings.Contains(doing, "without a quorum") {
 				t.Errorf("fault %q, ails %v, doing %q", b.Fault(), b.Ails(), doing)
 			}
 			steps := []string{"ledger: arbiter.Alone", "server: unpair"}
 			if partnerFirst {
-				b.shows(func(s *State) { s.Answering = open.Answering })
+				b.shows(func(s *dbstate.State) { s.Answering = open.Answering })
 				steps = nil
 			}
 			b.partnerSays(ready, ledgerReturns)
@@ -62,7 +67,7 @@ func TestWithoutLedgerAPartnersOldReportEndsNoPartnership(t *testing.T) {
 		old.Received = old.Applied
 		b.partnerSays(old, ledgerReturns)
 		want(t, b.after(3*time.Second))
-		b.partnerSays(old, func(g *Standing) { g.Members[1].Outdated = false })
+		b.partnerSays(old, func(g *dbstate.Standing) { g.Members[1].Outdated = false })
 		if did := b.after(control.CheckEvery); !slices.Contains(did, "ledger: arbiter.Alone") {
 			t.Errorf("a current report of missing heartbeats led to %q", did)
 		}
@@ -71,7 +76,7 @@ func TestWithoutLedgerAPartnersOldReportEndsNoPartnership(t *testing.T) {
 
 func TestWithoutLedgerAWriterWhoseCommitsDontWaitIsClosed(t *testing.T) {
 	withoutLedger(t, open, serving, func(t *testing.T, b *proving) {
-		b.shows(func(s *State) { s.Waits = false })
+		b.shows(func(s *dbstate.State) { s.Waits = false })
 		want(t, b.after(time.Minute), "server: close patient=false")
 		if b.Fault() != "" || b.Ails() {
 			t.Error("it leaves the group to a partner that may lack writes")
@@ -84,8 +89,8 @@ func TestWithoutLedgerAWriterWhoseCommitsDontWaitIsClosed(t *testing.T) {
 
 func TestWithoutLedgerAStalledWriterIsNotKilled(t *testing.T) {
 	withoutLedger(t, open, serving, func(t *testing.T, b *proving) {
-		b.partnerSays(ready, func(g *Standing) { ledgerReturns(g); ledgerIsLate(g) })
-		b.stalls(on(OnStorage))
+		b.partnerSays(ready, func(g *dbstate.Standing) { ledgerReturns(g); ledgerIsLate(g) })
+		b.stalls(on(dbstate.OnStorage))
 		want(t, b.after(time.Minute))
 		if b.Fault() != "" || !b.Ails() {
 			t.Errorf("fault %q, ails %v", b.Fault(), b.Ails())
@@ -95,7 +100,7 @@ func TestWithoutLedgerAStalledWriterIsNotKilled(t *testing.T) {
 
 func TestWithoutLedgerACrashedWriterWaitsForItsRole(t *testing.T) {
 	withoutLedger(t, open, serving, func(t *testing.T, b *proving) {
-		b.shows(func(s *State) { *s = State{Process: ProcessGone} })
+		b.shows(func(s *dbstate.State) { *s = dbstate.State{Process: dbstate.ProcessGone} })
 		want(t, b.after(time.Minute))
 		if !b.Ails() {
 			t.Error("a partner that reaches the ledger would never take over")
@@ -107,8 +112,8 @@ func TestWithoutLedgerNoPairingBegins(t *testing.T) {
 	s, g := open, serving
 	s.Waits, s.Answering, g.Data.Partner, g.Data.Life = false, nil, "", ""
 	withoutLedger(t, s, g, func(t *testing.T, b *proving) {
-		b.partnerSays(ready, func(g *Standing) { ledgerReturns(g); ledgerIsLate(g) })
-		b.shows(func(s *State) { s.Answering = open.Answering })
+		b.partnerSays(ready, func(g *dbstate.Standing) { ledgerReturns(g); ledgerIsLate(g) })
+		b.shows(func(s *dbstate.State) { s.Answering = open.Answering })
 		want(t, b.after(time.Minute))
 	})
 }
@@ -124,7 +129,7 @@ func TestWithoutLedgerAWriterOnStandbyStaysOpen(t *testing.T) {
 
 func TestWithoutLedgerARestartedPartnerFollowsAgain(t *testing.T) {
 	withoutLedger(t, replica, follows, func(t *testing.T, b *proving) {
-		b.shows(func(s *State) { *s = State{Process: ProcessGone, Copy: s.Copy} })
+		b.shows(func(s *dbstate.State) { *s = dbstate.State{Process: dbstate.ProcessGone, Copy: s.Copy} })
 		want(t, b.after(time.Minute), "server: start as 2", "server: follow db2 partner=true")
 	})
 }
@@ -132,7 +137,7 @@ func TestWithoutLedgerARestartedPartnerFollowsAgain(t *testing.T) {
 // The writer's server may have died unreported, and a new receiver may forget acknowledged writes.
 func TestWithoutLedgerACompletePartnerIsLeftAlone(t *testing.T) {
 	withoutLedger(t, replica, follows, func(t *testing.T, b *proving) {
-		b.shows(func(s *State) { s.Connected = false })
+		b.shows(func(s *dbstate.State) { s.Connected = false })
 		want(t, b.after(time.Minute))
 		old := ready
 		old.Open = true
@@ -143,7 +148,7 @@ func TestWithoutLedgerACompletePartnerIsLeftAlone(t *testing.T) {
 
 func TestWithoutLedgerAndRecordAReplicaIsLeftAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, 5*time.Second, replica, Standing{CutOff: true})
+		b := newBench(t, 5*time.Second, replica, dbstate.Standing{CutOff: true})
 		want(t, b.after(time.Minute))
 		if doing := b.Report().Doing; b.Fault() != "" || strings.Contains(doing, "db init") {
 			t.Errorf("fault %q, doing %q", b.Fault(), doing)

@@ -51,31 +51,31 @@ func (k *Keeper) commitHeartbeat(ctx context.Context) {
 	var position string
 	row, err := k.lastRow(ctx)
 	if err == nil {
-		row = Heartbeat{Data: cmp.Or(row.Data, rand.Text()), Number: row.Number + 1}
+		row = dbstate.Heartbeat{Data: cmp.Or(row.Data, rand.Text()), Number: row.Number + 1}
 		position, err = k.prover.CommitHeartbeat(ctx, row)
 	}
 	if err != nil && ctx.Err() != nil {
 		err = context.Canceled
 	}
-	if k.send(control.HeartbeatEnded{Outcome: outcome(err), Row: dbstate.Heartbeat(row), Position: position}) == (control.LogFailure{}) {
+	if k.send(control.HeartbeatEnded{Outcome: outcome(err), Row: row, Position: position}) == (control.LogFailure{}) {
 		k.o.Log.Info("solevip's periodic test write (heartbeat) failed on the primary", "error", err)
 	}
 }
 
 // lastRow returns the row that the next heartbeat continues, or rejects the server's data.
-func (k *Keeper) lastRow(ctx context.Context) (Heartbeat, error) {
+func (k *Keeper) lastRow(ctx context.Context) (dbstate.Heartbeat, error) {
 	m := k.view() // before the row is read, because a heartbeat may end meanwhile
 	row, err := k.prover.LastHeartbeat(ctx)
 	if err != nil {
 		return row, err
 	}
-	last, older := m.CompareRow(dbstate.Heartbeat(row))
+	last, older := m.CompareRow(row)
 	if older != "" {
-		if s := k.check(ctx); !s.Up || !m.SameServer(s.forMachine()) {
+		if s := k.check(ctx); !s.Up || !m.SameServer(s) {
 			return row, k.reject(s, older)
 		}
 	}
-	return Heartbeat(last), nil
+	return last, nil
 }
 
 // verifyRow rejects older data on a writable server. A row that can't be read delays nothing.
@@ -93,7 +93,7 @@ func (k *Keeper) endHeartbeat(ctx context.Context) {
 	stopLane(ctx, &k.lanes.Heartbeat)
 }
 
-// commitsOnFullDisk is [State.Commits] of a primary whose disk is full, or "".
+// commitsOnFullDisk is [dbstate.State.Commits] of a primary whose disk is full, or "".
 func (k *Keeper) commitsOnFullDisk(ctx context.Context) string {
 	if !k.view().WritesOnFullDisk() {
 		return ""

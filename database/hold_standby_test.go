@@ -41,7 +41,7 @@ func TestTheGuardLearnsTheStandbysConnection(t *testing.T) {
 		go k.hold.run(t.Context())
 		at, none := netip.MustParseAddrPort, netip.AddrPort{}
 		b, again, c := at("192.0.2.2:40000"), at("192.0.2.2:40001"), at("192.0.2.3:40000")
-		members := make([]Member, 3)
+		members := make([]dbstate.Member, 3)
 		members[0].Node, members[1].Node, members[2].Node = "a", "b", "c"
 		members[1].Address, members[2].Address = b, c
 		for _, step := range []struct {
@@ -57,7 +57,7 @@ func TestTheGuardLearnsTheStandbysConnection(t *testing.T) {
 			{"dropped", "", c, none, 1},
 			{"paired again", "b", b, b, 2},
 		} {
-			k.Tell(Standing{Self: "a", Epoch: 1, Members: members, Data: arbiter.Data{Writer: "a", Epoch: 1, Partner: step.standby}})
+			k.Tell(dbstate.Standing{Self: "a", Epoch: 1, Members: members, Data: arbiter.Data{Writer: "a", Epoch: 1, Partner: step.standby}})
 			s.set(func() { s.streams = []dbstate.Stream{{To: step.listed}} })
 			time.Sleep(step.polls * hold.Every)
 			if synctest.Wait(); s.watched != step.want {

@@ -95,7 +95,7 @@ var stuckCommit = Progress{Waits: true, Waiting: true, Client: true, Written: 2,
 func playHold(t *testing.T, inherited bool, play func(s holdStory)) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now().Add(-time.Second)
-		server := &heldServer{server: &server{tape: &tape{}, state: State{Up: true, Writable: true}, fails: map[string]error{}}, held: inherited}
+		server := &heldServer{server: &server{tape: &tape{}, state: dbstate.State{Up: true, Writable: true}, fails: map[string]error{}}, held: inherited}
 		server.requests = make(chan screen.Request, 8)
 		server.progress = Progress{Waits: true, Written: 2, Confirmed: 1}
 		k := NewKeeper(Options{Server: server, Guard: server, Clock: func() time.Duration { return time.Since(start) }, Log: slog.New(slog.DiscardHandler)})
@@ -108,7 +108,7 @@ func playHold(t *testing.T, inherited bool, play func(s holdStory)) {
 }
 
 func (s holdStory) partnerIs(node string) {
-	s.k.Tell(Standing{Self: "a", Epoch: 1, Data: arbiter.Data{Writer: "a", Epoch: 1, Partner: node}})
+	s.k.Tell(dbstate.Standing{Self: "a", Epoch: 1, Data: arbiter.Data{Writer: "a", Epoch: 1, Partner: node}})
 }
 
 func (s holdStory) reports(p Progress) { s.set(func() { s.progress = p }) }
@@ -207,7 +207,7 @@ func TestADemotionDiscardsHeldAnswersOnceTheServerIsClosed(t *testing.T) {
 
 func TestAHoldRaisesNoWarningAboutSlowLogins(t *testing.T) {
 	playHold(t, false, func(s holdStory) {
-		s.becomes(State{Up: true, Writable: true, Problems: []Problem{{Code: problem.LoginsSlow, Warns: true}}}, Stop{})
+		s.becomes(dbstate.State{Up: true, Writable: true, Problems: []dbstate.Problem{{Code: problem.LoginsSlow, Warns: true}}}, dbstate.Stop{})
 		s.k.check(s.Context())
 		warns := func(when string, want bool) {
 			if got := s.k.Report().Problems; (len(got) > 0) != want {

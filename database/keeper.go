@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/database/internal/runner"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Options configure a keeper.
@@ -112,8 +113,8 @@ func NewKeeper(o Options) *Keeper {
 }
 
 // Tell passes on the group's state in the ledger.
-func (k *Keeper) Tell(g Standing) {
-	k.record(control.Recorded{Standing: g.forMachine()})
+func (k *Keeper) Tell(g dbstate.Standing) {
+	k.record(control.Recorded{Standing: g})
 	k.recorded.send()
 }
 
@@ -153,7 +154,7 @@ func (k *Keeper) dispatch(now time.Duration, e control.Event, start func(control
 		case control.SetTimer:
 			k.timers[a.Timer].Reset(a.After)
 		case control.Expect:
-			k.prover.Expect(expectedOf(a))
+			k.prover.Expect(a.Expected)
 		default:
 			start(a)
 		}

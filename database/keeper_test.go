@@ -17,6 +17,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // addStandbyLimit is how long the standby of a pair may take to confirm the earlier commits.
@@ -46,14 +47,14 @@ func (t *tape) take() []string {
 type server struct {
 	*tape
 	mu    sync.Mutex
-	state State
-	stop  Stop
+	state dbstate.State
+	stop  dbstate.Stop
 	fails map[string]error
 	busy  time.Time // until then each look runs out of time
 	note  []byte
 }
 
-func (s *server) do(ctx context.Context, what string, change func(*State)) error {
+func (s *server) do(ctx context.Context, what string, change func(*dbstate.State)) error {
 	s.add("server: %s", what)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -79,14 +80,14 @@ func (s *server) fail(verb string, err error) {
 
 var errHangs = errors.New("hangs")
 
-func (s *server) Look(context.Context) State {
+func (s *server) Look(context.Context) dbstate.State {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if time.Now().Before(s.busy) {
 		s.mu.Unlock()
 		time.Sleep(900 * time.Millisecond)
 		s.mu.Lock()
-		return State{Process: ProcessRuns}
+		return dbstate.State{Process: dbstate.ProcessRuns}
 	}
 	return s.state
 }
@@ -99,40 +100,40 @@ func (s *server) missesLooks(d time.Duration) {
 }
 
 func (s *server) Start(ctx context.Context, r Role) error {
-	return s.do(ctx, fmt.Sprintf("start as %d", r), func(s *State) { s.Up, s.Life = true, s.Life+"+" })
+	return s.do(ctx, fmt.Sprintf("start as %d", r), func(s *dbstate.State) { s.Up, s.Life = true, s.Life+"+" })
 }
 
-func (s *server) Pair(ctx context.Context, p Peer) error {
-	return s.do(ctx, "pair with "+p.Node, func(s *State) { s.Waits = true })
+func (s *server) Pair(ctx context.Context, p dbstate.Peer) error {
+	return s.do(ctx, "pair with "+p.Node, func(s *dbstate.State) { s.Waits = true })
 }
 
 func (s *server) Unpair(ctx context.Context) error {
-	return s.do(ctx, "unpair", func(s *State) { s.Waits = false })
+	return s.do(ctx, "unpair", func(s *dbstate.State) { s.Waits = false })
 }
 
-func (s *server) Complete(ctx context.Context) (State, error) {
-	err := s.do(ctx, "complete", func(*State) {})
+func (s *server) Complete(ctx context.Context) (dbstate.State, error) {
+	err := s.do(ctx, "complete", func(*dbstate.State) {})
 	return s.Look(ctx), err
 }
 
 func (s *server) Open(ctx context.Context, wait bool) error {
-	return s.do(ctx, fmt.Sprintf("open wait=%v", wait), func(s *State) { s.Writable, s.Waits = true, wait })
+	return s.do(ctx, fmt.Sprintf("open wait=%v", wait), func(s *dbstate.State) { s.Writable, s.Waits = true, wait })
 }
 
 func (s *server) Close(ctx context.Context, patient bool) error {
-	return s.do(ctx, fmt.Sprintf("close patient=%v", patient), func(s *State) { s.Writable = false })
+	return s.do(ctx, fmt.Sprintf("close patient=%v", patient), func(s *dbstate.State) { s.Writable = false })
 }
 
 func (s *server) Reopen(ctx context.Context) error {
-	return s.do(ctx, "reopen", func(s *State) { s.Writable = true })
+	return s.do(ctx, "reopen", func(s *dbstate.State) { s.Writable = true })
 }
 
 func (s *server) Kill(ctx context.Context) error {
-	return s.do(ctx, "kill", func(s *State) { *s = State{Process: ProcessGone} })
+	return s.do(ctx, "kill", func(s *dbstate.State) { *s = dbstate.State{Process: dbstate.ProcessGone} })
 }
 
-func (s *server) Follow(ctx context.Context, w Peer, partner bool) error {
-	return s.do(ctx, fmt.Sprintf("follow %s partner=%v", w.Node, partner), func(s *State) {
+func (s *server) Follow(ctx context.Context, w dbstate.Peer, partner bool) error {
+	return s.do(ctx, fmt.Sprintf("follow %s partner=%v", w.Node, partner), func(s *dbstate.State) {
 		s.Source, s.Connected, s.Applying, s.Acknowledges = w.Address, true, true, partner
 	})
 }
@@ -156,8 +157,8 @@ func (s *server) Send(context.Context, io.Writer) error    { return errors.ErrUn
 func (s *server) Replace(context.Context, io.Reader) error { return errors.ErrUnsupported }
 
 var (
-	one = Member{Peer: Peer{Node: "db1", Address: netip.MustParseAddrPort("10.0.0.5:3306")}, Life: "life1", Alive: true}
-	two = Member{Peer: Peer{Node: "db2", Address: netip.MustParseAddrPort("10.0.0.6:3306")}, Life: "life2", Alive: true}
+	one = dbstate.Member{Peer: dbstate.Peer{Node: "db1", Address: netip.MustParseAddrPort("10.0.0.5:3306")}, Life: "life1", Alive: true}
+	two = dbstate.Member{Peer: dbstate.Peer{Node: "db2", Address: netip.MustParseAddrPort("10.0.0.6:3306")}, Life: "life2", Alive: true}
 )
 
 // bench is a keeper of db1, with a server and a ledger that say what happens.
@@ -168,12 +169,12 @@ type bench struct {
 	refuse error
 }
 
-func newBench(t *testing.T, alone time.Duration, s State, g Standing) *bench {
+func newBench(t *testing.T, alone time.Duration, s dbstate.State, g dbstate.Standing) *bench {
 	return newBenchAs(t, alone, s, g, func(s *server) Server { return s })
 }
 
 // newBenchAs gives the keeper a wrapper of the server.
-func newBenchAs(t *testing.T, alone time.Duration, s State, g Standing, wrap func(*server) Server) *bench {
+func newBenchAs(t *testing.T, alone time.Duration, s dbstate.State, g dbstate.Standing, wrap func(*server) Server) *bench {
 	b := &bench{tape: &tape{}}
 	b.server = &server{tape: b.tape, state: s, fails: map[string]error{}}
 	began := time.Now()
@@ -182,7 +183,7 @@ func newBenchAs(t *testing.T, alone time.Duration, s State, g Standing, wrap fun
 		Clock: func() time.Duration { return time.Since(began) + time.Hour },
 		Agree: b.agree,
 	})
-	g.Self, g.Members = "db1", []Member{one, two}
+	g.Self, g.Members = "db1", []dbstate.Member{one, two}
 	b.Tell(g)
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan struct{})
@@ -237,10 +238,10 @@ func want(t *testing.T, got []string, lines ...string) {
 }
 
 var (
-	serving = Standing{Epoch: 3, Holds: true, Data: arbiter.Data{Writer: "db1", Epoch: 3, Partner: "db2", Life: "life2"}}
-	follows = Standing{Holds: true, Data: arbiter.Data{Writer: "db2", Epoch: 3, Partner: "db1", Life: "life1"}}
-	open    = State{Up: true, Writable: true, Waits: true, Life: "life1", Answering: []netip.Addr{two.Address.Addr()}}
-	replica = State{Up: true, Life: "life1", Source: two.Address, Connected: true, Applying: true, Acknowledges: true}
+	serving = dbstate.Standing{Epoch: 3, Holds: true, Data: arbiter.Data{Writer: "db1", Epoch: 3, Partner: "db2", Life: "life2"}}
+	follows = dbstate.Standing{Holds: true, Data: arbiter.Data{Writer: "db2", Epoch: 3, Partner: "db1", Life: "life1"}}
+	open    = dbstate.State{Up: true, Writable: true, Waits: true, Life: "life1", Answering: []netip.Addr{two.Address.Addr()}}
+	replica = dbstate.State{Up: true, Life: "life1", Source: two.Address, Connected: true, Applying: true, Acknowledges: true}
 )
 
 func TestTheLedgerComesFirstWhenTheWriterGoesOnAlone(t *testing.T) {
@@ -403,7 +404,7 @@ func TestAPartnerWhoseWriterDiedIsLeftAlone(t *testing.T) {
 		want(t, b.after(2*time.Second))
 		dead := two
 		dead.Alive = false
-		g.Self, g.Members = "db1", []Member{one, dead}
+		g.Self, g.Members = "db1", []dbstate.Member{one, dead}
 		b.Tell(g)
 		want(t, b.after(time.Minute))
 	})
@@ -414,17 +415,17 @@ func TestAServerThatIsDownComesBackInItsRole(t *testing.T) {
 	lost.Epoch, lost.Holds = 0, false
 	restarted := []string{"server: start as 1", "server: complete", "ledger: open", "server: open wait=true"}
 	for name, row := range map[string]struct {
-		g    Standing
+		g    dbstate.Standing
 		want []string
 	}{
 		"a replica":                            {follows, []string{"server: start as 2", "server: follow db2 partner=true"}},
 		"a writer whose partner may take over": {lost, nil},
 		"the writer":                           {serving, restarted},
-		"of an unknown group":                  {Standing{}, nil},
+		"of an unknown group":                  {dbstate.Standing{}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newBench(t, 5*time.Second, State{}, row.g)
+				b := newBench(t, 5*time.Second, dbstate.State{}, row.g)
 				b.Inherit(row.g.Epoch)
 				want(t, b.after(5*time.Second), row.want...)
 				b.after(control.StandbyTurn + control.CheckEvery)
@@ -442,7 +443,7 @@ func TestADownServerIsAFaultWhereAnotherNodeIsComplete(t *testing.T) {
 		b.Inherit(3)
 		b.after(time.Second)
 		b.server.mu.Lock()
-		b.server.state = State{Process: ProcessRuns}
+		b.server.state = dbstate.State{Process: dbstate.ProcessRuns}
 		b.server.fails["start"] = errors.New("recovering")
 		b.server.mu.Unlock()
 		b.after(defaultDownAfter - 2*time.Second)
@@ -455,7 +456,7 @@ func TestADownServerIsAFaultWhereAnotherNodeIsComplete(t *testing.T) {
 		}
 		g := serving
 		g.Data.Partner = ""
-		g.Self, g.Members = "db1", []Member{one, two}
+		g.Self, g.Members = "db1", []dbstate.Member{one, two}
 		b.Tell(g)
 		if why := b.Fault(); why != "" {
 			t.Errorf("nobody else has the data: %s", why)
@@ -465,7 +466,7 @@ func TestADownServerIsAFaultWhereAnotherNodeIsComplete(t *testing.T) {
 
 func TestAServerThatWasStartedToBePromotedIsNotDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, time.Second, State{}, Standing{Epoch: 2, Data: arbiter.Data{Writer: "db1", Epoch: 1}})
+		b := newBench(t, time.Second, dbstate.State{}, dbstate.Standing{Epoch: 2, Data: arbiter.Data{Writer: "db1", Epoch: 1}})
 		if err := b.Promote(t.Context(), 2); err != nil || !b.Report().Up {
 			t.Errorf("after %v (%v), the report is %+v", b.tape.take(), err, b.Report())
 		}

@@ -21,17 +21,17 @@ func (e *LoginError) Error() string { return control.LoginRefusedText + ": " + e
 func (e *LoginError) Unwrap() error { return e.Err }
 
 // Problem is the warning for the operator.
-func (e *LoginError) Problem() Problem {
+func (e *LoginError) Problem() dbstate.Problem {
 	if e.Logins.Code() != "" {
-		return Problem(e.Logins.Problem())
+		return e.Logins.Problem()
 	}
 	if e.NotFound {
-		return Problem{Code: problem.ServerNotFound, Text: e.Message, Remedy: proof.FixPlace, Command: problem.Solevip("reload"), Warns: true}
+		return dbstate.Problem{Code: problem.ServerNotFound, Text: e.Message, Remedy: proof.FixPlace, Command: problem.Solevip("reload"), Warns: true}
 	}
-	return Problem{Code: problem.LoginsRefused, Text: e.Error(), Remedy: proof.FixLogin, Command: problem.Solevip("reload"), Warns: true}
+	return dbstate.Problem{Code: problem.LoginsRefused, Text: e.Error(), Remedy: proof.FixLogin, Command: problem.Solevip("reload"), Warns: true}
 }
 
 // State is all that is known of the server when no earlier connection is left.
-func (e *LoginError) State() State {
-	return State{Lag: -1, LockedOut: true, Logins: e.Logins, Problems: []Problem{e.Problem()}}
+func (e *LoginError) State() dbstate.State {
+	return dbstate.State{Lag: -1, LockedOut: true, Logins: e.Logins, Problems: []dbstate.Problem{e.Problem()}}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -19,9 +20,9 @@ func TestAPrimaryThatRejectsTheLoginIsLeftRunning(t *testing.T) {
 		b.partnerSays(ready, nil)
 		b.after(1100 * time.Millisecond)
 		for range 2 { // two missed checks that are a minute apart are not one stall
-			b.stalls(func(s *State) { *s = State{Process: ProcessRuns} })
+			b.stalls(func(s *dbstate.State) { *s = dbstate.State{Process: dbstate.ProcessRuns} })
 			want(t, b.after(control.CheckEvery))
-			b.prover.becomes(errRejected.State(), Stop{})
+			b.prover.becomes(errRejected.State(), dbstate.Stop{})
 			want(t, b.after(time.Minute))
 		}
 		if why := b.Fault(); why != "" || !b.warns(problem.LoginsRefused) || b.warns(problem.ServerSilent) || !b.told().LockedOut {
@@ -31,7 +32,7 @@ func TestAPrimaryThatRejectsTheLoginIsLeftRunning(t *testing.T) {
 			t.Errorf("a switchover ends with %v", err)
 		}
 		want(t, b.after(control.CheckEvery))
-		b.prover.becomes(State{Process: ProcessGone}, Stop{})
+		b.prover.becomes(dbstate.State{Process: dbstate.ProcessGone}, dbstate.Stop{})
 		if b.after(control.CheckEvery); b.Fault() == "" {
 			t.Error("a crash causes no failover")
 		}

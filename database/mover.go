@@ -3,6 +3,8 @@ package database
 import (
 	"context"
 	"errors"
+
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Mover is a [Server] that can hand over without cutting off what has begun. A switchover calls:
@@ -12,7 +14,7 @@ import (
 //  3. [Server.Close] with patient. After an error in 2 or 3, [Server.Reopen] takes both back.
 type Mover interface {
 	// WatchPartner prepares to ask the standby's server. The caller closes the watch.
-	WatchPartner(ctx context.Context, partner Peer) (PartnerWatch, error)
+	WatchPartner(ctx context.Context, partner dbstate.Peer) (PartnerWatch, error)
 	// Unfinished lists the clients' work that a switchover waits for: each transaction that has written
 	// or locked a row, running or idle; a long statement that writes; a backup that the server can
 	// tell from a reader. It leaves out transactions that have only read, prepared ones, and

@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/database/internal/runner"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // noteWait is how long a check waits for a write of the note. A slower write goes on without it.
@@ -82,7 +83,7 @@ type noteFile struct {
 
 // readNote passes the note to the machine, for new data and after each start of the server. A rewind or
 // the end of an interrupted rebuild may have changed the file.
-func (k *Keeper) readNote(ctx context.Context, s State) {
+func (k *Keeper) readNote(ctx context.Context, s dbstate.State) {
 	n := &k.note
 	if s.Copy == "" || !n.busy.CompareAndSwap(false, true) {
 		return
@@ -105,7 +106,7 @@ func (k *Keeper) readNote(ctx context.Context, s State) {
 }
 
 // saveNote writes the machine's findings if they have changed. A promotion waits for no disk.
-func (k *Keeper) saveNote(ctx context.Context, s State) {
+func (k *Keeper) saveNote(ctx context.Context, s dbstate.State) {
 	n := &k.note
 	if !n.busy.CompareAndSwap(false, true) {
 		return

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/private"
 )
 
 // errantNoteOfDB1 is in the format that later releases must read.
@@ -15,8 +17,8 @@ const errantNoteOfDB1 = `{"node":"db1","copy":"c1","errant":{"positions":"0-1-7"
 
 // stoppedReplica runs the keeper of a replica that finds a note, and whose Follow fails.
 func stoppedReplica(t *testing.T, note string, follow error) *bench {
-	g := Standing{Holds: true, Data: arbiter.Data{Writer: "db2", Epoch: 3}}
-	return newBenchAs(t, time.Second, State{Up: true, Life: "life1", Copy: "c1"}, g, func(s *server) Server {
+	g := dbstate.Standing{Holds: true, Data: arbiter.Data{Writer: "db2", Epoch: 3}}
+	return newBenchAs(t, time.Second, dbstate.State{Up: true, Life: "life1", Copy: "c1"}, g, func(s *server) Server {
 		if s.fails["follow"] = follow; note != "" {
 			s.note = []byte(note)
 		}
@@ -32,7 +34,7 @@ func (b *bench) noteAfter(t *testing.T, d time.Duration) string {
 
 func TestTheNoteHasNoRowsAndEndsWithItsCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := stoppedReplica(t, "", &Extra{Positions: "0-1-7", Detail: "1 transaction", Rows: NewPrivateText("secret")})
+		b := stoppedReplica(t, "", &Extra{Positions: "0-1-7", Detail: "1 transaction", Rows: private.New("secret")})
 		b.server.fail("write-note", errors.New("no room"))
 		b.after(5 * time.Second)
 		b.server.fail("write-note", nil)
@@ -97,7 +99,7 @@ func TestAGapThatAnOlderReleaseHasSeenIsNoted(t *testing.T) {
 
 func TestANoteThatCantBeReadPreventsAnAutomaticRebuild(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, s, _ := thirdMember(t, func(_ *Standing, s *ahead) { s.fails["read-note"] = errors.New("I/O error") })
+		_, s, _ := thirdMember(t, func(_ *dbstate.Standing, s *ahead) { s.fails["read-note"] = errors.New("I/O error") })
 		if s.copiesWithin(10*time.Minute) != 0 {
 			t.Error("the data were replaced")
 		}

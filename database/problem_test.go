@@ -44,9 +44,9 @@ func problemLiterals(node ast.Node) (out []*ast.CompositeLit) {
 		return nil
 	}
 	switch types.ExprString(literal.Type) {
-	case "database.Problem", "dbstate.Problem":
+	case "dbstate.Problem":
 		out = append(out, literal)
-	case "[]database.Problem", "[]dbstate.Problem":
+	case "[]dbstate.Problem":
 		for _, e := range literal.Elts {
 			if inner, is := e.(*ast.CompositeLit); is {
 				out = append(out, inner)

@@ -136,9 +136,9 @@ func (k *Keeper) ResumeWait(text string) {
 
 // applyReceived makes the server read-only, so it spares the writable server that db init named. That
 // one has everything, and has clients.
-func (k *Keeper) applyReceived(ctx context.Context) (State, error) {
+func (k *Keeper) applyReceived(ctx context.Context) (dbstate.State, error) {
 	if why := k.view().WhyRecoveryWaits(); why != "" {
-		return State{}, errors.New(why)
+		return dbstate.State{}, errors.New(why)
 	}
 	if k.view().Adopts() {
 		if s := k.checkPatiently(ctx); s.Writable && !s.Source.IsValid() {
@@ -150,7 +150,7 @@ func (k *Keeper) applyReceived(ctx context.Context) (State, error) {
 }
 
 // verifyComplete refuses to promote a server that may lack acknowledged writes.
-func (k *Keeper) verifyComplete(ctx context.Context, s State) error {
+func (k *Keeper) verifyComplete(ctx context.Context, s dbstate.State) error {
 	if k.prover == nil {
 		return nil
 	}
@@ -161,18 +161,18 @@ func (k *Keeper) verifyComplete(ctx context.Context, s State) error {
 	if s.Copy == "" {
 		s.Copy = k.check(ctx).Copy
 	}
-	if why := k.view().WhyIncomplete(dbstate.Heartbeat(row), s.Copy); why != "" {
+	if why := k.view().WhyIncomplete(row, s.Copy); why != "" {
 		return k.reject(s, why)
 	}
 	return nil
 }
 
 // reject records why a server must stay read-only, and returns that as an error.
-func (k *Keeper) reject(s State, why string) error {
+func (k *Keeper) reject(s dbstate.State, why string) error {
 	if !s.Up {
 		return errors.New("the database server is not responding")
 	}
-	k.send(control.DataRejected{State: s.forMachine(), Why: why})
+	k.send(control.DataRejected{State: s, Why: why})
 	return errors.New(why)
 }
 
@@ -180,7 +180,7 @@ func (k *Keeper) reject(s State, why string) error {
 // that. Commits wait until the promotion is done. So if it fails, the standby still has every
 // acknowledged write, and the ledger names it again.
 func (k *Keeper) promoteOrRestoreStandby(
-	ctx context.Context, g control.Standing, epoch uint64, followers []string,
+	ctx context.Context, g dbstate.Standing, epoch uint64, followers []string,
 ) error {
 	err := k.o.Server.Open(ctx, true)
 	for errors.Is(err, ErrNotInForce) && ctx.Err() == nil {
@@ -234,7 +234,7 @@ func (k *Keeper) addFirstStandby(ctx context.Context, epoch uint64, previous str
 }
 
 // awaitFollower returns the member that reports that it acknowledges this server's commits.
-func (k *Keeper) awaitFollower(ctx context.Context, epoch uint64, previous string) (*control.Machine, control.Member, error) {
+func (k *Keeper) awaitFollower(ctx context.Context, epoch uint64, previous string) (*control.Machine, dbstate.Member, error) {
 	for {
 		now, m := k.o.Clock(), k.view()
 		switch follower, recheck, err := m.Follower(now, epoch, previous); {

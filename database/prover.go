@@ -3,6 +3,8 @@ package database
 import (
 	"context"
 	"errors"
+
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Prover is a [Server] that can prove, every second, that a failover would lose nothing. The
@@ -14,7 +16,7 @@ import (
 type Prover interface {
 	// Expect says what the ledger knows. It is called soon after the start and after each change,
 	// and returns at once. A check may come first.
-	Expect(Expected)
+	Expect(dbstate.Expected)
 	// CommitHeartbeat commits the heartbeat row as a client's write is committed: logged, synced,
 	// and waiting for the standby where commits wait. It creates the table if that is missing, and
 	// writes nothing on a read-only server. It returns the commit's place in the log, as one short
@@ -22,13 +24,13 @@ type Prover interface {
 	//
 	// A commit that isn't in the log fails with [ErrNotLogged]. One whose wait was ended before the
 	// standby answered fails with [ErrUnconfirmed]. Giving up acknowledges no client's commit.
-	CommitHeartbeat(ctx context.Context, h Heartbeat) (position string, err error)
+	CommitHeartbeat(ctx context.Context, h dbstate.Heartbeat) (position string, err error)
 	// LastHeartbeat reads the heartbeat row. It is zero, without an error, where there is none.
-	LastHeartbeat(ctx context.Context) (Heartbeat, error)
+	LastHeartbeat(ctx context.Context) (dbstate.Heartbeat, error)
 	// HasReceived reports whether this replica has received the primary's log up to a heartbeat's
 	// position, whether it is applied or not.
 	HasReceived(ctx context.Context, position string) (bool, error)
-	// Mend corrects the problems that are [Problem.Mendable]. It loses nothing, and restarts
+	// Mend corrects the problems that are [dbstate.Problem.Mendable]. It loses nothing, and restarts
 	// nothing. While replication is synchronous, it releases no waiting commit.
 	Mend(ctx context.Context) error
 }

@@ -13,20 +13,21 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
 // prover is a server with a heartbeat row.
 type prover struct {
 	*server
-	row    Heartbeat
+	row    dbstate.Heartbeat
 	gaps   []string                    // that were marked
 	commit func(context.Context) error // how a heartbeat ends; nil: in order
 }
 
-func (p *prover) Expect(Expected) {}
+func (p *prover) Expect(dbstate.Expected) {}
 
-func (p *prover) CommitHeartbeat(ctx context.Context, h Heartbeat) (string, error) {
+func (p *prover) CommitHeartbeat(ctx context.Context, h dbstate.Heartbeat) (string, error) {
 	p.mu.Lock()
 	commit := p.commit
 	p.mu.Unlock()
@@ -37,7 +38,7 @@ func (p *prover) CommitHeartbeat(ctx context.Context, h Heartbeat) (string, erro
 	return "here", nil
 }
 
-func (p *prover) LastHeartbeat(context.Context) (Heartbeat, error) {
+func (p *prover) LastHeartbeat(context.Context) (dbstate.Heartbeat, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.row, nil
@@ -46,11 +47,11 @@ func (p *prover) LastHeartbeat(context.Context) (Heartbeat, error) {
 func (p *prover) HasReceived(context.Context, string) (bool, error) { return true, nil }
 
 func (p *prover) Mend(ctx context.Context) error {
-	return p.do(ctx, "mend", func(s *State) { s.Problems = nil })
+	return p.do(ctx, "mend", func(s *dbstate.State) { s.Problems = nil })
 }
 
 func (p *prover) Replace(ctx context.Context, _ io.Reader) error {
-	return p.do(ctx, "replace", func(s *State) { s.Copy += "+" })
+	return p.do(ctx, "replace", func(s *dbstate.State) { s.Copy += "+" })
 }
 
 func (p *prover) set(change func()) {
@@ -68,24 +69,24 @@ type proving struct {
 	record arbiter.Record
 	newest arbiter.Heartbeat
 
-	standing atomic.Pointer[Standing] // the last that the keeper got
+	standing atomic.Pointer[dbstate.Standing] // the last that the keeper got
 }
 
-func (b *proving) Tell(g Standing) {
+func (b *proving) Tell(g dbstate.Standing) {
 	b.standing.Store(&g)
 	b.Keeper.Tell(g)
 }
 
 // newProving begins with the ledger's data, at epoch 3. Both copies are trusted, and have heartbeat 50.
-func newProving(t *testing.T, alone time.Duration, s State, g Standing) *proving {
+func newProving(t *testing.T, alone time.Duration, s dbstate.State, g dbstate.Standing) *proving {
 	return newProvingAs(t, alone, s, g, func(p *prover) Server { return p })
 }
 
 // newProvingAs gives the keeper a server that can do more than the prover.
-func newProvingAs(t *testing.T, alone time.Duration, s State, g Standing, more func(*prover) Server) *proving {
+func newProvingAs(t *testing.T, alone time.Duration, s dbstate.State, g dbstate.Standing, more func(*prover) Server) *proving {
 	b := &proving{bench: &bench{tape: &tape{}}, newest: arbiter.Heartbeat{Data: "D", Epoch: 3, Number: 50}}
 	s.Copy, g.Data.Copies = "c1", "db1=c1 db2=c2"
-	b.prover = &prover{server: &server{tape: b.tape, state: s, fails: map[string]error{}}, row: Heartbeat{Data: "D", Number: 50}}
+	b.prover = &prover{server: &server{tape: b.tape, state: s, fails: map[string]error{}}, row: dbstate.Heartbeat{Data: "D", Number: 50}}
 	if !s.Up { // it stays down until the test says what comes up
 		b.prover.fails["start"] = errors.New("not yet")
 	}
@@ -139,8 +140,8 @@ func (b *proving) tell() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	in, other := b.record.Groups["orders"], two
-	other.Told.Copy = "c2"
-	g := Standing{Self: "db1", Data: in.Data, Holds: in.Writes(), Members: []Member{one, other}, KnowsCopies: true, Heartbeat: b.newest}
+	other.Report.Copy = "c2"
+	g := dbstate.Standing{Self: "db1", Data: in.Data, Holds: in.Writes(), Members: []dbstate.Member{one, other}, KnowsCopies: true, Heartbeat: b.newest}
 	if in.Holder.Node == "db1" {
 		g.Epoch = in.Epoch
 	}
@@ -152,7 +153,7 @@ func (b *proving) told() proof.Facts {
 	return f
 }
 
-func (b *proving) problem(p ...Problem) { b.prover.set(func() { b.prover.state.Problems = p }) }
+func (b *proving) problem(p ...dbstate.Problem) { b.prover.set(func() { b.prover.state.Problems = p }) }
 
 func TestTheWriterCommitsAHeartbeatEverySecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -190,7 +191,7 @@ func TestWhatBreaksThePromiseEndsThePartnership(t *testing.T) {
 			b.prover.state.Answering = append(slices.Clone(open.Answering), netip.MustParseAddr("10.0.0.9"))
 		})
 	}
-	setting := func(b *proving) { b.problem(Problem{Text: "fsync is off", Breaks: true}) }
+	setting := func(b *proving) { b.problem(dbstate.Problem{Text: "fsync is off", Breaks: true}) }
 	for name, row := range map[string]struct {
 		alone  time.Duration
 		change func(*proving)
@@ -204,9 +205,9 @@ func TestWhatBreaksThePromiseEndsThePartnership(t *testing.T) {
 			b.prover.set(func() { b.prover.state.Waits, b.prover.state.Answering = false, nil })
 		}, []string{"ledger: arbiter.Alone", "server: open wait=true"}},
 		"a setting that can be mended": {time.Minute, func(b *proving) {
-			b.problem(Problem{Text: "sync_binlog is 0", Breaks: true, Mendable: true})
+			b.problem(dbstate.Problem{Text: "sync_binlog is 0", Breaks: true, Mendable: true})
 		}, []string{"ledger: arbiter.Alone", "server: unpair", "server: mend", "server: pair with db2", "ledger: arbiter.Pair"}},
-		"a warning": {time.Minute, func(b *proving) { b.problem(Problem{Text: "nearly full", Warns: true}) }, nil},
+		"a warning": {time.Minute, func(b *proving) { b.problem(dbstate.Problem{Text: "nearly full", Warns: true}) }, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -240,7 +241,7 @@ func TestEachGapInTheLogMakesACopyStaleThatIsBeingMade(t *testing.T) {
 		b := newProving(t, time.Minute, open, serving)
 		b.after(time.Second)
 		for gaps := range uint64(2) {
-			b.problem(Problem{Text: "its log is off", Breaks: true, Gap: true})
+			b.problem(dbstate.Problem{Text: "its log is off", Breaks: true, Gap: true})
 			b.after(10 * time.Second)
 			b.problem()
 			b.after(10 * time.Second)
@@ -266,7 +267,7 @@ func TestAGapThatOnlyHeartbeatsShowLastsWhileNobodyAnswers(t *testing.T) {
 func TestAPartnerWithAFilterNeedsANewCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, time.Minute, replica, follows)
-		b.problem(Problem{Text: "it has a filter", Breaks: true, Gap: true})
+		b.problem(dbstate.Problem{Text: "it has a filter", Breaks: true, Gap: true})
 		want(t, b.after(2*time.Second), "ledger: arbiter.Trust", "server: follow db2 partner=false")
 		if err := b.Vouch(t.Context()); err == nil {
 			t.Error("an operator's word counts while the filter is there")
@@ -290,7 +291,7 @@ func TestAPlannedMoveLooksOnceMore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, time.Minute, open, serving)
 		b.after(1100 * time.Millisecond)
-		b.problem(Problem{Text: "its log is off", Breaks: true, Gap: true})
+		b.problem(dbstate.Problem{Text: "its log is off", Breaks: true, Gap: true})
 		if err := b.Demote(t.Context(), time.Second, true); !errors.Is(err, ErrKept) {
 			t.Errorf("it ended with %v", err)
 		}
@@ -300,29 +301,29 @@ func TestAPlannedMoveLooksOnceMore(t *testing.T) {
 
 func TestAWriterIsItsData(t *testing.T) {
 	for name, row := range map[string]struct {
-		row           Heartbeat
+		row           dbstate.Heartbeat
 		copy          string
 		stopped, open bool
 		running       bool // somebody has started it open
 	}{
-		"the same data":                        {row: Heartbeat{Data: "D", Number: 50}, copy: "c1", open: true},
-		"a heartbeat that was not reported":    {row: Heartbeat{Data: "D", Number: 51}, copy: "c1", open: true},
-		"files that were moved after a stop":   {row: Heartbeat{Data: "D", Number: 50}, copy: "c9", stopped: true, open: true},
-		"an older snapshot":                    {row: Heartbeat{Data: "D", Number: 49}, copy: "c1"},
-		"an older backup after a stop":         {row: Heartbeat{Data: "D", Number: 49}, copy: "c9", stopped: true},
-		"a backup of the last second":          {row: Heartbeat{Data: "D", Number: 50}, copy: "c9"},
+		"the same data":                        {row: dbstate.Heartbeat{Data: "D", Number: 50}, copy: "c1", open: true},
+		"a heartbeat that was not reported":    {row: dbstate.Heartbeat{Data: "D", Number: 51}, copy: "c1", open: true},
+		"files that were moved after a stop":   {row: dbstate.Heartbeat{Data: "D", Number: 50}, copy: "c9", stopped: true, open: true},
+		"an older snapshot":                    {row: dbstate.Heartbeat{Data: "D", Number: 49}, copy: "c1"},
+		"an older backup after a stop":         {row: dbstate.Heartbeat{Data: "D", Number: 49}, copy: "c9", stopped: true},
+		"a backup of the last second":          {row: dbstate.Heartbeat{Data: "D", Number: 50}, copy: "c9"},
 		"an empty disk":                        {copy: "c9"},
-		"another database":                     {row: Heartbeat{Data: "E", Number: 90}, copy: "c1"},
-		"an older backup that somebody opened": {row: Heartbeat{Data: "D", Number: 49}, copy: "c9", running: true},
+		"another database":                     {row: dbstate.Heartbeat{Data: "E", Number: 90}, copy: "c1"},
+		"an older backup that somebody opened": {row: dbstate.Heartbeat{Data: "D", Number: 49}, copy: "c9", running: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newProving(t, time.Minute, State{}, serving)
+				b := newProving(t, time.Minute, dbstate.State{}, serving)
 				b.after(time.Millisecond)
 				b.newest.Last = row.stopped
 				b.tell()
 				b.prover.set(func() {
-					b.prover.row, b.prover.state = row.row, State{Up: true, Writable: row.running, Life: "new", Copy: row.copy}
+					b.prover.row, b.prover.state = row.row, dbstate.State{Up: true, Writable: row.running, Life: "new", Copy: row.copy}
 				})
 				did := b.after(4 * time.Second)
 				if opened := b.Report().Writable; opened != row.open || (b.Fault() == "") != row.open {
@@ -344,9 +345,9 @@ func TestADumpThatIsLoadedIntoTheWriterClosesNothing(t *testing.T) {
 		b := newProving(t, time.Minute, open, serving)
 		b.after(1100 * time.Millisecond)
 		last := b.told().Applied
-		b.prover.set(func() { b.prover.row = Heartbeat{Data: "E", Number: 3} })
+		b.prover.set(func() { b.prover.row = dbstate.Heartbeat{Data: "E", Number: 3} })
 		want(t, b.after(time.Second))
-		if row, _ := b.prover.LastHeartbeat(t.Context()); row != (Heartbeat{Data: "D", Number: last + 1}) {
+		if row, _ := b.prover.LastHeartbeat(t.Context()); row != (dbstate.Heartbeat{Data: "D", Number: last + 1}) {
 			t.Errorf("the row is %+v", row)
 		}
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/internal/runner"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/failpoint"
 	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/host/sleep"
@@ -77,7 +78,7 @@ func (k *Keeper) RebuildFrom(ctx context.Context, get func() (io.ReadCloser, err
 var errRebuilding = errors.New("another rebuild is running on this node; solevip db status shows its progress")
 
 // preparing is the phase before the first byte.
-func preparing(g control.Standing) string {
+func preparing(g dbstate.Standing) string {
 	return g.Data.Writer + " is preparing the base backup (a checkpoint, or a local clone)"
 }
 
@@ -98,7 +99,7 @@ func (k *Keeper) endGap(ctx context.Context, get func() (io.ReadCloser, error)) 
 
 // rebuild calls replace to install a copy, given the ledger's state when the copy began. Replace
 // may advance that state once it has verified the copy.
-func (k *Keeper) rebuild(ctx context.Context, began *control.Standing, replace func(context.Context) error) error {
+func (k *Keeper) rebuild(ctx context.Context, began *dbstate.Standing, replace func(context.Context) error) error {
 	if err := k.acquire(ctx); err != nil {
 		return err
 	}
@@ -107,7 +108,7 @@ func (k *Keeper) rebuild(ctx context.Context, began *control.Standing, replace f
 }
 
 // replaceData is [Keeper.rebuild] for the owner of the role lane.
-func (k *Keeper) replaceData(ctx context.Context, began *control.Standing, replace func(context.Context) error) error {
+func (k *Keeper) replaceData(ctx context.Context, began *dbstate.Standing, replace func(context.Context) error) error {
 	if err := cmp.Or(k.view().WhyNotReplica(), k.view().WhyNoCopy()); err != nil {
 		return err
 	}
@@ -186,7 +187,7 @@ func (k *Keeper) CheckRebuild(ctx context.Context, backup bool) (dataDir string,
 var ErrCopyNotTrusted = errors.New("the rebuild finished, but the ledger refused to register the new data")
 
 // trustNewCopy forgets what was known of the old data. The copy began when the group stood as g.
-func (k *Keeper) trustNewCopy(ctx context.Context, g control.Standing) error {
+func (k *Keeper) trustNewCopy(ctx context.Context, g dbstate.Standing) error {
 	failpoint.Reach("keeper.rebuild.started")
 	k.record(control.Rebuilt{Distrusts: g.Data.Distrusts})
 	k.check(ctx)
@@ -213,7 +214,7 @@ func (k *Keeper) Vouch(ctx context.Context) error {
 		}
 		s = k.check(ctx)
 	}
-	if err := k.view().WhyNotVouch(s.forMachine()); err != nil {
+	if err := k.view().WhyNotVouch(s); err != nil {
 		return err
 	}
 	if err := k.registerCopy(ctx); err != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // ahead is a third member's server that has applied more than the writer.
@@ -26,10 +27,10 @@ func (s ahead) Renew(ctx context.Context, from io.Reader, _ Extra, _ string) err
 	if _, err := io.ReadAll(from); err != nil {
 		return err
 	}
-	return s.do(ctx, "renew", func(*State) { delete(s.fails, "follow") })
+	return s.do(ctx, "renew", func(*dbstate.State) { delete(s.fails, "follow") })
 }
 
-var former = Member{Peer: Peer{Node: "db3", Address: netip.MustParseAddrPort("10.0.0.7:3306")}}
+var former = dbstate.Member{Peer: dbstate.Peer{Node: "db3", Address: netip.MustParseAddrPort("10.0.0.7:3306")}}
 
 // afterRejoin is the ledger's record when db3 has become the standby of db2.
 var afterRejoin = arbiter.Data{
@@ -37,9 +38,9 @@ var afterRejoin = arbiter.Data{
 }
 
 // thirdMember runs the keeper of db1 after db2 took over from db3. A copy takes a minute.
-func thirdMember(t *testing.T, change func(*Standing, *ahead)) (*Keeper, *ahead, Standing) {
-	s := &ahead{&server{tape: &tape{}, state: State{Up: true, Life: "life1", Copy: "c1", Source: former.Address}, fails: map[string]error{"follow": &Extra{}}}, true}
-	g := Standing{Self: "db1", Holds: true, Members: []Member{one, two, former}, Data: arbiter.Data{Writer: "db2", Epoch: 4, Former: "db3", Clean: true, Position: "7"}}
+func thirdMember(t *testing.T, change func(*dbstate.Standing, *ahead)) (*Keeper, *ahead, dbstate.Standing) {
+	s := &ahead{&server{tape: &tape{}, state: dbstate.State{Up: true, Life: "life1", Copy: "c1", Source: former.Address}, fails: map[string]error{"follow": &Extra{}}}, true}
+	g := dbstate.Standing{Self: "db1", Holds: true, Members: []dbstate.Member{one, two, former}, Data: arbiter.Data{Writer: "db2", Epoch: 4, Former: "db3", Clean: true, Position: "7"}}
 	g.Members[1].Fresh = true
 	change(&g, s)
 	began := time.Now()
@@ -68,21 +69,21 @@ func (s ahead) copiesWithin(d time.Duration) int {
 
 func TestAThirdMemberTakesACopyByItself(t *testing.T) {
 	for name, row := range map[string]struct {
-		change func(*Standing, *ahead)
+		change func(*dbstate.Standing, *ahead)
 		copies int
 	}{
-		"its tail was never acknowledged":        {func(*Standing, *ahead) {}, 1},
-		"somebody accepted a loss":               {func(g *Standing, _ *ahead) { g.Data.Clean = false }, 0},
-		"it has other transactions":              {func(_ *Standing, s *ahead) { s.isTail = false }, 0},
-		"it followed another server":             {func(_ *Standing, s *ahead) { s.state.Source = netip.AddrPort{} }, 0},
-		"it is the ledger's partner":             {func(g *Standing, _ *ahead) { g.Data.Partner = "db1" }, 0},
-		"its copy isn't trusted":                 {func(g *Standing, _ *ahead) { g.Data.Copies = "db2=c2" }, 0},
-		"the primary doesn't report":             {func(g *Standing, _ *ahead) { g.Members[1].Fresh = false }, 0},
-		"the previous primary is back":           {func(g *Standing, _ *ahead) { g.Data = afterRejoin }, 1},
-		"it followed a member that never failed": {func(g *Standing, s *ahead) { g.Data, s.state.Source = afterRejoin, two.Address }, 0},
-		"an earlier old copy is kept":            {func(_ *Standing, s *ahead) { s.state.Rebuild.KeptCopy = "/data-auto" }, 0},
-		"maintenance is on":                      {func(g *Standing, _ *ahead) { g.Aside = true }, 0},
-		"copies fail, and are tried less often":  {func(_ *Standing, s *ahead) { s.fails["renew"] = errors.New("no room") }, 8},
+		"its tail was never acknowledged":        {func(*dbstate.Standing, *ahead) {}, 1},
+		"somebody accepted a loss":               {func(g *dbstate.Standing, _ *ahead) { g.Data.Clean = false }, 0},
+		"it has other transactions":              {func(_ *dbstate.Standing, s *ahead) { s.isTail = false }, 0},
+		"it followed another server":             {func(_ *dbstate.Standing, s *ahead) { s.state.Source = netip.AddrPort{} }, 0},
+		"it is the ledger's partner":             {func(g *dbstate.Standing, _ *ahead) { g.Data.Partner = "db1" }, 0},
+		"its copy isn't trusted":                 {func(g *dbstate.Standing, _ *ahead) { g.Data.Copies = "db2=c2" }, 0},
+		"the primary doesn't report":             {func(g *dbstate.Standing, _ *ahead) { g.Members[1].Fresh = false }, 0},
+		"the previous primary is back":           {func(g *dbstate.Standing, _ *ahead) { g.Data = afterRejoin }, 1},
+		"it followed a member that never failed": {func(g *dbstate.Standing, s *ahead) { g.Data, s.state.Source = afterRejoin, two.Address }, 0},
+		"an earlier old copy is kept":            {func(_ *dbstate.Standing, s *ahead) { s.state.Rebuild.KeptCopy = "/data-auto" }, 0},
+		"maintenance is on":                      {func(g *dbstate.Standing, _ *ahead) { g.Maintenance = true }, 0},
+		"copies fail, and are tried less often":  {func(_ *dbstate.Standing, s *ahead) { s.fails["renew"] = errors.New("no room") }, 8},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			_, s, _ := thirdMember(t, row.change)
@@ -95,14 +96,14 @@ func TestAThirdMemberTakesACopyByItself(t *testing.T) {
 
 func TestMaintenanceEndsACopyThatNobodyAskedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k, s, g := thirdMember(t, func(*Standing, *ahead) {})
+		k, s, g := thirdMember(t, func(*dbstate.Standing, *ahead) {})
 		time.Sleep(30 * time.Second)
-		g.Aside, g.Data.Former, g.Data.Clean = true, "", false // the former writer is back, too
+		g.Maintenance, g.Data.Former, g.Data.Clean = true, "", false // the former writer is back, too
 		k.Tell(g)
 		if s.copiesWithin(time.Hour) != 0 {
 			t.Error("the data were replaced during the maintenance")
 		}
-		g.Aside = false
+		g.Maintenance = false
 		k.Tell(g)
 		if s.copiesWithin(2*time.Minute) != 1 {
 			t.Error("no copy after the maintenance")

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 func TestAStalledPrimaryFailsOverPastABlockedReplay(t *testing.T) {
@@ -13,7 +15,7 @@ func TestAStalledPrimaryFailsOverPastABlockedReplay(t *testing.T) {
 			blocked.Applied, blocked.ReplayBlocked, blocked.SmallBacklog = 1, "a query", small
 			b.after(1100 * time.Millisecond)
 			b.partnerSays(blocked, nil)
-			b.stalls(on(OnStorage))
+			b.stalls(on(dbstate.OnStorage))
 			b.after(2 * defaultDownAfter)
 			if why := b.Fault(); (why != "") != small {
 				t.Errorf("small backlog: %v, and the fault is %q", small, why)

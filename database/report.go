@@ -11,11 +11,11 @@ import (
 
 // Report is what a keeper knows of its server.
 type Report struct {
-	State
+	dbstate.State
 	At     time.Duration // when it was checked; 0: never yet
 	Doing  string        // what is being done, or why nothing is
 	Extra  *Extra        // what keeps it from following the primary
-	Stop   Stop          // that an operator ordered
+	Stop   dbstate.Stop  // that an operator ordered
 	Serves bool          // it was promoted for an epoch, and no demotion has begun
 	Failed string        // how the last step failed; "" once one went well
 
@@ -29,7 +29,7 @@ type Report struct {
 	// Copying is how a copy or a rewind stands. Its Phase is "" while none is under way.
 	Copying Copying
 	// Notice is the latest news of an automatic rebuild.
-	Notice Notice
+	Notice dbstate.Notice
 
 	// Undecided says that this node is the last primary, and its standby may still take over. Its unit must
 	// not restart the server by itself then: see [Role].
@@ -53,7 +53,7 @@ func (k *Keeper) Report() Report {
 		s.Problems = slices.DeleteFunc(s.Problems, func(p dbstate.Problem) bool { return p.Code == problem.LoginsSlow })
 	}
 	return Report{
-		State: stateOf(s.State), At: s.At, Doing: s.Doing, Extra: errantIn(s.Errant), Stop: Stop(s.Stop), Serves: s.Serves, Failed: s.Failed, NotSetUp: s.NotSetUp,
+		State: s.State, At: s.At, Doing: s.Doing, Extra: errantIn(s.Errant), Stop: s.Stop, Serves: s.Serves, Failed: s.Failed, NotSetUp: s.NotSetUp,
 		AnswersHeld: s.Replies.Held, OldestWait: s.OldestWait, Copying: k.copies.progress(), Undecided: s.Undecided, Nominee: s.Nominee,
 		Notice: s.Notice,
 	}

@@ -34,7 +34,7 @@ type RestoreCommand struct {
 type Backup struct {
 	Command RestoreCommand
 	Env     []string // for the command, as NAME=value
-	Writer  Peer
+	Writer  dbstate.Peer
 	// Describe decodes what [Restorer.Describe] says on the primary now.
 	Describe func(ctx context.Context, into any) error
 	// Identify fails unless the server has the primary's database. CatchUp has it follow, and returns
@@ -61,7 +61,7 @@ func (k *Keeper) Restore(ctx context.Context, c RestoreCommand, describe func(ct
 	}
 	defer k.copies.requested.Unlock()
 	m := k.view()
-	began, primary := m.Standing(), Peer(m.Primary())
+	began, primary := m.Standing(), m.Primary()
 	return k.rebuild(ctx, &began, func(ctx context.Context) error {
 		if err := k.readyForBackup(ctx); err != nil {
 			return err
@@ -97,7 +97,7 @@ func (k *Keeper) readyForBackup(ctx context.Context) error {
 	return k.o.Agree(ctx, m.DistrustCommand())
 }
 
-func (k *Keeper) identify(ctx context.Context, g control.Standing) error {
+func (k *Keeper) identify(ctx context.Context, g dbstate.Standing) error {
 	switch row, err := k.prover.LastHeartbeat(ctx); {
 	case err != nil:
 		return fmt.Errorf("the backup's heartbeat: %w", err)
@@ -118,7 +118,7 @@ const (
 
 // catchUp leaves a server alone while it advances by itself, as from an archive. Only Follow compares
 // it with the primary, so that must succeed once.
-func (k *Keeper) catchUp(ctx context.Context, primary Peer) error {
+func (k *Keeper) catchUp(ctx context.Context, primary dbstate.Peer) error {
 	first, _ := k.prover.LastHeartbeat(ctx)
 	goal := k.view().Standing().Heartbeat
 	gauge.Steps(ctx, "the restored backup is catching up with "+primary.Node, goal.Number-min(first.Number, goal.Number))
@@ -140,7 +140,7 @@ func (k *Keeper) catchUp(ctx context.Context, primary Peer) error {
 			} else if err == nil && arrived {
 				return nil
 			} else if err == nil && s.Source.IsValid() && !s.Applying {
-				err = errors.New(cmp.Or(dbstate.FirstProblem(s.forMachine(), func(p dbstate.Problem) bool { return p.Breaks }), "replay of the primary's log is stopped"))
+				err = errors.New(cmp.Or(dbstate.FirstProblem(s, func(p dbstate.Problem) bool { return p.Breaks }), "replay of the primary's log is stopped"))
 			}
 			if moved = k.o.Clock(); err == nil {
 				failures = 0
@@ -155,7 +155,7 @@ func (k *Keeper) catchUp(ctx context.Context, primary Peer) error {
 }
 
 // followOnce has the server follow without acknowledging: nobody may take it for the standby yet.
-func (k *Keeper) followOnce(ctx context.Context, primary Peer) error {
+func (k *Keeper) followOnce(ctx context.Context, primary dbstate.Peer) error {
 	ctx, cancel := gauge.Limit(ctx, control.Follow.Limit())
 	defer cancel()
 	return k.o.Server.Follow(ctx, primary, false)

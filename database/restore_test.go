@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 func (*prover) Describe(context.Context) (any, error) { return nil, nil }
@@ -22,7 +23,7 @@ func (p *prover) Restore(ctx context.Context, b Backup) error {
 		return context.Cause(ctx)
 	case <-time.After(time.Minute):
 	}
-	p.set(func() { p.state = State{Up: true, Life: "restored", Copy: "backup"} })
+	p.set(func() { p.state = dbstate.State{Up: true, Life: "restored", Copy: "backup"} })
 	if err := b.Identify(ctx); err != nil {
 		return err
 	}
@@ -62,9 +63,11 @@ func TestABackupIsTrustedOnlyOnceItHasCaughtUp(t *testing.T) {
 		"another node writes meanwhile": {"D", nil, record(func(d *arbiter.Data) { d.Writer = "db3" }), "no longer the primary"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			b := newProving(t, time.Second, State{Up: true, Life: "life1"}, Standing{Data: arbiter.Data{Writer: "db2", Epoch: 3}})
+			b := newProving(t, time.Second, dbstate.State{Up: true, Life: "life1"}, dbstate.Standing{Data: arbiter.Data{Writer: "db2", Epoch: 3}})
 			b.after(time.Second)
-			b.prover.set(func() { b.prover.row, b.prover.fails["follow"] = Heartbeat{Data: row.data, Number: 20}, row.follow })
+			b.prover.set(func() {
+				b.prover.row, b.prover.fails["follow"] = dbstate.Heartbeat{Data: row.data, Number: 20}, row.follow
+			})
 			defer time.AfterFunc(10*time.Minute+control.CheckEvery/4, func() {
 				if b.data().CopyOf("db1") != "c1" || slices.Contains(b.tape.take(), "server: follow db2 partner=true") {
 					t.Errorf("%s: it is trusted, or acknowledges, before it has caught up", name)
@@ -95,7 +98,7 @@ func TestTheWritersDataRecordEachGapUntilItsEnd(t *testing.T) {
 			if names := marksIn(time.Minute); len(names) > 0 {
 				t.Errorf("without a gap: %v", names)
 			}
-			b.problem(Problem{Text: "its log is off", Breaks: true, Gap: true})
+			b.problem(dbstate.Problem{Text: "its log is off", Breaks: true, Gap: true})
 			during := marksIn(time.Minute)
 			b.problem()
 			if after := marksIn(time.Minute); len(during) != 1 || !slices.Equal(after, during) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/host/sleep"
 )
 
@@ -67,7 +68,7 @@ type Inspector interface {
 	// Contents lists the databases by name, without the server's own.
 	Contents(ctx context.Context) ([]Content, error)
 	// Cautions lists what a setup can't fix, and what is lost under solevip.
-	Cautions(ctx context.Context, p Plan) ([]Problem, error)
+	Cautions(ctx context.Context, p Plan) ([]dbstate.Problem, error)
 	// Received is how many bytes of a copy are on this machine's disk, while one is under way.
 	Received() uint64
 }
@@ -107,7 +108,7 @@ const answerWithin = 10 * time.Second
 // AwaitAnswer checks a server until it responds, for 10 s at most, and returns the last check. It is for
 // steps that would harm a primary: a single check gives up after a second, and then shows a busy
 // server as not writable.
-func AwaitAnswer(ctx context.Context, s Server) State {
+func AwaitAnswer(ctx context.Context, s Server) dbstate.State {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	for {

@@ -138,7 +138,7 @@ func (k *Keeper) start(ctx context.Context) error {
 
 // dropStandby changes the ledger first: from then on no other node may take the group, and before
 // that no commit may end without the standby. With gap, no other copy stays trusted.
-func (k *Keeper) dropStandby(ctx context.Context, g control.Standing, gap bool) error {
+func (k *Keeper) dropStandby(ctx context.Context, g dbstate.Standing, gap bool) error {
 	if err := k.verifyPrimaryData(ctx); err != nil {
 		return err
 	}
@@ -170,12 +170,12 @@ func (k *Keeper) verifyPrimaryData(ctx context.Context) error {
 
 // addStandby changes the server first. Once the ledger names the standby, that may take the group. So
 // by then it must have every commit, and each later one must wait for it.
-func (k *Keeper) addStandby(ctx context.Context, m *control.Machine, standby control.Member, within time.Duration) error {
+func (k *Keeper) addStandby(ctx context.Context, m *control.Machine, standby dbstate.Member, within time.Duration) error {
 	g, proved := m.Standing(), control.StandbyProved{Proof: m.BeginProof(k.o.Clock())}
 	awaited := m.Nominee() != "" || m.WaitsForStandby(k.o.Clock()) > 0 && !m.In(control.Swap)
 	limit, cancel := k.limitProof(ctx, within, awaited)
 	defer cancel()
-	err := k.o.Server.Pair(limit, Peer(standby.Peer))
+	err := k.o.Server.Pair(limit, standby.Peer)
 	if err == nil {
 		failpoint.Reach("keeper.add-standby.proved")
 		k.send(proved)
@@ -211,7 +211,7 @@ func (k *Keeper) follow(ctx context.Context, m *control.Machine) error {
 		return nil
 	})
 	defer stop()
-	err := k.o.Server.Follow(runner.AfterRewind(ctx, k.copyKeys), Peer(m.Primary()), m.Volunteers())
+	err := k.o.Server.Follow(runner.AfterRewind(ctx, k.copyKeys), m.Primary(), m.Volunteers())
 	if errant := errantIn(err); errant != nil && k.o.Copy != nil {
 		errant.Unacknowledged = k.forkBefore(errant, m) != ""
 	}

@@ -9,30 +9,31 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
-func (s *server) Stopped() Stop {
+func (s *server) Stopped() dbstate.Stop {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.stop
 }
 
 // becomes is what somebody else does to the server.
-func (s *server) becomes(state State, stop Stop) {
+func (s *server) becomes(state dbstate.State, stop dbstate.Stop) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.state, s.stop = state, stop
 }
 
 var (
-	stopping = Stop{Ordered: true, Undo: "systemctl start db"}
-	stopped  = Stop{Ordered: true, Done: true, Undo: "systemctl start db"}
+	stopping = dbstate.Stop{Ordered: true, Undo: "systemctl start db"}
+	stopped  = dbstate.Stop{Ordered: true, Done: true, Undo: "systemctl start db"}
 )
 
 func TestAStoppedServerStaysStoppedAndACrashedOneDoesNot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, 5*time.Second, replica, follows)
-		b.server.becomes(State{}, stopped)
+		b.server.becomes(dbstate.State{}, stopped)
 		want(t, b.after(time.Hour))
 		if r := b.Report(); r.Doing != stopped.String() || b.Fault() == "" {
 			t.Errorf("it reports %q, and the fault %q", r.Doing, b.Fault())
@@ -41,7 +42,7 @@ func TestAStoppedServerStaysStoppedAndACrashedOneDoesNot(t *testing.T) {
 			t.Error("it was promoted")
 		}
 		want(t, b.after(time.Second))
-		b.server.becomes(State{}, Stop{})
+		b.server.becomes(dbstate.State{}, dbstate.Stop{})
 		want(t, b.after(5*time.Second), "server: start as 2", "server: follow db2 partner=true")
 	})
 }
@@ -52,8 +53,8 @@ func TestAStoppedWriterHandsOverWhenItsServerHasEnded(t *testing.T) {
 	restarted := serving
 	restarted.Data.Life = "an earlier one"
 	for name, row := range map[string]struct {
-		g     Standing
-		stop  Stop
+		g     dbstate.Standing
+		stop  dbstate.Stop
 		after time.Duration
 		moves bool
 	}{
@@ -65,9 +66,9 @@ func TestAStoppedWriterHandsOverWhenItsServerHasEnded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newBench(t, 5*time.Second, State{}, row.g)
+				b := newBench(t, 5*time.Second, dbstate.State{}, row.g)
 				b.Inherit(3)
-				b.server.becomes(State{}, row.stop)
+				b.server.becomes(dbstate.State{}, row.stop)
 				want(t, b.after(row.after))
 				if moves := b.Fault() != ""; moves != row.moves {
 					t.Errorf("the fault is %q", b.Fault())
@@ -97,10 +98,10 @@ func TestALongWriteDoesNotKeepTheGroupOnAServerThatIsBeingStopped(t *testing.T) 
 
 func TestAPartnerThatGetsTheGroupWhileItEndsIsNotKilled(t *testing.T) {
 	for name, row := range map[string]struct {
-		state State
+		state dbstate.State
 		done  []string
 	}{
-		"it was never opened":     {State{}, nil},
+		"it was never opened":     {dbstate.State{}, nil},
 		"it may have been opened": {replica, []string{"server: close patient=false"}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -123,7 +124,7 @@ func TestAPartnerThatGetsTheGroupWhileItEndsIsNotKilled(t *testing.T) {
 
 func TestTheFirstWriterIsNeverClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, 5*time.Second, State{Up: true, Writable: true, Life: "life1"}, Standing{Epoch: 1, Data: arbiter.Data{Writer: "db1"}})
+		b := newBench(t, 5*time.Second, dbstate.State{Up: true, Writable: true, Life: "life1"}, dbstate.Standing{Epoch: 1, Data: arbiter.Data{Writer: "db1"}})
 		want(t, b.after(time.Minute))
 		if err := b.Promote(t.Context(), 1); err != nil {
 			t.Error(err)
@@ -134,14 +135,14 @@ func TestTheFirstWriterIsNeverClosed(t *testing.T) {
 
 func TestAServerThatTookAnothersPlaceIsClosedUntilItHasTheGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, 5*time.Second, State{Up: true, Writable: true}, Standing{Data: arbiter.Data{Writer: "db1", Former: "db2"}})
+		b := newBench(t, 5*time.Second, dbstate.State{Up: true, Writable: true}, dbstate.Standing{Data: arbiter.Data{Writer: "db1", Former: "db2"}})
 		want(t, b.after(time.Minute), "server: close patient=false")
 	})
 }
 
 func TestACancelledCloseKillsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, 5*time.Second, State{Up: true, Writable: true}, Standing{Epoch: 3, Data: arbiter.Data{Writer: "db1", Epoch: 3}})
+		b := newBench(t, 5*time.Second, dbstate.State{Up: true, Writable: true}, dbstate.Standing{Epoch: 3, Data: arbiter.Data{Writer: "db1", Epoch: 3}})
 		b.server.fail("close", errHangs)
 		want(t, b.after(time.Second), "server: close patient=false")
 		if err := b.Promote(context.Background(), 3); err != nil {
@@ -155,11 +156,11 @@ func TestAStoppedWriterReportsItsFaultBeforeItsDemotionEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alone := serving
 		alone.Data.Partner, alone.Data.Life = "", ""
-		b := newBench(t, 5*time.Second, State{}, alone)
+		b := newBench(t, 5*time.Second, dbstate.State{}, alone)
 		var unfit atomic.Bool
 		b.o.Changed = func() { unfit.Store(b.Fault() != "") }
 		b.Inherit(3)
-		b.server.becomes(State{}, stopped)
+		b.server.becomes(dbstate.State{}, stopped)
 		b.after(time.Minute)
 		if err := b.Demote(t.Context(), time.Second, false); err != nil || !unfit.Load() {
 			t.Errorf("its node would ask for the group again; error: %v", err)

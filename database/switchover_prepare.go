@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/host/sleep"
 )
@@ -153,7 +154,7 @@ func (s *switchover) whyUnfinished(begun []Work) error {
 	if i := slices.IndexFunc(begun, func(w Work) bool { return w.Backup }); i >= 0 {
 		return begun[i].Holds()
 	}
-	if s.k.Report().Stall.On == OnLock {
+	if s.k.Report().Stall.On == dbstate.OnLock {
 		return s.k.view().WhyNoHeartbeat()
 	}
 	return begun[0].Holds()
@@ -162,7 +163,7 @@ func (s *switchover) whyUnfinished(begun []Work) error {
 // awaitStandby commits heartbeats until the standby has applied one within a moment. Without a new
 // write, an idle standby whose applier is blocked would seem caught up.
 func (s *switchover) awaitStandby(ctx context.Context) error {
-	if watch, err := s.mover.WatchPartner(ctx, Peer(s.Standby)); err == nil {
+	if watch, err := s.mover.WatchPartner(ctx, s.Standby); err == nil {
 		s.watch = watch
 	} else {
 		s.k.o.Log.Info("can't query the standby directly; the switchover uses the reports of solevip on that node", "error", err)

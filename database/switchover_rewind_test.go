@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // rewindSource is a primary from which a third member's rewind reads while feeds says so.
@@ -29,7 +31,9 @@ func newRewindSource(t *testing.T, feeds func(since time.Duration, drained bool)
 			return feeds(time.Since(began), slices.Contains(b.tape.lines, "server: drain"))
 		}}
 	})
-	b.partnerSays(ready, func(g *Standing) { g.Members = append(g.Members, Member{Peer: former.Peer, Alive: true}) })
+	b.partnerSays(ready, func(g *dbstate.Standing) {
+		g.Members = append(g.Members, dbstate.Member{Peer: former.Peer, Alive: true})
+	})
 	b.after(1100 * time.Millisecond)
 	began = time.Now()
 	return b

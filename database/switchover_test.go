@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
@@ -18,12 +19,12 @@ type mover struct {
 	blocked bool // its partner applies nothing
 }
 
-func (m mover) Flush(ctx context.Context) error { return m.do(ctx, "flush", func(*State) {}) }
-func (m mover) Drain(ctx context.Context) error { return m.do(ctx, "drain", func(*State) {}) }
+func (m mover) Flush(ctx context.Context) error { return m.do(ctx, "flush", func(*dbstate.State) {}) }
+func (m mover) Drain(ctx context.Context) error { return m.do(ctx, "drain", func(*dbstate.State) {}) }
 
 func (mover) Unfinished(context.Context) ([]Work, error) { return nil, nil }
 
-func (m mover) WatchPartner(context.Context, Peer) (PartnerWatch, error) {
+func (m mover) WatchPartner(context.Context, dbstate.Peer) (PartnerWatch, error) {
 	return partnerWatch{m.blocked}, nil
 }
 
@@ -109,7 +110,7 @@ func TestAMoveKillsOnlyAServerThatHangsBesideAnAblePartner(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newMoving(t, false)
 				if !row.commits {
-					b.stalls(func(*State) {})
+					b.stalls(func(*dbstate.State) {})
 				}
 				if !row.able {
 					b.partnerSays(proof.Facts{}, nil)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 type trimming struct{ *server }
@@ -27,7 +28,7 @@ func TestOnlyWhatWasNeverAcknowledgedIsTrimmed(t *testing.T) {
 		s := trimming{&server{tape: &tape{}}}
 		k := NewKeeper(Options{Server: s})
 		row.data.Position = "7"
-		k.Tell(Standing{Self: "db1", Data: row.data})
+		k.Tell(dbstate.Standing{Self: "db1", Data: row.data})
 		err := k.start(t.Context())
 		if got := s.take(); err != nil || got[0] != "server: "+row.first {
 			t.Errorf("%s: %v, %v", name, got, err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -26,10 +27,10 @@ func TestOlderDataThatWaitAreClosedAndKeepThePartner(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newProving(t, row.alone, open, serving)
 				b.after(1100 * time.Millisecond)
-				b.prover.set(func() { b.prover.state, b.prover.fails["start"] = State{}, errors.New("not yet") })
+				b.prover.set(func() { b.prover.state, b.prover.fails["start"] = dbstate.State{}, errors.New("not yet") })
 				b.after(3 * time.Second)
 				b.prover.set(func() {
-					b.prover.row, b.prover.state = Heartbeat{Data: "D", Number: 20}, State{Up: true, Writable: true, Waits: true, Life: row.life, Copy: row.copy}
+					b.prover.row, b.prover.state = dbstate.Heartbeat{Data: "D", Number: 20}, dbstate.State{Up: true, Writable: true, Waits: true, Life: row.life, Copy: row.copy}
 				})
 				did := b.after(time.Minute)
 				if b.Report().Writable || b.Fault() == "" || b.data().Partner != "db2" {
@@ -43,8 +44,8 @@ func TestOlderDataThatWaitAreClosedAndKeepThePartner(t *testing.T) {
 // reportOfWriter has db1, which is a replica, hear facts of db2.
 func (b *proving) reportOfWriter(f proof.Facts) {
 	writer := two
-	writer.Told, writer.Fresh = arbiter.Served{Copy: "c2", Facts: f.String()}, true
-	b.Tell(Standing{Self: "db1", Data: b.data(), Holds: true, Members: []Member{one, writer}, KnowsCopies: true})
+	writer.Report, writer.Fresh = arbiter.Served{Copy: "c2", Facts: f.String()}, true
+	b.Tell(dbstate.Standing{Self: "db1", Data: b.data(), Holds: true, Members: []dbstate.Member{one, writer}, KnowsCopies: true})
 }
 
 func TestNobodyFollowsAWriterThatLacksWrites(t *testing.T) {
@@ -88,7 +89,7 @@ func TestWhatHappensToDetachedDataIsTheOperatorsMatter(t *testing.T) {
 		}
 		b.after(2 * time.Second)
 		b.prover.set(func() {
-			b.prover.row, b.prover.state = Heartbeat{}, State{Up: true, Writable: true, Life: "new", Copy: "c9"}
+			b.prover.row, b.prover.state = dbstate.Heartbeat{}, dbstate.State{Up: true, Writable: true, Life: "new", Copy: "c9"}
 		})
 		b.after(2 * time.Second)
 		b.newest = b.Served("").Committed
@@ -104,10 +105,10 @@ func TestWhatHappensToDetachedDataIsTheOperatorsMatter(t *testing.T) {
 // A writer with a partner starts its server only in a claim, and a node with a fault claims nothing.
 func TestAWriterWhoseDataWerePutBackMayClaimAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newProving(t, time.Minute, State{}, serving)
+		b := newProving(t, time.Minute, dbstate.State{}, serving)
 		b.after(time.Millisecond)
 		b.prover.set(func() {
-			b.prover.row, b.prover.state = Heartbeat{Data: "D", Number: 49}, State{Up: true, Life: "new", Copy: "c9"}
+			b.prover.row, b.prover.state = dbstate.Heartbeat{Data: "D", Number: 49}, dbstate.State{Up: true, Life: "new", Copy: "c9"}
 		})
 		b.after(4 * time.Second)
 		if err := b.Demote(t.Context(), time.Second, false); err != nil {
@@ -116,7 +117,7 @@ func TestAWriterWhoseDataWerePutBackMayClaimAgain(t *testing.T) {
 		if b.after(time.Minute); b.Fault() == "" {
 			t.Error("older data are no fault")
 		}
-		b.prover.set(func() { b.prover.state = State{} })
+		b.prover.set(func() { b.prover.state = dbstate.State{} })
 		if b.after(time.Minute); b.Fault() != "" {
 			t.Errorf("its server was stopped to put other data back, and it stays at fault: %s", b.Fault())
 		}
@@ -126,7 +127,7 @@ func TestAWriterWhoseDataWerePutBackMayClaimAgain(t *testing.T) {
 func TestAPrimaryReportsTheSlotsThatAMoveLoses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, time.Minute, open, serving)
-		b.problem(Problem{Code: problem.SlotNotCopied, Text: "lost"})
+		b.problem(dbstate.Problem{Code: problem.SlotNotCopied, Text: "lost"})
 		b.after(2 * time.Second)
 		if got := b.told().LeavesBehind; got != "lost" {
 			t.Errorf("the report has %q", got)

@@ -9,16 +9,17 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/runner"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
 func TestARebuildStopsTheStandbyOnlyWhenNothingDependsOnIt(t *testing.T) {
 	for name, row := range map[string]struct {
-		then func(*Standing)
+		then func(*dbstate.Standing)
 		want error
 	}{
-		"the primary drops it": {func(g *Standing) { g.Data.Partner, g.Data.Life = "", "" }, nil},
-		"the primary dies":     {func(g *Standing) { g.Holds = false }, errMustTakeOver},
+		"the primary drops it": {func(g *dbstate.Standing) { g.Data.Partner, g.Data.Life = "", "" }, nil},
+		"the primary dies":     {func(g *dbstate.Standing) { g.Holds = false }, errMustTakeOver},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -19,15 +19,15 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/logincheck"
 )
 
 // Options say who the members are, and how they reach each other.
 type Options struct {
 	Self    string
-	Members []database.Peer // with this node
+	Members []dbstate.Peer // with this node
 	TLS     TLS
 	// Exchange sends a message to the [Admitter] of a member, and returns its answer. Where it is nil
 	// the password stays in a table of the database, with which it reaches the others.
@@ -149,7 +149,7 @@ func (s *Store) Addresses() (all []netip.Addr) {
 }
 
 // AddressesOf returns those of one member.
-func (s *Store) AddressesOf(m database.Peer) (all []netip.Addr) {
+func (s *Store) AddressesOf(m dbstate.Peer) (all []netip.Addr) {
 	r, _ := s.read()
 	for _, at := range append([]netip.Addr{m.Address.Addr()}, r.Sources[m.Node]...) {
 		if at.IsValid() {

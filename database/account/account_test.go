@@ -9,11 +9,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 var (
-	members    = []database.Peer{{Node: "a", Address: netip.MustParseAddrPort("127.0.0.5:1")}, {Node: "b", Address: netip.MustParseAddrPort("127.0.0.6:1")}}
+	members    = []dbstate.Peer{{Node: "a", Address: netip.MustParseAddrPort("127.0.0.5:1")}, {Node: "b", Address: netip.MustParseAddrPort("127.0.0.6:1")}}
 	behindNAT  = netip.MustParseAddr("192.0.2.7")
 	errRefused = errors.New("refused")
 )

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 const (
@@ -63,18 +63,18 @@ func (s *Store) Admit(node string, seen netip.Addr, m Message, accept func()) (M
 	return s.answer(member), nil
 }
 
-func (s *Store) member(node string) (found database.Peer) {
-	if i := slices.IndexFunc(s.o.Members, func(p database.Peer) bool { return p.Node == node }); i >= 0 {
+func (s *Store) member(node string) (found dbstate.Peer) {
+	if i := slices.IndexFunc(s.o.Members, func(p dbstate.Peer) bool { return p.Node == node }); i >= 0 {
 		found = s.o.Members[i]
 	}
 	return found
 }
 
-func (s *Store) answer(to database.Peer) Message {
+func (s *Store) answer(to dbstate.Peer) Message {
 	return Message{Secret: s.Secret(), From: sourceFor(to.Address)}
 }
 
-func (r *record) addSources(member database.Peer, sources ...netip.Addr) {
+func (r *record) addSources(member dbstate.Peer, sources ...netip.Addr) {
 	for _, at := range sources {
 		known := r.Sources[member.Node]
 		if !at.IsValid() || at == bare(member.Address.Addr()) || slices.Contains(known, at) {
@@ -91,7 +91,7 @@ var errNoPassword = errors.New("the replication password has not reached this no
 
 // LogIn calls try with a password, which may be empty for none. While the server refuses, it tries
 // the one in the file, and then asks the server's node to admit this one.
-func (s *Store) LogIn(ctx context.Context, peer database.Peer, password string, refused func(error) bool, try func(password string) error) error {
+func (s *Store) LogIn(ctx context.Context, peer dbstate.Peer, password string, refused func(error) bool, try func(password string) error) error {
 	err := errNoPassword
 	for _, known := range slices.Compact([]string{password, s.Secret().Password}) {
 		if known == "" {
@@ -120,8 +120,8 @@ func (s *Store) LogIn(ctx context.Context, peer database.Peer, password string, 
 }
 
 // due returns the member that has a server, unless it was just asked.
-func (s *Store) due(peer database.Peer) (node string, due bool) {
-	i := slices.IndexFunc(s.o.Members, func(m database.Peer) bool { return m.Address == peer.Address })
+func (s *Store) due(peer dbstate.Peer) (node string, due bool) {
+	i := slices.IndexFunc(s.o.Members, func(m dbstate.Peer) bool { return m.Address == peer.Address })
 	if i < 0 || !s.Shared() {
 		return "", false
 	}
@@ -136,7 +136,7 @@ func (s *Store) due(peer database.Peer) (node string, due bool) {
 
 // AskForRoom has the member with a server make room there for one login.
 func (s *Store) AskForRoom(ctx context.Context, server netip.AddrPort) error {
-	i := slices.IndexFunc(s.o.Members, func(m database.Peer) bool { return m.Address == server })
+	i := slices.IndexFunc(s.o.Members, func(m dbstate.Peer) bool { return m.Address == server })
 	if i < 0 || !s.Shared() {
 		return fmt.Errorf("no node can be asked to free a connection slot at %s", server)
 	}
@@ -149,7 +149,7 @@ func (s *Store) AskForRoom(ctx context.Context, server netip.AddrPort) error {
 
 // AskToUnblock has the member with a server lift the block of this machine.
 func (s *Store) AskToUnblock(ctx context.Context, server netip.AddrPort) error {
-	i := slices.IndexFunc(s.o.Members, func(m database.Peer) bool { return m.Address == server })
+	i := slices.IndexFunc(s.o.Members, func(m dbstate.Peer) bool { return m.Address == server })
 	if i < 0 || !s.Shared() {
 		return fmt.Errorf("no node can be asked to lift the block at %s", server)
 	}

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -26,12 +26,12 @@ type Standing struct {
 type finding struct {
 	about    string // the content of the file
 	at       time.Time
-	problems []database.Problem
+	problems []dbstate.Problem
 }
 
 // Problems are those that a look reports. A check that fails, as on a server without the account,
 // finds none.
-func (s *Store) Problems(check func() (Standing, error)) []database.Problem {
+func (s *Store) Problems(check func() (Standing, error)) []dbstate.Problem {
 	r, _ := s.read()
 	about := fmt.Sprint(r.Made, r.Sources, r.Given)
 	s.mu.Lock()
@@ -44,7 +44,7 @@ func (s *Store) Problems(check func() (Standing, error)) []database.Problem {
 	if standing, err := check(); err == nil {
 		now.problems = s.problems(standing, r.Secret)
 		if standing.Crowded.IsValid() {
-			now.problems = append(now.problems, database.Problem{
+			now.problems = append(now.problems, dbstate.Problem{
 				Code: problem.ReplicationAccount, Remedy: OwnAddressRemedy, Warns: true,
 				Text: "several members connect from " + standing.Crowded.String() +
 					", so none of them can replace another that has failed as the standby",
@@ -57,8 +57,8 @@ func (s *Store) Problems(check func() (Standing, error)) []database.Problem {
 	return now.problems
 }
 
-func (s *Store) problems(is Standing, secret Secret) []database.Problem {
-	p := database.Problem{Code: problem.ReplicationAccount}
+func (s *Store) problems(is Standing, secret Secret) []dbstate.Problem {
+	p := dbstate.Problem{Code: problem.ReplicationAccount}
 	switch {
 	case is.Lockout != "" && s.Shared():
 		p.Text, p.Remedy, p.Warns, p.Mendable = is.Lockout, CertificateRemedy, true, is.Differs
@@ -84,7 +84,7 @@ func (s *Store) problems(is Standing, secret Secret) []database.Problem {
 	default:
 		return nil
 	}
-	return []database.Problem{p}
+	return []dbstate.Problem{p}
 }
 
 // OwnAddressRemedy is what to do about members that connect from one address.
@@ -94,11 +94,11 @@ const OwnAddressRemedy = "let each member connect from an address of its own, wi
 const CertificateRemedy = "write cert_file and key_file under database.replication_tls, and reload"
 
 // Postponed is the caution of a setup that leaves the password in its table.
-func Postponed(why error) []database.Problem {
+func Postponed(why error) []dbstate.Problem {
 	if why == nil {
 		return nil
 	}
-	return []database.Problem{{
+	return []dbstate.Problem{{
 		Code: problem.ReplicationAccount, Text: "the replication password stays in the table solevip.account for now: " + why.Error(),
 		Remedy: "then run db init again",
 	}}

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 func TestALaterDaemonKnowsAStandbysAddress(t *testing.T) {
-	standby := database.Peer{Node: "db2", Address: netip.MustParseAddrPort("10.0.0.2:3306")}
-	o, data := &Options{Self: "db1", Members: []database.Peer{standby}}, t.TempDir()
+	standby := dbstate.Peer{Node: "db2", Address: netip.MustParseAddrPort("10.0.0.2:3306")}
+	o, data := &Options{Self: "db1", Members: []dbstate.Peer{standby}}, t.TempDir()
 	o.Exchange = func(context.Context, string, Message) (Message, error) { return Message{}, nil }
 	nat := netip.MustParseAddr("10.0.0.9")
 	if err := Open(o, data).NoteSources("db2", nat); err != nil {

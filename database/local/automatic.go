@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
@@ -16,7 +15,7 @@ const automaticSuffix = "-auto"
 // tokenNote is a file with the ID of the data that the last automatic rebuild received, and its token.
 func (e Exchange) tokenNote() string { return filepath.Join(e.Data, ".solevip-rebuilt") }
 
-// idOf returns the [database.State.Copy] of the data in a directory.
+// idOf returns the [dbstate.State.Copy] of the data in a directory.
 func (e Exchange) idOf(dir string) string {
 	return cmp.Or(CopyID(filepath.Join(dir, cmp.Or(e.Identity, e.Vital))), CopyID(filepath.Join(dir, e.Vital)))
 }
@@ -31,7 +30,7 @@ func (e Exchange) noteToken() error {
 }
 
 // RebuildState returns what the files of a server in a state say about automatic rebuilds.
-func (e Exchange) RebuildState(s database.State) (r dbstate.Rebuild) {
+func (e Exchange) RebuildState(s dbstate.State) (r dbstate.Rebuild) {
 	if s.Writable {
 		return r
 	}

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
@@ -15,7 +14,7 @@ func TestOnlyTheDataOfAnAutomaticRebuildHaveItsToken(t *testing.T) {
 	e := Exchange{Data: t.TempDir() + "/data", Vital: "global", Identity: "global/control"}
 	put(t, "first", e.Data+"/global/control")
 	state := func() dbstate.Rebuild {
-		return e.RebuildState(database.State{Copy: CopyID(e.Data + "/global/control")})
+		return e.RebuildState(dbstate.State{Copy: CopyID(e.Data + "/global/control")})
 	}
 	receive := func(token, text string) {
 		t.Helper()

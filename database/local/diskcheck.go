@@ -7,8 +7,8 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -32,12 +32,12 @@ func FullDisk(dirs []string) string { return first(dirs, room.full) }
 
 // LowDisks reports the first of a server's directories whose disk is nearly full. The text has no
 // amount, because it is published, and would change all the time.
-func LowDisks(dirs []string) []database.Problem {
+func LowDisks(dirs []string) []dbstate.Problem {
 	dir := first(dirs, room.low)
 	if dir == "" {
 		return nil
 	}
-	return []database.Problem{{
+	return []dbstate.Problem{{
 		Code: problem.DiskLow, Text: fmt.Sprintf("the disk of %s is nearly full: less than a tenth is free", dir), Remedy: "free up space on that disk", Warns: true,
 	}}
 }

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -33,7 +33,7 @@ func KeptPath(data, name string) string { return filepath.Clean(data) + besideIn
 
 // Kept reports all that was kept of earlier data, as one problem or none. It only lists a few
 // directories, so each look may call it.
-func (e Exchange) Kept() []database.Problem {
+func (e Exchange) Kept() []dbstate.Problem {
 	paths := e.keptPaths()
 	if len(paths) == 0 {
 		return nil
@@ -45,7 +45,7 @@ func (e Exchange) Kept() []database.Problem {
 	if len(paths) > keptShown {
 		names = append(names, fmt.Sprintf("and %d more", len(paths)-keptShown))
 	}
-	return []database.Problem{{
+	return []dbstate.Problem{{
 		Code:   problem.WritesKept,
 		Text:   "this replica had data that the current primary may not have; solevip has saved it: " + strings.Join(names, ", "),
 		Remedy: "check whether any of it is needed, apply that on the primary, then delete the saved files",

@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/logincheck"
 	"github.com/solevip/solevip/internal/db/servercert"
 	"github.com/solevip/solevip/internal/problem"
@@ -146,11 +147,11 @@ func (ce certificate) lacksAddress() bool {
 	return err == nil && own.IsValid() && servercert.IsOwn(leaf) && leaf.VerifyHostname(own.String()) != nil
 }
 
-func (ce certificate) problems(f facts) []database.Problem {
-	p := database.Problem{Code: problem.ReplicationUnprotected, Warns: true}
+func (ce certificate) problems(f facts) []dbstate.Problem {
+	p := dbstate.Problem{Code: problem.ReplicationUnprotected, Warns: true}
 	switch {
 	case ce.applies && (!ce.isInstalled() || ce.lacksAddress()):
-		p = database.Problem{Code: problem.BeingMended, Mendable: true}
+		p = dbstate.Problem{Code: problem.BeingMended, Mendable: true}
 		p.Text = "solevip creates a certificate with this server's address, for replication"
 	case ce.applies && f.set["ssl_cert"] == "":
 		p.Text = "replication from this server is not encrypted until it restarts with its certificate"
@@ -170,7 +171,7 @@ func (ce certificate) problems(f facts) []database.Problem {
 	default:
 		return nil
 	}
-	return []database.Problem{p}
+	return []dbstate.Problem{p}
 }
 
 // fix doesn't restart the server.

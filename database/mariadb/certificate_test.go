@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/logincheck"
 	"github.com/solevip/solevip/internal/db/servercert"
 	"github.com/solevip/solevip/internal/problem"
@@ -23,7 +24,7 @@ import (
 // connect gives a server's driver the members' channel, which makes it protect replication.
 func (n *node) connect(other *node) {
 	o := *n.o
-	o.Account = &account.Options{Self: n.name, Members: []database.Peer{n.peer, other.peer},
+	o.Account = &account.Options{Self: n.name, Members: []dbstate.Peer{n.peer, other.peer},
 		Exchange: func(ctx context.Context, _ string, m account.Message) (account.Message, error) {
 			return other.Admit(ctx, n.name, netip.Addr{}, m)
 		},
@@ -36,7 +37,7 @@ func (n *node) connect(other *node) {
 }
 
 func (n *node) isUnprotected() bool {
-	return slices.ContainsFunc(n.look().Problems, func(p database.Problem) bool {
+	return slices.ContainsFunc(n.look().Problems, func(p dbstate.Problem) bool {
 		return p.Code == problem.ReplicationUnprotected
 	})
 }

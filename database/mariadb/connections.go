@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // connections hands out sessions on this server and on the other members' servers.
@@ -35,7 +35,7 @@ func (db *connections) session(ctx context.Context) (*session, error) {
 }
 
 // remote is a connection to another node's server, with the account for replication.
-func (db *connections) remote(ctx context.Context, c *session, peer database.Peer) (*session, error) {
+func (db *connections) remote(ctx context.Context, c *session, peer dbstate.Peer) (*session, error) {
 	return db.wrap(db.host.Remote(ctx, c.Session, peer))
 }
 
@@ -94,7 +94,7 @@ func (db *connections) forWriting(ctx context.Context, take func(context.Context
 
 // logIn connects to the primary as a member. While the password is in the table, a primary of an
 // older release has no such account, and neither has a member that connects from another address.
-func (db *connections) logIn(ctx context.Context, c *session, primary database.Peer) (*session, error) {
+func (db *connections) logIn(ctx context.Context, c *session, primary dbstate.Peer) (*session, error) {
 	return db.wrap(db.host.Remote(ctx, c.Session, primary, memberAccount))
 }
 

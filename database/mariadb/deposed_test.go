@@ -79,11 +79,11 @@ func TestThirdMemberLeavesALivingPrimary(t *testing.T) {
 	third := newNode(t, "c", 3)
 	must(t, third.Start(third.ctx(), database.Replica))
 	must(t, third.Follow(third.ctx(), a.peer, true))
-	unreachable := database.Peer{Node: "b", Address: netip.AddrPortFrom(b.peer.Address.Addr(), freePort(t))}
+	unreachable := dbstate.Peer{Node: "b", Address: netip.AddrPortFrom(b.peer.Address.Addr(), freePort(t))}
 	if third.Follow(third.ctx(), unreachable, true) == nil || !third.look().Connected {
 		t.Fatal("a failure has stopped replication in a group with a fence")
 	}
-	third.Expect(database.Expected{Unfenced: true, Members: []database.Peer{a.peer, b.peer}})
+	third.Expect(dbstate.Expected{Unfenced: true, Members: []dbstate.Peer{a.peer, b.peer}})
 	if third.Follow(third.ctx(), unreachable, true) == nil || third.look().Acknowledges {
 		t.Fatal("it still acknowledges its previous source")
 	}
@@ -111,7 +111,7 @@ func TestADeposedPrimaryLetsNobodyIn(t *testing.T) {
 	must(t, a.Open(a.ctx(), false))
 	a.do(fmt.Sprintf("CREATE USER %s@'127.0.0.3' WITH MAX_UPDATES_PER_HOUR %d ACCOUNT LOCK", mysqlbase.Account, mysqlbase.LeastTag))
 	for _, deposed := range []bool{true, false} {
-		a.Expect(database.Expected{Deposed: deposed})
+		a.Expect(dbstate.Expected{Deposed: deposed})
 		must(t, a.Upkeep(a.ctx(), dbstate.LetMembersIn))
 		if locked := a.get("SELECT COUNT(*) FROM mysql.user WHERE host = '127.0.0.3'") == "1"; locked != deposed {
 			t.Errorf("deposed: %v, locked: %v", deposed, locked)

@@ -155,7 +155,7 @@ func TestAKilledSwitchoverLeavesTheSchedulerOn(t *testing.T) {
 	} {
 		a.do("SET GLOBAL event_scheduler = ON") // too recently to be recorded
 		must(t, a.Drain(a.ctx()))
-		a.reload(database.Expected{Partner: b.peer, Members: []database.Peer{b.peer}})
+		a.reload(dbstate.Expected{Partner: b.peer, Members: []dbstate.Peer{b.peer}})
 		leftBehind()
 		scheduler(a, "ON 1", "after a drain that left the server "+name)
 		a.do("SET GLOBAL event_scheduler = OFF")

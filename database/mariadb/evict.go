@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -73,7 +73,7 @@ func (re *replication) shutOut(c *session, ctx context.Context) error {
 }
 
 // identifyAndEvict needs the turn of the replica set.
-func (re *replication) identifyAndEvict(ctx context.Context, members []database.Peer) error {
+func (re *replication) identifyAndEvict(ctx context.Context, members []dbstate.Peer) error {
 	if err := re.replicas.identify(ctx, members); err != nil {
 		return err
 	}
@@ -115,12 +115,12 @@ func (b lockout) unlockStatement() string {
 	return "ALTER USER IF EXISTS " + b.login.String() + " ACCOUNT UNLOCK"
 }
 
-func (b lockout) problem() database.Problem {
+func (b lockout) problem() dbstate.Problem {
 	undo := "unlock its account"
 	if b.made {
 		undo = "drop the blocking account that solevip created (the replica's own account stays)"
 	}
-	return database.Problem{
+	return dbstate.Problem{
 		Code:   problem.Stranger,
 		Text:   "the replica " + b.login.String() + " is locked out by solevip, because it acknowledged commits, which only the synchronous standby may do",
 		Remedy: "to let it back in, turn rpl_semi_sync_slave_enabled off on that replica, and " + undo + " on the primary: SET sql_log_bin = 0; " + b.unlockStatement(),
@@ -166,7 +166,7 @@ func (rs *replicaSet) addressOf(ctx context.Context, suspects []reader) netip.Ad
 	if len(suspects) > 0 {
 		all = mysqlbase.Resolve(ctx, suspects[0].host)
 	}
-	if len(all) == 0 || slices.ContainsFunc(rs.members(), func(p database.Peer) bool { return slices.Contains(all, p.Address.Addr().Unmap()) }) {
+	if len(all) == 0 || slices.ContainsFunc(rs.members(), func(p dbstate.Peer) bool { return slices.Contains(all, p.Address.Addr().Unmap()) }) {
 		return netip.IPv4Unspecified()
 	}
 	return all[0]
@@ -177,7 +177,7 @@ func (rs *replicaSet) addressOf(ctx context.Context, suspects []reader) netip.Ad
 func (re *replication) keepOut(ctx context.Context, c *session, f facts, one reader, members []acknowledger, unplaced bool) (was bool, err error) {
 	var lockouts []lockout
 	e, from := re.host.Expected(), mysqlbase.Resolve(ctx, one.host)
-	isThird := func(m database.Peer) bool { return m != e.Partner && slices.Contains(from, m.Address.Addr().Unmap()) }
+	isThird := func(m dbstate.Peer) bool { return m != e.Partner && slices.Contains(from, m.Address.Addr().Unmap()) }
 	if len(e.MayAcknowledge) > 0 && one.user == memberAccount && slices.ContainsFunc(e.Members, isThird) {
 		_, err = re.host.ShutOut(ctx, c.Session, re.replicas.hostOf) // that lock ends with the member's report
 	} else if shared := re.replicas.isShared(one.login, members, unplaced); c.mayLockOut(f, one) && (!shared || len(members) > 0) {

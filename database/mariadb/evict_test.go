@@ -18,7 +18,7 @@ import (
 )
 
 // reload replaces the adapter, as a new daemon does.
-func (n *node) reload(e database.Expected) {
+func (n *node) reload(e dbstate.Expected) {
 	n.Stop()
 	s, err := New(*n.o)
 	must(n.t, err)
@@ -56,7 +56,7 @@ func TestOnlyThePartnerAnswers(t *testing.T) {
 		must(t, n.Start(n.ctx(), database.Replica))
 	}
 	a.do("DELETE FROM mysql.global_priv WHERE user = ''", "FLUSH PRIVILEGES")
-	expected := database.Expected{Partner: b.peer, Members: []database.Peer{b.peer}}
+	expected := dbstate.Expected{Partner: b.peer, Members: []dbstate.Peer{b.peer}}
 	a.Expect(expected)
 	must(t, a.Open(a.ctx(), false))
 	must(t, b.Follow(b.ctx(), a.peer, true))
@@ -65,11 +65,11 @@ func TestOnlyThePartnerAnswers(t *testing.T) {
 	if hosts := a.get("SELECT GROUP_CONCAT(host) FROM mysql.user WHERE user = '" + partner.user + "'"); hosts != "127.0.0.1" || partner.host != "localhost" {
 		t.Errorf("the partner is %v; a copy of it could log in from %s", partner, hosts)
 	}
-	stays := func(what string, done func(database.State) bool) {
+	stays := func(what string, done func(dbstate.State) bool) {
 		t.Helper()
 		a.await(what, func() bool {
 			state := a.look()
-			if len(state.Answering) > 1 || !state.Waits || slices.ContainsFunc(state.Problems, func(p database.Problem) bool { return p.Breaks }) {
+			if len(state.Answering) > 1 || !state.Waits || slices.ContainsFunc(state.Problems, func(p dbstate.Problem) bool { return p.Breaks }) {
 				t.Fatalf("%s: %+v", what, state)
 			}
 			return done(state) && state.Unsure == "" && slices.Equal(state.Answering, []netip.Addr{b.peer.Address.Addr()})
@@ -78,12 +78,12 @@ func TestOnlyThePartnerAnswers(t *testing.T) {
 			t.Fatalf("%s: the partner lost its connection", what)
 		}
 	}
-	lockedOut := func(state database.State) bool { return strings.Contains(text(state), "is locked out") }
+	lockedOut := func(state dbstate.State) bool { return strings.Contains(text(state), "is locked out") }
 
 	c.copyFrom(a, "solevip_replica", "OFF")
 	a.awaitReaders(2)
 	a.reload(expected)
-	stays("a further replica", func(state database.State) bool { return text(state) == "" })
+	stays("a further replica", func(state dbstate.State) bool { return text(state) == "" })
 
 	c.copyFrom(a, "solevip_replica", "ON")
 	stays("a replica that acknowledges", lockedOut)
@@ -100,7 +100,7 @@ func TestOnlyThePartnerAnswers(t *testing.T) {
 	a.awaitReaders(2)
 
 	c.copyFrom(a, partner.user, "ON")
-	stays("a replica with the partner's account", func(state database.State) bool { return strings.Contains(text(state), partner.user) })
+	stays("a replica with the partner's account", func(state dbstate.State) bool { return strings.Contains(text(state), partner.user) })
 	a.beat(1)
 
 	t.Log("the partner needs that account again; then the stranger can't be kept out, and is named")
@@ -117,7 +117,7 @@ func TestOnlyThePartnerAnswers(t *testing.T) {
 func TestOnlyUpkeepEvictsAForeignReplica(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
-	a.Expect(database.Expected{Partner: b.peer, Members: []database.Peer{b.peer}})
+	a.Expect(dbstate.Expected{Partner: b.peer, Members: []dbstate.Peer{b.peer}})
 	c := newNode(t, "c", 3)
 	must(t, c.Start(c.ctx(), database.Replica))
 	a.do("GRANT REPLICATION SLAVE ON *.* TO other@'%' IDENTIFIED BY '" + a.get("SELECT password FROM solevip.account") + "'")
@@ -143,7 +143,7 @@ func TestOnlyUpkeepEvictsAForeignReplica(t *testing.T) {
 	if _, err := os.Stat(note); err == nil || a.get(written) != before || !slices.Equal(a.readers(), readers) {
 		t.Fatal("a check has changed the server")
 	}
-	if _, err := a.CommitHeartbeat(a.ctx(), database.Heartbeat{Data: "shop"}); !errors.Is(err, database.ErrUnconfirmed) {
+	if _, err := a.CommitHeartbeat(a.ctx(), dbstate.Heartbeat{Data: "shop"}); !errors.Is(err, database.ErrUnconfirmed) {
 		t.Errorf("a heartbeat with a foreign replica: %v", err)
 	}
 	if err := a.Upkeep(a.ctx(), dbstate.Confirm); !errors.Is(err, errUnidentified) {

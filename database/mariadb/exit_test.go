@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -39,7 +39,7 @@ func TestAServerThatIsSlowToExit(t *testing.T) {
 		}
 	}
 	must(t, p.Kill(a.ctx()))
-	if s := a.Look(a.ctx()); !s.Exiting || s.Process != database.ProcessRuns {
+	if s := a.Look(a.ctx()); !s.Exiting || s.Process != dbstate.ProcessRuns {
 		t.Errorf("with %d threads left: %+v", len(held), s)
 	}
 	if _, err := b.Complete(b.ctx()); err != nil {
@@ -50,7 +50,7 @@ func TestAServerThatIsSlowToExit(t *testing.T) {
 		unix.PtraceDetach(id)
 	}
 	a.await("its socket closes", a.host.Gone)
-	if s := a.Look(a.ctx()); s.Exiting || s.Process != database.ProcessGone || !strings.Contains(text(s), "is not running") {
+	if s := a.Look(a.ctx()); s.Exiting || s.Process != dbstate.ProcessGone || !strings.Contains(text(s), "is not running") {
 		t.Errorf("in the end: %+v", s)
 	}
 }

@@ -11,14 +11,15 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // problem is the one that says something, in the next look.
-func (n *node) problem(says string) database.Problem {
+func (n *node) problem(says string) dbstate.Problem {
 	n.t.Helper()
 	state := n.look()
-	i := slices.IndexFunc(state.Problems, func(p database.Problem) bool { return strings.Contains(p.Text, says) })
+	i := slices.IndexFunc(state.Problems, func(p dbstate.Problem) bool { return strings.Contains(p.Text, says) })
 	if i < 0 {
 		n.t.Fatalf("no problem of %s says %q: %s", n.name, says, text(state))
 	}
@@ -36,11 +37,11 @@ func TestWhatAReplicaLeavesOut(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
 	const stop, start = "STOP SLAVE SQL_THREAD; ", "; START SLAVE SQL_THREAD"
-	gap, breaks := database.Problem{Breaks: true, Gap: true}, database.Problem{Breaks: true}
-	mendable := database.Problem{Breaks: true, Mendable: true}
+	gap, breaks := dbstate.Problem{Breaks: true, Gap: true}, dbstate.Problem{Breaks: true}
+	mendable := dbstate.Problem{Breaks: true, Mendable: true}
 	for _, row := range []struct {
 		change, says, undo string
-		want               database.Problem
+		want               dbstate.Problem
 	}{
 		{stop + "SET GLOBAL replicate_wild_ignore_table = 'shop.%'" + start, "replicate_wild_ignore_table is shop.%", stop + "SET GLOBAL replicate_wild_ignore_table = ''" + start, gap},
 		{"STOP SLAVE; SET GLOBAL replicate_events_marked_for_skip = FILTER_ON_SLAVE", "marked_for_skip", "SET GLOBAL replicate_events_marked_for_skip = REPLICATE; START SLAVE", gap},
@@ -49,7 +50,7 @@ func TestWhatAReplicaLeavesOut(t *testing.T) {
 		{"STOP SLAVE; CHANGE MASTER TO MASTER_DELAY = 60", "delayed by 60 s", "CHANGE MASTER TO MASTER_DELAY = 0; START SLAVE", breaks},
 		{"CHANGE MASTER 'other' TO MASTER_HOST = '127.0.0.1', MASTER_PORT = " + b.get("SELECT @@port") + "; START SLAVE 'other' SQL_THREAD", "also replicates from", "STOP SLAVE 'other'; RESET SLAVE 'other' ALL", breaks},
 		{stop + "START SLAVE SQL_THREAD UNTIL MASTER_LOG_FILE = 'binlog.000009', MASTER_LOG_POS = 4", "UNTIL", "", mendable},
-		{"STOP SLAVE SQL_THREAD", "SQL thread was stopped", "", database.Problem{Mendable: true}},
+		{"STOP SLAVE SQL_THREAD", "SQL thread was stopped", "", dbstate.Problem{Mendable: true}},
 		{"SET GLOBAL slave_exec_mode = IDEMPOTENT, sync_binlog = 0", "IDEMPOTENT", "", mendable},
 		{"SET GLOBAL rpl_semi_sync_master_enabled = ON", "as only a primary should", "", mendable},
 	} {
@@ -93,7 +94,7 @@ func TestWhatAReplicaLeavesOut(t *testing.T) {
 		must(t, b.Start(b.ctx(), database.Replica))
 		must(t, b.Follow(b.ctx(), a.peer, true))
 		b.await("its log was searched", func() bool { s := b.look(); return s.Unsure == "" && s.Applying })
-		if gap := slices.ContainsFunc(b.look().Problems, func(p database.Problem) bool { return p.Gap }); gap != (filter != "") {
+		if gap := slices.ContainsFunc(b.look().Problems, func(p dbstate.Problem) bool { return p.Gap }); gap != (filter != "") {
 			t.Errorf("with the filter %q: %+v", filter, b.look().Problems)
 		}
 	}
@@ -141,7 +142,7 @@ func TestWhatALogLeavesOut(t *testing.T) {
 	must(t, os.Mkdir(a.o.Data+"/binlog.~rec~", 0o700)) // the server needs that name for each new log
 	a.client("root").Exec("FLUSH BINARY LOGS")
 	isGap("turned its binary log off")
-	if _, err := a.CommitHeartbeat(a.ctx(), database.Heartbeat{Number: 1}); !errors.Is(err, database.ErrNotLogged) {
+	if _, err := a.CommitHeartbeat(a.ctx(), dbstate.Heartbeat{Number: 1}); !errors.Is(err, database.ErrNotLogged) {
 		t.Errorf("a heartbeat without a log: %v", err)
 	}
 	if _, err := a.replication.commitMarker(a.ctx(), func() error { return nil }); !errors.Is(err, database.ErrNotLogged) {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/relaysync"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // fix stops both threads of a replica only for a new login, or other TLS settings.
@@ -79,5 +79,5 @@ func (re *replication) fixAccount(ctx context.Context, c *session, f facts) erro
 	if err != nil || !f.replica.receives() || f.replica["seconds_behind_master"] != "0" {
 		return err
 	}
-	return re.follow(ctx, database.Peer{Node: "the primary", Address: f.replica.source()}, f.set["rpl_semi_sync_slave_enabled"] == "ON")
+	return re.follow(ctx, dbstate.Peer{Node: "the primary", Address: f.replica.source()}, f.set["rpl_semi_sync_slave_enabled"] == "ON")
 }

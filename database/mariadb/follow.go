@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
@@ -30,7 +31,7 @@ const flushEngine = "FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS"
 var errOwnPending = errors.New("the primary has transactions of this server that it lacks")
 
 // follow restarts the server only if that is the way to commits that the primary has lost.
-func (re *replication) follow(ctx context.Context, primary database.Peer, standby bool) error {
+func (re *replication) follow(ctx context.Context, primary dbstate.Peer, standby bool) error {
 	if err := re.followInPlace(ctx, primary, standby); !errors.Is(err, errRelayLogNeeded) {
 		return err
 	}
@@ -46,7 +47,7 @@ func (re *replication) follow(ctx context.Context, primary database.Peer, standb
 
 // followInPlace resets a replica whose files were torn by a power cut. By then
 // [replayer.beforeDiscard] has found that its relay log isn't needed.
-func (re *replication) followInPlace(ctx context.Context, primary database.Peer, standby bool) error {
+func (re *replication) followInPlace(ctx context.Context, primary dbstate.Peer, standby bool) error {
 	return re.db.withSession(ctx, func(c *session) error {
 		if err := re.followAsIs(ctx, c, primary, standby); !mysqlbase.Is(err, errReplicaFiles) {
 			return c.stopIfErrant(ctx, primary, standby, re.explainRefusal(ctx, c, primary, err))
@@ -61,7 +62,7 @@ func (re *replication) followInPlace(ctx context.Context, primary database.Peer,
 // stopIfErrant stops the receiver of a replica with errant transactions, which would otherwise
 // connect by itself. One that acknowledges to the primary stays, because commits may be waiting for
 // it.
-func (c *session) stopIfErrant(ctx context.Context, primary database.Peer, standby bool, refusal error) error {
+func (c *session) stopIfErrant(ctx context.Context, primary dbstate.Peer, standby bool, refusal error) error {
 	if _, errant := errors.AsType[*database.Extra](refusal); !errant {
 		return refusal
 	}
@@ -77,7 +78,7 @@ func (c *session) stopIfErrant(ctx context.Context, primary database.Peer, stand
 }
 
 // followAsIs keeps the replica's configuration as far as it is correct.
-func (re *replication) followAsIs(ctx context.Context, c *session, primary database.Peer, standby bool) error {
+func (re *replication) followAsIs(ctx context.Context, c *session, primary dbstate.Peer, standby bool) error {
 	if err := re.data.finishSeeding(ctx, c); err != nil {
 		return err
 	}
@@ -186,14 +187,14 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary datab
 
 // follows reports whether the settings are right already, and a thread runs. Starting the first
 // thread discards the relay log, so that waits until the primary has answered.
-func (f facts) follows(primary database.Peer) bool {
+func (f facts) follows(primary dbstate.Peer) bool {
 	r := f.replica
 	return (r.receives() || r.applies()) && r.source() == primary.Address && r["using_gtid"] == "Slave_Pos" &&
 		f.set["rpl_semi_sync_master_enabled"] == "OFF"
 }
 
 // stoppedAt reports whether a replica of the primary has both threads stopped, as after a restart.
-func (f facts) stoppedAt(primary database.Peer) bool {
+func (f facts) stoppedAt(primary dbstate.Peer) bool {
 	r := f.replica
 	return !r.receives() && !r.applies() && r.source() == primary.Address && r["using_gtid"] == "Slave_Pos"
 }
@@ -201,7 +202,7 @@ func (f facts) stoppedAt(primary database.Peer) bool {
 // startPosition is [replication.compare], except that a replica which was only stopped may keep what
 // a running one may: its filters, and its writes in domains that the primary doesn't use.
 func (re *replication) startPosition(
-	ctx context.Context, c, there *session, before facts, primary database.Peer,
+	ctx context.Context, c, there *session, before facts, primary dbstate.Peer,
 ) (from position, passes bool, err error) {
 	if !before.stoppedAt(primary) {
 		return re.compare(ctx, c, there)
@@ -232,7 +233,7 @@ func (re *replication) startPosition(
 
 // resume starts the stopped threads, and reconnects the receiver if it must start or stop
 // acknowledging. The applier keeps running meanwhile, which preserves the relay log.
-func (re *replication) resume(ctx context.Context, c *session, f facts, primary database.Peer, standby bool) error {
+func (re *replication) resume(ctx context.Context, c *session, f facts, primary dbstate.Peer, standby bool) error {
 	if f.replica["slave_sql_running"] != "Yes" {
 		if err := re.sqlThread.start(ctx, c, f); err != nil {
 			return err
@@ -267,7 +268,7 @@ func (re *replication) resume(ctx context.Context, c *session, f facts, primary 
 
 // compareRunning finds the errant transactions that don't make the primary refuse a replica's
 // position. The replica may keep its own writes in domains that the primary doesn't use.
-func (re *replication) compareRunning(ctx context.Context, c *session, primary database.Peer) error {
+func (re *replication) compareRunning(ctx context.Context, c *session, primary dbstate.Peer) error {
 	if err := re.checkReuse(ctx, c, primary); err != nil {
 		return err
 	}
@@ -296,7 +297,7 @@ func (re *replication) compareRunning(ctx context.Context, c *session, primary d
 }
 
 // primaryState reads the last transaction of each domain and server in the primary's log.
-func (re *replication) primaryState(ctx context.Context, c *session, primary database.Peer) (position, error) {
+func (re *replication) primaryState(ctx context.Context, c *session, primary dbstate.Peer) (position, error) {
 	there, err := re.db.logIn(ctx, c, primary)
 	if err != nil {
 		return nil, err
@@ -372,7 +373,7 @@ type sourceTLS struct{ offered, provable bool }
 
 // startReplica configures and starts a stopped replica. Its receiver announces whether it
 // acknowledges when it connects, so that is set first.
-func (c *session) startReplica(ctx context.Context, primary database.Peer, l mysqlbase.Login, standby bool, tls sourceTLS) error {
+func (c *session) startReplica(ctx context.Context, primary dbstate.Peer, l mysqlbase.Login, standby bool, tls sourceTLS) error {
 	before, err := c.replica(ctx)
 	if err != nil {
 		return err

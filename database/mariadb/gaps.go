@@ -8,11 +8,11 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -88,10 +88,10 @@ func (pr *probe) forgetLogReset() {
 }
 
 // problems are gaps only on the primary. A replica's data are complete without its log.
-func (b binlog) problems(f facts) []database.Problem {
+func (b binlog) problems(f facts) []dbstate.Problem {
 	out := mysqlbase.LogFilters(b.status, f.writable())
 	if b.off {
-		p := database.Problem{
+		p := dbstate.Problem{
 			Code:   problem.NoLog,
 			Text:   "the database server turned its binary log off after an error: commits are no longer replicated",
 			Remedy: "fix the cause shown in the server's error log, and restart the server",
@@ -103,7 +103,7 @@ func (b binlog) problems(f facts) []database.Problem {
 		out = append(out, p)
 	}
 	if b.reset {
-		out = append(out, database.Problem{
+		out = append(out, dbstate.Problem{
 			Code:   problem.WritesLeftOut,
 			Text:   "the binary log was reset: GTIDs are being reused, so a replica would skip new writes",
 			Remedy: "run solevip db rebuild on each other member",
@@ -130,13 +130,13 @@ type applier struct {
 }
 
 // watchApplier begins a search if one is due, and adds its result to the state.
-func (pr *probe) watchApplier(ctx context.Context, out *database.State, f facts, log binlog) {
+func (pr *probe) watchApplier(ctx context.Context, out *dbstate.State, f facts, log binlog) {
 	awaitBriefly(ctx, pr.noteApplier(f, log))
 	pr.mu.Lock()
 	defer pr.mu.Unlock()
 	switch a := pr.applier; {
 	case a.skipped:
-		out.Problems = append(out.Problems, database.Problem{
+		out.Problems = append(out.Problems, dbstate.Problem{
 			Code: problem.WritesLeftOut,
 			Text: "the replica has skipped transactions of the primary", Remedy: "rebuild the replica: on that server, run solevip db rebuild", Breaks: true, Gap: true,
 		})

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -29,7 +30,7 @@ func (n *node) applies(writer *node, number uint64) {
 func (n *node) expectNoGap() {
 	n.t.Helper()
 	n.await("its log was searched", func() bool { return n.look().Unsure == "" })
-	if s := n.look(); slices.ContainsFunc(s.Problems, func(p database.Problem) bool { return p.Gap }) {
+	if s := n.look(); slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Gap }) {
 		n.t.Error(text(s))
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -40,7 +40,7 @@ func TestWhichEventsAreHarmless(t *testing.T) {
 func TestHarmlessTransactions(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t, "--binlog-format=ROW")
-	stopsAt := func(n, writer *node, beat uint64, statements ...string) database.Problem {
+	stopsAt := func(n, writer *node, beat uint64, statements ...string) dbstate.Problem {
 		t.Helper()
 		n.do(statements...)
 		writer.beat(beat)
@@ -71,7 +71,7 @@ func TestHarmlessTransactions(t *testing.T) {
 	_, err := b.Complete(b.ctx())
 	must(t, err)
 	ctx, giveUp := context.WithCancel(a.ctx())
-	go a.CommitHeartbeat(ctx, database.Heartbeat{Data: "shop", Number: 3})
+	go a.CommitHeartbeat(ctx, dbstate.Heartbeat{Data: "shop", Number: 3})
 	a.await("the heartbeat waits", func() bool { return a.look().Waiting == 1 })
 	giveUp()
 	running := a.host.Find()
@@ -95,7 +95,7 @@ func TestHarmlessTransactions(t *testing.T) {
 
 	t.Log("a client's commit behind the heartbeat is never acknowledged")
 	a.do("STOP SLAVE IO_THREAD")
-	go b.CommitHeartbeat(b.ctx(), database.Heartbeat{Data: "shop", Number: 6})
+	go b.CommitHeartbeat(b.ctx(), dbstate.Heartbeat{Data: "shop", Number: 6})
 	b.await("the heartbeat waits", func() bool { return b.look().Waiting == 1 })
 	orders := b.shop(1)
 	b.await("an order waits", func() bool { return b.look().Waiting == 2 })

@@ -5,9 +5,10 @@ import (
 	"slices"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
-func (ro *role) commitHeartbeat(ctx context.Context, h database.Heartbeat) (string, error) {
+func (ro *role) commitHeartbeat(ctx context.Context, h dbstate.Heartbeat) (string, error) {
 	c, err := ro.db.forWriting(ctx, ro.host.Heartbeats)
 	if err != nil {
 		return "", err

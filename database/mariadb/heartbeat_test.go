@@ -6,15 +6,15 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // beat commits a heartbeat, and returns its position.
 func (n *node) beat(number uint64) string {
 	n.t.Helper()
-	at, err := n.CommitHeartbeat(n.ctx(), database.Heartbeat{Data: "shop", Number: number})
+	at, err := n.CommitHeartbeat(n.ctx(), dbstate.Heartbeat{Data: "shop", Number: number})
 	must(n.t, err)
 	return at
 }
@@ -23,7 +23,7 @@ func (n *node) awaitHeartbeat(number uint64) {
 	n.t.Helper()
 	n.await("the heartbeat is applied", func() bool {
 		h, err := n.LastHeartbeat(n.ctx())
-		return err == nil && h == database.Heartbeat{Data: "shop", Number: number}
+		return err == nil && h == dbstate.Heartbeat{Data: "shop", Number: number}
 	})
 }
 
@@ -32,7 +32,7 @@ func TestHeartbeat(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t, "--transaction-isolation=READ-COMMITTED")
 	a.do("DROP TABLE solevip.heartbeat")
-	if h, err := a.LastHeartbeat(a.ctx()); err != nil || h != (database.Heartbeat{}) {
+	if h, err := a.LastHeartbeat(a.ctx()); err != nil || h != (dbstate.Heartbeat{}) {
 		t.Errorf("without a table: %v, %v", h, err)
 	}
 	for i, format := range []string{"STATEMENT", "MIXED", "ROW"} {
@@ -53,7 +53,7 @@ func TestHeartbeat(t *testing.T) {
 	if has, err := b.HasReceived(b.ctx(), "0-1-1000"); has || err != nil {
 		t.Errorf("a position that nobody wrote: %v, %v", has, err)
 	}
-	if _, err := b.CommitHeartbeat(b.ctx(), database.Heartbeat{Number: 9}); !errors.Is(err, mysqlbase.ErrClosed) {
+	if _, err := b.CommitHeartbeat(b.ctx(), dbstate.Heartbeat{Number: 9}); !errors.Is(err, mysqlbase.ErrClosed) {
 		t.Errorf("a heartbeat on a closed server: %v", err)
 	}
 	if one, other := a.look().Copy, b.look().Copy; one == "" || one == other {

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // identification says which replicas acknowledge, in one incarnation of the server's process.
@@ -80,7 +80,7 @@ func (f facts) hasAckClient() bool { return f.clients() > 0 }
 
 // acknowledger is a member whose server acknowledges.
 type acknowledger struct {
-	database.Peer
+	dbstate.Peer
 	readers []reader // one of these is its connection
 	assumed bool     // it couldn't be asked, and these come from its address
 }
@@ -104,7 +104,7 @@ func (id identification) explains(f facts) bool {
 }
 
 // identify finds out which members acknowledge. It needs the turn.
-func (rs *replicaSet) identify(ctx context.Context, members []database.Peer) error {
+func (rs *replicaSet) identify(ctx context.Context, members []dbstate.Peer) error {
 	var before facts
 	var password string
 	err := rs.db.withFacts(ctx, func(c *session, f facts) (err error) {
@@ -117,7 +117,7 @@ func (rs *replicaSet) identify(ctx context.Context, members []database.Peer) err
 	}
 	now := rs.current().in(before.process)
 	now.members = now.verified(before)
-	members = slices.DeleteFunc(slices.Clone(members), func(p database.Peer) bool {
+	members = slices.DeleteFunc(slices.Clone(members), func(p dbstate.Peer) bool {
 		return slices.ContainsFunc(now.members, func(a acknowledger) bool { return a.Peer == p })
 	})
 	reports := rs.db.askMembers(ctx, password, members, before.set["server_id"], before.clients()-len(now.members))
@@ -172,7 +172,7 @@ func (c *session) replicaHosts(ctx context.Context) (map[string]string, error) {
 
 // report is a member's replication status, or the error of the query.
 type report struct {
-	database.Peer
+	dbstate.Peer
 	acknowledges   bool
 	serverID, user string
 	err            error
@@ -180,7 +180,7 @@ type report struct {
 
 // askMembers returns the members that acknowledge, followed by those that can't be asked. It stops
 // waiting once the sought number acknowledge.
-func (db *connections) askMembers(ctx context.Context, password string, members []database.Peer, source string, sought int) []report {
+func (db *connections) askMembers(ctx context.Context, password string, members []dbstate.Peer, source string, sought int) []report {
 	ctx, cancel := mysqlbase.Soon(ctx, askTime)
 	defer cancel()
 	reports := make(chan report, len(members))
@@ -201,7 +201,7 @@ func (db *connections) askMembers(ctx context.Context, password string, members 
 	return append(yes[:min(len(yes), max(sought, 0))], unknown...)
 }
 
-func (db *connections) askMember(ctx context.Context, password string, m database.Peer, source string) report {
+func (db *connections) askMember(ctx context.Context, password string, m dbstate.Peer, source string) report {
 	there, err := db.wrap(db.host.LogIn(ctx, password, m))
 	if err != nil {
 		return report{Peer: m, err: err}

@@ -18,6 +18,7 @@ import (
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/database/internal/unit"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -292,10 +293,10 @@ ExecStartPre=+/bin/sh -c 'mkdir -p %[2]s && { mv -f %[5]s %[1]s 2>/dev/null || e
 	return in.host.Unit().Text(p, unit.Parts{Start: start, Asks: true})
 }
 
-func (in *installer) cautions(ctx context.Context, p database.Plan) ([]database.Problem, error) {
+func (in *installer) cautions(ctx context.Context, p database.Plan) ([]dbstate.Problem, error) {
 	tables, err := in.host.MemoryTables(ctx, p)
 	if unfit := in.host.Rebuilder.FitsCopy(ctx); unfit != nil {
-		tables = append(tables, database.Problem{Code: problem.CannotCopy, Text: "this server can't be rebuilt, which may be necessary after a crash: " + unfit.Error()})
+		tables = append(tables, dbstate.Problem{Code: problem.CannotCopy, Text: "this server can't be rebuilt, which may be necessary after a crash: " + unfit.Error()})
 	}
 	return slices.Concat(setup.Missing(programs()), in.unitCautions(ctx), tables, in.host.AccountCautions(ctx, p)), err
 }
@@ -310,15 +311,15 @@ func programs() []setup.Program {
 }
 
 // unitCautions reads the command and the options with which the unit starts the server.
-func (in *installer) unitCautions(ctx context.Context) []database.Problem {
+func (in *installer) unitCautions(ctx context.Context) []dbstate.Problem {
 	if in.o.Control != "" {
 		return nil
 	}
 	if command := in.host.Unit().Property(ctx, "ExecStart"); command != "" && !strings.Contains(command, "MYSQLD_OPTS") {
-		return []database.Problem{dropsOptions(in.o.Unit)}
+		return []dbstate.Problem{dropsOptions(in.o.Unit)}
 	}
 	if setsOptions.MatchString(in.host.Unit().Property(ctx, "Environment")) {
-		return []database.Problem{{
+		return []dbstate.Problem{{
 			Code:   problem.DatabaseUnit,
 			Text:   in.o.Unit + " sets MYSQLD_OPTS, and solevip replaces that: the server loses those options at its next start, except for its option files, data directory, socket and port",
 			Remedy: "move the options into the server's option file",

@@ -27,6 +27,7 @@ import (
 	"github.com/solevip/solevip/database/internal/drivertest"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/mariadbd"
 	"github.com/solevip/solevip/test/kit/need"
 	"github.com/solevip/solevip/test/kit/ports"
@@ -44,17 +45,17 @@ type node struct {
 	t    *testing.T
 	name string
 	dir  string
-	peer database.Peer
+	peer dbstate.Peer
 
 	upkeep *drivertest.Upkeep
 }
 
 // Look and the next methods add the keeper's tracker and upkeep to the driver's methods.
-func (n *node) Look(ctx context.Context) database.State {
+func (n *node) Look(ctx context.Context) dbstate.State {
 	return n.upkeep.Look(ctx, n.Server, n.probe.replicas.members()...)
 }
 
-func (n *node) Pair(ctx context.Context, standby database.Peer) error {
+func (n *node) Pair(ctx context.Context, standby dbstate.Peer) error {
 	return n.upkeep.Pair(func() error { return n.Server.Pair(ctx, standby) })
 }
 
@@ -231,7 +232,7 @@ func newNode(t *testing.T, name string, id int, options ...string) *node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &node{s, t, name, dir, database.Peer{Node: name, Address: netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), port)}, new(drivertest.Upkeep)}
+	n := &node{s, t, name, dir, dbstate.Peer{Node: name, Address: netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), port)}, new(drivertest.Upkeep)}
 	t.Cleanup(func() {
 		if t.Failed() {
 			log, _ := os.ReadFile(dir + "/log")
@@ -309,7 +310,7 @@ func (n *node) get(query string) string {
 }
 
 // look is the state, as soon as the server has the time to say all of it.
-func (n *node) look() (state database.State) {
+func (n *node) look() (state dbstate.State) {
 	n.t.Helper()
 	n.await("it says how it stands", func() bool {
 		state = n.Look(n.ctx())

@@ -8,14 +8,14 @@ import (
 	"net/netip"
 	"sync"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // link is a way to a server. Nothing comes back while its gate is locked, and nothing gets there
 // while answers is.
 type link struct {
 	gate, answers sync.Mutex
-	peer          database.Peer
+	peer          dbstate.Peer
 	mu            sync.Mutex
 	open          []net.Conn
 }
@@ -37,7 +37,7 @@ func (n *node) linkFrom(address string) *link {
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(address)}}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must(n.t, err)
-	l := &link{peer: database.Peer{Node: n.name, Address: netip.MustParseAddrPort(listener.Addr().String())}}
+	l := &link{peer: dbstate.Peer{Node: n.name, Address: netip.MustParseAddrPort(listener.Addr().String())}}
 	n.t.Cleanup(func() { listener.Close() })
 	go func() {
 		for {

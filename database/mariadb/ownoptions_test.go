@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/need"
 )
 
@@ -24,7 +24,7 @@ func TestAnOperatorsCertificateWinsInBothOfDebiansDirectories(t *testing.T) {
 			os.Mkdir(etc+"/data", 0o700), os.WriteFile(etc+"/my.cnf", []byte(main), 0o644)))
 		s, err := New(Options{Socket: etc + "/sock", Data: etc + "/data", Port: 3306, Control: "/bin/false",
 			Settings: etc + "/mariadb.conf.d/" + settingsName,
-			Account:  &account.Options{Self: "db1", Members: []database.Peer{{Node: "db1"}, {Node: "db2"}}}})
+			Account:  &account.Options{Self: "db1", Members: []dbstate.Peer{{Node: "db1"}, {Node: "db2"}}}})
 		must(t, err)
 		defer s.Stop()
 		ce := s.installer.optionFile.certificate(s.installer.host, facts{set: map[string]string{"ssl_cert": ""}})

@@ -36,7 +36,7 @@ type probe struct {
 	tasks      *primaryTasks
 
 	reads  runner.Lane // those that are too slow for a check
-	schema runner.Cache[[]database.Problem]
+	schema runner.Cache[[]dbstate.Problem]
 	skips  skipCheck
 
 	mu      sync.Mutex
@@ -51,7 +51,7 @@ const (
 	readWait  = 200 * time.Millisecond // how long a check waits for a read that it has started
 )
 
-func (pr *probe) observe(ctx context.Context) database.State {
+func (pr *probe) observe(ctx context.Context) dbstate.State {
 	state := pr.check(ctx)
 	state.FullDisk, state.Copy = pr.host.FullDisk(pr.lastSettings()), cmp.Or(state.Copy, pr.data.copyID())
 	if state.Up {
@@ -61,7 +61,7 @@ func (pr *probe) observe(ctx context.Context) database.State {
 	return state
 }
 
-func (pr *probe) check(ctx context.Context) database.State {
+func (pr *probe) check(ctx context.Context) dbstate.State {
 	ctx, cancel := context.WithTimeoutCause(ctx, checkTime, errors.New("no response within a second"))
 	defer cancel()
 	if state, ended := pr.host.Ended(errors.New("the server process is not running")); ended {
@@ -76,7 +76,7 @@ func (pr *probe) check(ctx context.Context) database.State {
 	if f.set == nil {
 		return pr.host.Down(err)
 	}
-	var stall database.Stall
+	var stall dbstate.Stall
 	if f.writable() && f.threads != nil { // only from what the server says now
 		stall = pr.host.Stall(mysqlbase.Activity{Threads: f.threads, Commits: f.commits(), LogIndex: f.set["log_bin_index"], FullDisk: pr.host.FullDisk(f.set)})
 	}
@@ -101,7 +101,7 @@ func (pr *probe) check(ctx context.Context) database.State {
 	state.Stall, state.Commits, state.Acks, state.Due = stall, commits, acks, due
 	if err != nil {
 		state.Unsure = "the server's state could not be read completely: " + err.Error()
-		state.Problems = append(state.Problems, database.Problem{Code: problem.Unconfirmed, Text: state.Unsure})
+		state.Problems = append(state.Problems, dbstate.Problem{Code: problem.Unconfirmed, Text: state.Unsure})
 	} else {
 		state.Log = pr.logPosition(f)
 		pr.watchApplier(ctx, &state, f, log)
@@ -169,8 +169,8 @@ func (pr *probe) fill(f facts, whole bool) facts {
 	return f
 }
 
-func (pr *probe) state(f facts) database.State {
-	out := database.State{
+func (pr *probe) state(f facts) dbstate.State {
+	out := dbstate.State{
 		Up:       true,
 		Writable: f.set["read_only"] == "OFF",
 		Life:     pr.incarnation(f),

@@ -18,6 +18,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/need"
 	"github.com/solevip/solevip/test/kit/tier"
@@ -30,7 +31,7 @@ func (n *node) beating() (stop func()) {
 	beats.Go(func() {
 		for number := uint64(1); ctx.Err() == nil; number++ {
 			if _, err := n.LastHeartbeat(ctx); err == nil {
-				n.CommitHeartbeat(ctx, database.Heartbeat{Data: "shop", Number: number})
+				n.CommitHeartbeat(ctx, dbstate.Heartbeat{Data: "shop", Number: number})
 			}
 		}
 	})
@@ -40,7 +41,7 @@ func (n *node) beating() (stop func()) {
 }
 
 // awaitStall waits until the heartbeat is said to wait for something.
-func (n *node) awaitStall(on database.Obstacle, detail string) (s database.State) {
+func (n *node) awaitStall(on dbstate.Obstacle, detail string) (s dbstate.State) {
 	n.t.Helper()
 	n.await("the heartbeat waits for "+detail, func() bool {
 		s = n.Look(n.ctx())
@@ -62,7 +63,7 @@ func TestALookSaysWhatTheHeartbeatWaitsFor(t *testing.T) {
 			_, err := holder.Exec(statement)
 			must(t, err)
 		}
-		held := a.awaitStall(database.OnLock, "session "+id).Commits
+		held := a.awaitStall(dbstate.OnLock, "session "+id).Commits
 		if now := a.look().Commits; now != held || held == "" {
 			t.Errorf("%s: the commits went from %q to %q", lock, held, now)
 		}
@@ -70,8 +71,8 @@ func TestALookSaysWhatTheHeartbeatWaitsFor(t *testing.T) {
 		a.await("commits end again", func() bool { return a.look().Commits != held })
 	}
 	must(t, b.Kill(b.ctx()))
-	a.awaitStall(database.OnPartner, "")
-	if s := b.Look(b.ctx()); s.Process != database.ProcessGone {
+	a.awaitStall(dbstate.OnPartner, "")
+	if s := b.Look(b.ctx()); s.Process != dbstate.ProcessGone {
 		t.Errorf("a killed server: %+v", s)
 	}
 }
@@ -88,11 +89,11 @@ func (n *node) fillConnections() {
 	}
 }
 
-func (n *node) awaitProblem(code problem.Code) (s database.State) {
+func (n *node) awaitProblem(code problem.Code) (s dbstate.State) {
 	n.t.Helper()
 	n.await(string(code), func() bool {
 		s = n.Look(n.ctx())
-		return slices.ContainsFunc(s.Problems, func(p database.Problem) bool { return p.Code == code && p.Warns })
+		return slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Code == code && p.Warns })
 	})
 	return s
 }
@@ -136,7 +137,7 @@ func TestAFullServerIsUpAndIsDriven(t *testing.T) {
 	c.Close()
 	must(t, b.Kill(b.ctx()))
 	a.beating()
-	waiting := a.awaitStall(database.OnPartner, "").Commits
+	waiting := a.awaitStall(dbstate.OnPartner, "").Commits
 	must(t, a.Unpair(a.ctx()))
 	a.await("commits end", func() bool { return a.look().Commits != waiting })
 	a.await("the limit is put back", func() bool { return a.get("SELECT @@max_connections") == "15" })
@@ -168,7 +169,7 @@ func TestARefusedLoginIsReportedOnlyWhileItLasts(t *testing.T) {
 	a.awaitProblem(problem.LoginsRefused)
 	a.do("ALTER USER CURRENT_USER() WITH MAX_USER_CONNECTIONS 0")
 	a.await("the warning ends", func() bool {
-		return !slices.ContainsFunc(a.look().Problems, func(p database.Problem) bool { return p.Code == problem.LoginsRefused })
+		return !slices.ContainsFunc(a.look().Problems, func(p dbstate.Problem) bool { return p.Code == problem.LoginsRefused })
 	})
 }
 
@@ -206,7 +207,7 @@ func TestFullServersMakeRoomForEachOther(t *testing.T) {
 	a, b := newNode(t, "a", 1, "--max-connections=15"), newNode(t, "b", 2, "--max-connections=15")
 	for n, other := range map[*node]*node{a: b, b: a} {
 		o := *n.o
-		o.Account = &account.Options{Self: n.name, Members: []database.Peer{a.peer, b.peer},
+		o.Account = &account.Options{Self: n.name, Members: []dbstate.Peer{a.peer, b.peer},
 			Exchange: func(ctx context.Context, _ string, m account.Message) (account.Message, error) {
 				return other.Admit(ctx, n.name, netip.Addr{}, m)
 			}}
@@ -261,15 +262,15 @@ func TestAWriterWithAFullDiskSaysSoAndCloses(t *testing.T) {
 		t.Fatal("the disk isn't full")
 	}
 	stop := a.beating()
-	var last database.State
+	var last dbstate.State
 	a.await("commits stand", func() bool {
 		was := last.Commits
 		time.Sleep(200 * time.Millisecond)
-		last = a.awaitStall(database.OnStorage, "no free space on the disk of "+disk)
+		last = a.awaitStall(dbstate.OnStorage, "no free space on the disk of "+disk)
 		return last.Commits == was
 	})
 	for range 2 * mysqlbase.Kept { // no look leaves a connection behind
-		if s := a.look(); s.Unsure != "" || s.Stall.On != database.OnStorage {
+		if s := a.look(); s.Unsure != "" || s.Stall.On != dbstate.OnStorage {
 			t.Fatalf("on a full disk: %+v", s)
 		}
 	}

@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/internal/setup"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -58,7 +58,7 @@ func (r rule) brokenBy(f facts) bool {
 	return known && !strings.EqualFold(got, r.want)
 }
 
-func (r rule) problem(f facts) database.Problem {
+func (r rule) problem(f facts) dbstate.Problem {
 	got, remedy := f.set[r.name], r.statement()+", and set the same in the server's option file"
 	if r.want == mysqlbase.WaitForever {
 		got += " ms"
@@ -66,7 +66,7 @@ func (r rule) problem(f facts) database.Problem {
 	if r.file {
 		remedy = fmt.Sprintf("set %s = %s in the server's option file, and restart the server", r.name, r.want)
 	}
-	p := database.Problem{Code: problem.UnsafeSetting, Text: fmt.Sprintf("%s is %s: %s", r.name, got, r.why), Remedy: remedy, Mendable: r.fixable}
+	p := dbstate.Problem{Code: problem.UnsafeSetting, Text: fmt.Sprintf("%s is %s: %s", r.name, got, r.why), Remedy: remedy, Mendable: r.fixable}
 	p.Breaks = r.weight == breaks || r.weight == breaksReplica && f.replica != nil
 	p.Warns = !p.Breaks
 	return p
@@ -90,10 +90,10 @@ func (f facts) timedOut() bool {
 	return f.set["rpl_semi_sync_master_enabled"] == "ON" && f.counts["rpl_semi_sync_master_status"] == "OFF"
 }
 
-func (pr *probe) problems(f facts) []database.Problem {
-	var out []database.Problem
+func (pr *probe) problems(f facts) []dbstate.Problem {
+	var out []dbstate.Problem
 	add := func(code problem.Code, remedy, text string) {
-		out = append(out, database.Problem{Code: code, Text: text, Remedy: remedy, Breaks: true})
+		out = append(out, dbstate.Problem{Code: code, Text: text, Remedy: remedy, Breaks: true})
 	}
 	for _, r := range f.brokenRules() {
 		out = append(out, r.problem(f))
@@ -114,7 +114,7 @@ func (pr *probe) problems(f facts) []database.Problem {
 	return append(out, mysqlbase.InBackground(pr.o.Log, &pr.reads, &pr.schema, "schema", pr.host.SurveyEvery(pr.schema.Last()), pr.schemaProblems)...)
 }
 
-func (pr *probe) schemaProblems(ctx context.Context) ([]database.Problem, error) {
+func (pr *probe) schemaProblems(ctx context.Context) ([]dbstate.Problem, error) {
 	c, err := pr.db.wrap(pr.host.Watch(ctx))
 	if err != nil {
 		return nil, err
@@ -130,7 +130,7 @@ func (pr *probe) schemaProblems(ctx context.Context) ([]database.Problem, error)
 }
 
 // replicaProblems finds what would make a failover fail, or lose writes.
-func (pr *probe) replicaProblems(f facts) []database.Problem {
+func (pr *probe) replicaProblems(f facts) []dbstate.Problem {
 	r := f.replica
 	if r == nil {
 		return f.primaryProblems()
@@ -139,45 +139,45 @@ func (pr *probe) replicaProblems(f facts) []database.Problem {
 	if r["last_sql_error"] != "" { // that problem comes first
 		out[0].Mendable = pr.sqlThread.mayStepOver(f)
 	}
-	add := func(is bool, p database.Problem) {
+	add := func(is bool, p dbstate.Problem) {
 		if is {
 			out = append(out, p)
 		}
 	}
 	const rebuild = ", then solevip db rebuild"
 	marked := f.set["replicate_events_marked_for_skip"]
-	add(marked != "" && marked != "REPLICATE", database.Problem{
+	add(marked != "" && marked != "REPLICATE", dbstate.Problem{
 		Code:   problem.WritesLeftOut,
 		Text:   "the replica filters out writes: replicate_events_marked_for_skip is " + marked,
 		Remedy: "remove replicate_events_marked_for_skip from the server's option file" + rebuild, Breaks: true, Gap: true})
-	add(r["skip_counter"] != "0", database.Problem{
+	add(r["skip_counter"] != "0", dbstate.Problem{
 		Code: problem.WritesLeftOut,
 		Text: "the replica skips writes: sql_slave_skip_counter is " + r["skip_counter"], Remedy: "rebuild the replica: on that server, run solevip db rebuild", Breaks: true, Gap: true})
-	add(f.count("slave_skipped_errors") > 0 && f.set["slave_skip_errors"] != "OFF", database.Problem{
+	add(f.count("slave_skipped_errors") > 0 && f.set["slave_skip_errors"] != "OFF", dbstate.Problem{
 		Code: problem.WritesLeftOut,
 		Text: "the replica has skipped transactions that failed to apply", Remedy: "remove slave_skip_errors from the server's option file" + rebuild, Breaks: true, Gap: true})
-	add(r["using_gtid"] == "No" && r.receives(), database.Problem{ // a replay runs without them
+	add(r["using_gtid"] == "No" && r.receives(), dbstate.Problem{ // a replay runs without them
 		Code: problem.ReplicationByHand,
 		Text: "the replica doesn't use GTIDs, so its position can't be compared with the primary's", Remedy: "rebuild the replica: on that server, run solevip db rebuild", Breaks: true})
-	add(r["sql_delay"] != "0", database.Problem{
+	add(r["sql_delay"] != "0", dbstate.Problem{
 		Code:   problem.Behind,
 		Text:   "the replica is delayed by " + r["sql_delay"] + " s (MASTER_DELAY), and a failover would take at least that long",
 		Remedy: "on the delayed replica: STOP SLAVE; CHANGE MASTER TO MASTER_DELAY = 0; START SLAVE", Breaks: true})
-	add(r.limited() && !r.replays(), database.Problem{
+	add(r.limited() && !r.replays(), dbstate.Problem{
 		Code: problem.NotApplying,
 		Text: "the replica was started with UNTIL, so its SQL thread will stop at that position", Remedy: "STOP SLAVE; START SLAVE", Breaks: true, Mendable: r.receives()})
-	add(r.paused(), database.Problem{ // a promotion starts it
+	add(r.paused(), dbstate.Problem{ // a promotion starts it
 		Code: problem.NotApplying,
 		Text: "the replication SQL thread was stopped", Remedy: "START SLAVE SQL_THREAD", Mendable: true})
-	add(!r.receives() && !r.applies() && r.left(f.set["gtid_slave_pos"]), database.Problem{
+	add(!r.receives() && !r.applies() && r.left(f.set["gtid_slave_pos"]), dbstate.Problem{
 		Code: problem.NotApplying,
 		Text: "replication was stopped before the relay log was applied", Breaks: true,
 		Remedy: "solevip resumes replication, or applies the relay log in a promotion; START SLAVE would discard it"})
-	add(f.waitsAsReplica(), database.Problem{
+	add(f.waitsAsReplica(), dbstate.Problem{
 		Code: problem.NotApplying,
 		Text: "the replica's SQL thread is blocked: it waits for a semi-sync acknowledgement, as only a primary should", Remedy: "SET GLOBAL rpl_semi_sync_master_enabled = OFF", Breaks: true, Mendable: true})
 	for _, other := range f.others {
-		add(other.receives() || other.applies(), database.Problem{
+		add(other.receives() || other.applies(), dbstate.Problem{
 			Code:   problem.OtherSource,
 			Text:   "the replica also replicates from " + other["master_host"] + ", which creates errant transactions",
 			Remedy: fmt.Sprintf("STOP SLAVE %[1]s; RESET SLAVE %[1]s ALL", mysqlbase.Quote(other["connection_name"])), Breaks: true})
@@ -191,22 +191,22 @@ func (f facts) waitsAsReplica() bool {
 }
 
 // primaryProblems do no harm until a failover or switchover.
-func (f facts) primaryProblems() []database.Problem {
-	var out []database.Problem
+func (f facts) primaryProblems() []dbstate.Problem {
+	var out []dbstate.Problem
 	if filters := f.filters(); len(filters) > 0 {
-		out = append(out, database.Problem{
+		out = append(out, dbstate.Problem{
 			Code:   problem.UnsafeSetting,
 			Text:   "the primary can't become a replica later, because it has replication filters: " + strings.Join(filters, ", "),
 			Remedy: "remove the filter from the server's option file, and restart the server", Warns: true,
 		})
 	}
 	for _, other := range f.others {
-		out = append(out, database.Problem{Code: problem.OtherSource, Text: "the primary replicates from " + other["master_host"] + "; the new primary won't do so after a failover or switchover"})
+		out = append(out, dbstate.Problem{Code: problem.OtherSource, Text: "the primary replicates from " + other["master_host"] + "; the new primary won't do so after a failover or switchover"})
 	}
 	return out
 }
 
-func (pr *probe) unitProblems() []database.Problem {
+func (pr *probe) unitProblems() []dbstate.Problem {
 	if pr.o.Control != "" {
 		return nil
 	}
@@ -215,7 +215,7 @@ func (pr *probe) unitProblems() []database.Problem {
 }
 
 // installationProblems finds missing programs, and a server that was started without its options.
-func (pr *probe) installationProblems(f facts) []database.Problem {
+func (pr *probe) installationProblems(f facts) []dbstate.Problem {
 	out := setup.Missing(programs())
 	if pr.o.Control == "" && lostOptions(f.process.ID) {
 		out = append(out, dropsOptions(pr.o.Unit))
@@ -223,8 +223,8 @@ func (pr *probe) installationProblems(f facts) []database.Problem {
 	return out
 }
 
-func dropsOptions(unitName string) database.Problem {
-	return database.Problem{
+func dropsOptions(unitName string) dbstate.Problem {
+	return dbstate.Problem{
 		Code:    problem.DatabaseUnit,
 		Text:    unitName + " doesn't pass $MYSQLD_OPTS on: a crashed primary will need a rebuild, and scheduled events may run on a read-only server",
 		Remedy:  "give the unit an ExecStart that runs mariadbd with $MYSQLD_OPTS",

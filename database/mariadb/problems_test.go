@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -61,7 +61,7 @@ func TestProblems(t *testing.T) {
 }
 
 // surveyed is the state after tables and accounts were looked through anew.
-func (n *node) surveyed() database.State {
+func (n *node) surveyed() dbstate.State {
 	n.probe.reads.Wait(n.ctx())
 	n.probe.schema.Expire()
 	n.look()

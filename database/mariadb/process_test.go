@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/need"
 	"github.com/solevip/solevip/test/kit/tier"
 )
@@ -112,7 +113,7 @@ func TestAnotherServerAtTheSocketIsLeftAlone(t *testing.T) {
 	if _, err := s.Setup(a.ctx(), database.Plan{Data: true}); err == nil || !strings.Contains(err.Error(), "database.data") {
 		t.Errorf("setup: %v", err)
 	}
-	if s.Close(a.ctx(), false) == nil || s.Kill(a.ctx()) == nil || s.Look(a.ctx()).Process == database.ProcessGone {
+	if s.Close(a.ctx(), false) == nil || s.Kill(a.ctx()) == nil || s.Look(a.ctx()).Process == dbstate.ProcessGone {
 		t.Error("the server counts as demoted or down")
 	}
 	if !a.look().Writable {

@@ -6,14 +6,14 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/failpoint"
 	"github.com/solevip/solevip/internal/private"
 )
 
 // catchUp applies all that the server has received, also before its last restart.
-func (ro *role) catchUp(ctx context.Context) (database.State, error) {
+func (ro *role) catchUp(ctx context.Context) (dbstate.State, error) {
 	state, err := ro.catchUpAsIs(ctx)
 	if !mysqlbase.Is(err, errReplicaFiles) {
 		return state, err
@@ -24,7 +24,7 @@ func (ro *role) catchUp(ctx context.Context) (database.State, error) {
 	return ro.catchUpAsIs(ctx)
 }
 
-func (ro *role) catchUpAsIs(ctx context.Context) (state database.State, err error) {
+func (ro *role) catchUpAsIs(ctx context.Context) (state dbstate.State, err error) {
 	err = ro.db.withFacts(ctx, func(c *session, f facts) (err error) {
 		if f.writable() {
 			if err := ro.demote(ctx, false); err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/test/kit/tier"
 )
@@ -132,7 +133,7 @@ func TestBrokenApplier(t *testing.T) {
 }
 
 // text is all that a state complains of.
-func text(state database.State) string {
+func text(state dbstate.State) string {
 	var out []string
 	for _, p := range state.Problems {
 		out = append(out, p.Text+" -> "+p.Advice())

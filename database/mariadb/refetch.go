@@ -14,10 +14,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
@@ -81,7 +81,7 @@ func (c *session) ownPending(ctx context.Context, there *session) (position, err
 // wouldDropOwn reports whether a stored source leads to transactions of this server, as one that
 // release 0.4.0 or an administrator stored may. A replica that has applied a transaction of its
 // source is past them. If the primary doesn't answer, the probe finds a skip later.
-func (c *session) wouldDropOwn(ctx context.Context, f facts, primary database.Peer) bool {
+func (c *session) wouldDropOwn(ctx context.Context, f facts, primary dbstate.Peer) bool {
 	applied, _ := parsePosition(f.set["gtid_slave_pos"])
 	source := f.replica["master_server_id"]
 	if slices.ContainsFunc(applied, func(g gtid) bool { return fmt.Sprint(g.server) == source }) {
@@ -101,7 +101,7 @@ func (c *session) wouldDropOwn(ctx context.Context, f facts, primary database.Pe
 // refetch fetches the transactions of this server that only the primary has. The replica is stopped
 // before, and afterwards unless ctx has ended.
 func (re *replication) refetch(
-	ctx context.Context, c, there *session, primary database.Peer, start func() error,
+	ctx context.Context, c, there *session, primary dbstate.Peer, start func() error,
 ) error {
 	pending, err := c.ownPending(ctx, there)
 	if err != nil || len(pending) == 0 {

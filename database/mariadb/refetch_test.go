@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/tool"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/tier"
 )
@@ -60,7 +61,7 @@ func (n *node) storeSource(primary *node) {
 }
 
 func (n *node) lacksCommits() bool {
-	return slices.ContainsFunc(n.look().Problems, func(p database.Problem) bool {
+	return slices.ContainsFunc(n.look().Problems, func(p dbstate.Problem) bool {
 		return p.Code == problem.CommitsMissing && p.Gap && p.Breaks && p.Verb == "rebuild"
 	})
 }

@@ -35,7 +35,7 @@ func (e positionRefused) diverged() bool {
 
 // explainRefusal finds out whether a replica that the primary has refused lacks a log, or has errant
 // transactions. It returns any other error as it is.
-func (re *replication) explainRefusal(ctx context.Context, c *session, primary database.Peer, err error) error {
+func (re *replication) explainRefusal(ctx context.Context, c *session, primary dbstate.Peer, err error) error {
 	refused, is := errors.AsType[positionRefused](err)
 	if !is {
 		return err

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // stuckAfter is longer than a commit should wait for its acknowledgement.
@@ -42,7 +42,7 @@ func (re *replication) releaseCommits(ctx context.Context, f facts) error {
 // releaseFirst releases the first waiting commit if the standby has it, and reports whether no
 // commit is overdue any more. KILL makes the commit succeed. It names the statement, because the
 // session may have moved on to its next commit.
-func (c *session) releaseFirst(ctx context.Context, there *session, standby database.Peer) (done bool, err error) {
+func (c *session) releaseFirst(ctx context.Context, there *session, standby dbstate.Peer) (done bool, err error) {
 	f, err1 := c.facts(ctx)
 	// Read after the commit was seen to wait, or had ended, so it is part of this.
 	written, err2 := c.gtids(ctx, "@@global.gtid_binlog_pos")

@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
@@ -211,7 +212,7 @@ func (re *replayer) restoreWorkers(ctx context.Context, c *session, f facts) err
 // longer has. Its data were then put back, and these may be the only copy. A power cut may have torn
 // the stored source, so the primary's server_id also identifies them. What only a previous primary
 // had was never acknowledged, and is not applied.
-func (re *replayer) beforeDiscard(ctx context.Context, c, there *session, primary database.Peer, id string) error {
+func (re *replayer) beforeDiscard(ctx context.Context, c, there *session, primary dbstate.Peer, id string) error {
 	f, err := re.awaitEarlier(ctx, c)
 	if err != nil || !re.isStoppedReplica(f) {
 		return err

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
@@ -24,7 +23,7 @@ type replicaSet struct {
 	turn mysqlbase.Mutex // held during an identification, an eviction or an unlocking of accounts
 
 	mu         sync.Mutex
-	standby    *database.Peer   // the one that enableSync proved, or that the ledger named last
+	standby    *dbstate.Peer    // the one that enableSync proved, or that the ledger named last
 	identified identification   // changed only by the holder of the turn
 	logins     map[string]login // with which each member was last seen to acknowledge
 	lockouts   []lockout
@@ -42,7 +41,7 @@ func (rs *replicaSet) store(id identification) {
 	rs.identified = id
 }
 
-func (rs *replicaSet) setStandby(standby *database.Peer) {
+func (rs *replicaSet) setStandby(standby *dbstate.Peer) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	rs.standby = standby
@@ -55,14 +54,14 @@ func (rs *replicaSet) lockedOut(all bool) []lockout {
 	return slices.DeleteFunc(slices.Clone(rs.lockouts), func(l lockout) bool { return !all && !l.shared })
 }
 
-func (rs *replicaSet) expect(e database.Expected) {
-	if rs.db.host.Expect(e); e.Partner != (database.Peer{}) {
+func (rs *replicaSet) expect(e dbstate.Expected) {
+	if rs.db.host.Expect(e); e.Partner != (dbstate.Peer{}) {
 		rs.setStandby(&e.Partner)
 	}
 }
 
 // members returns the servers that may acknowledge.
-func (rs *replicaSet) members() []database.Peer {
+func (rs *replicaSet) members() []dbstate.Peer {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	out := slices.Clone(rs.db.host.Expected().Members)
@@ -72,7 +71,7 @@ func (rs *replicaSet) members() []database.Peer {
 	return out
 }
 
-func (rs *replicaSet) hostOf(member database.Peer) string {
+func (rs *replicaSet) hostOf(member dbstate.Peer) string {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	return rs.logins[member.Node].host
@@ -85,18 +84,18 @@ func (rs *replicaSet) intrudes(a acknowledger) bool {
 }
 
 // awaitedStandby returns the member for which commits wait.
-func (rs *replicaSet) awaitedStandby(f facts) (database.Peer, bool) {
+func (rs *replicaSet) awaitedStandby(f facts) (dbstate.Peer, bool) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	switch named, answer := rs.db.host.Expected().Partner, rs.identified.verified(f); {
-	case named != (database.Peer{}):
+	case named != (dbstate.Peer{}):
 		return named, true
 	case len(answer) == 1:
 		return answer[0].Peer, true
 	case rs.standby != nil:
 		return *rs.standby, true
 	}
-	return database.Peer{}, false
+	return dbstate.Peer{}, false
 }
 
 // loadLockouts reads the lockouts that are in force. An administrator may have undone some, and
@@ -119,7 +118,7 @@ func (rs *replicaSet) loadLockouts(ctx context.Context, c *session) error {
 	return nil
 }
 
-// answering is [database.State.Answering]. No member counts while a commit is stuck: the connection
+// answering is [dbstate.State.Answering]. No member counts while a commit is stuck: the connection
 // of a replica whose machine lost power remains for minutes. A nominee is not to blame for that.
 func (rs *replicaSet) answering(f facts) []netip.Addr {
 	var out []netip.Addr
@@ -144,10 +143,10 @@ func (rs *replicaSet) answering(f facts) []netip.Addr {
 }
 
 // describe adds the replicas that acknowledge, and the problems with foreign ones.
-func (rs *replicaSet) describe(out *database.State, f facts) {
+func (rs *replicaSet) describe(out *dbstate.State, f facts) {
 	out.Answering = rs.answering(f)
 	if n := len(out.Answering); n > 1 && (!rs.db.host.Replacing() || len(rs.current().eviction.failed) > 0) {
-		out.Problems = append(out.Problems, database.Problem{
+		out.Problems = append(out.Problems, dbstate.Problem{
 			Code:   problem.Stranger,
 			Text:   fmt.Sprintf("%d semi-sync replicas acknowledge commits, so the synchronous standby may not have the latest commit", n),
 			Remedy: "on all replicas but the synchronous standby: SET GLOBAL rpl_semi_sync_slave_enabled = OFF; STOP SLAVE IO_THREAD; START SLAVE IO_THREAD",

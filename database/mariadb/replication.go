@@ -6,6 +6,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // replication configures the server as a replica, and controls who acknowledges a primary's commits.
@@ -44,7 +45,7 @@ func (db *connections) admitMembers(ctx context.Context) {
 	}
 }
 
-func (c *session) admit(ctx context.Context, members []database.Peer) error {
+func (c *session) admit(ctx context.Context, members []dbstate.Peer) error {
 	password, err := c.Password(ctx)
 	if err != nil || password == "" {
 		return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/tool"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -22,7 +23,7 @@ func TestSetupThatEndsHalfWay(t *testing.T) {
 	must(t, a.Start(a.ctx(), database.Writer))
 	a.do("SET GLOBAL read_only = OFF", "SET GLOBAL event_scheduler = ON", "CREATE TABLE shop.carts (id INT) ENGINE = MEMORY")
 	plan := Plan{Group: "orders", Data: true, ID: 10}
-	if cautions, err := a.Cautions(a.ctx(), plan); err != nil || !strings.Contains(text(database.State{Problems: cautions}), "shop.carts") {
+	if cautions, err := a.Cautions(a.ctx(), plan); err != nil || !strings.Contains(text(dbstate.State{Problems: cautions}), "shop.carts") {
 		t.Errorf("cautions: %v, %v", cautions, err)
 	}
 	contents, err := a.Contents(a.ctx())

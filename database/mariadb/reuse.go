@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // A new primary continues the sequence numbers where its own log ends. A former primary may have
@@ -86,7 +87,7 @@ func (db *connections) logAt(ctx context.Context, number uint64) error {
 // checkReuse fails if this replica has a transaction whose GTID the primary has used again, as
 // release 0.5.0 did. The replica then lacks the last transaction before a promotion, and its log
 // has that number from another server.
-func (re *replication) checkReuse(ctx context.Context, c *session, primary database.Peer) error {
+func (re *replication) checkReuse(ctx context.Context, c *session, primary dbstate.Peer) error {
 	// The position comes first, because a transaction is logged before it counts as applied.
 	applied, err1 := c.gtids(ctx, "@@global.gtid_slave_pos")
 	own, err2 := c.Row(ctx, "SELECT @@global.server_id AS id, @@global.gtid_binlog_state AS state")

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/need"
 	"github.com/solevip/solevip/test/kit/tier"
 )
@@ -116,7 +117,7 @@ func TestAReusedGTIDIsErrant(t *testing.T) {
 	must(t, err)
 	a.do("STOP SLAVE", "RESET SLAVE ALL", "SET GLOBAL read_only = OFF")
 	a.insert(3, 20)
-	expected := database.Expected{Promotions: []string{state.Position, fork}}
+	expected := dbstate.Expected{Promotions: []string{state.Position, fork}}
 	third.Expect(expected)
 	if errant := third.refuses(a); !third.IsTail(errant, fork) {
 		t.Errorf("before it connects, after %s: %v", fork, errant)

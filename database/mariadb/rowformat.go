@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -84,11 +85,11 @@ func (db *connections) mayLogStatements(f facts) bool {
 }
 
 // formatProblems don't warn: a server that was just upgraded is as safe as it was before.
-func (db *connections) formatProblems(f facts) []database.Problem {
+func (db *connections) formatProblems(f facts) []dbstate.Problem {
 	if !db.mayLogStatements(f) {
 		return nil
 	}
-	return []database.Problem{{
+	return []dbstate.Problem{{
 		Code: problem.BeingMended, Mendable: true,
 		Text: "binlog_format is " + f.set["binlog_format"] + "; solevip sets it to ROW, unless an option file sets it",
 	}}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/need"
 	"github.com/solevip/solevip/test/kit/tier"
 )
@@ -58,7 +59,7 @@ type pausedServer struct {
 	stopped local.Process
 }
 
-func (s pausedServer) Look(ctx context.Context) database.State {
+func (s pausedServer) Look(ctx context.Context) dbstate.State {
 	defer s.stopped.Signal(syscall.SIGCONT)
 	return s.Server.Look(ctx)
 }
@@ -194,7 +195,7 @@ func TestACopyDoesNotWaitForAHeartbeat(t *testing.T) {
 	must(t, a.Open(a.ctx(), true))
 	ended := make(chan error, 1)
 	go func() {
-		_, err := a.CommitHeartbeat(a.ctx(), database.Heartbeat{Data: "shop", Number: 2})
+		_, err := a.CommitHeartbeat(a.ctx(), dbstate.Heartbeat{Data: "shop", Number: 2})
 		ended <- err
 	}()
 	a.await("the heartbeat waits", func() bool { return a.look().Waiting > 0 })

@@ -12,19 +12,20 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // enableSync commits a marker, and waits until the standby reports it as received. The standby then
 // has all earlier commits. Enabling semi-sync alone proves nothing about commits that were in
 // transit.
-func (re *replication) enableSync(ctx context.Context, c *session, standby database.Peer) error {
+func (re *replication) enableSync(ctx context.Context, c *session, standby dbstate.Peer) error {
 	there, err := re.db.remote(ctx, c, standby)
 	if err != nil {
 		return err
 	}
 	defer there.Close()
-	members := append(slices.DeleteFunc(re.replicas.members(), func(p database.Peer) bool { return p == standby }), standby)
+	members := append(slices.DeleteFunc(re.replicas.members(), func(p dbstate.Peer) bool { return p == standby }), standby)
 	formerHost, paused := re.replicas.hostOf(standby), false
 	err = mysqlbase.Until(ctx, func() (bool, error) {
 		alone, err := c.acknowledgesAlone(ctx, there, standby)
@@ -88,7 +89,7 @@ func (re *replication) enableSync(ctx context.Context, c *session, standby datab
 }
 
 // awaitNear returns when the standby has nearly all of the primary's log.
-func (c *session) awaitNear(ctx context.Context, there *session, standby database.Peer) error {
+func (c *session) awaitNear(ctx context.Context, there *session, standby dbstate.Peer) error {
 	var approach poll.Approach
 	return mysqlbase.Until(ctx, func() (bool, error) {
 		written, err := c.gtids(ctx, "@@global.gtid_binlog_pos")
@@ -130,7 +131,7 @@ var errOthersAcknowledge = errors.New("turn rpl_semi_sync_slave_enabled off on t
 
 // acknowledgesAlone reports whether the standby is connected to this server, and is the only
 // replica that acknowledges.
-func (c *session) acknowledgesAlone(ctx context.Context, there *session, standby database.Peer) (bool, error) {
+func (c *session) acknowledgesAlone(ctx context.Context, there *session, standby dbstate.Peer) (bool, error) {
 	r, err1 := there.replica(ctx)
 	self, err2 := c.Row(ctx, `SELECT @@global.server_id AS id, (SELECT variable_value FROM information_schema.global_status
 		WHERE variable_name = 'Rpl_semi_sync_master_clients') AS clients`)

@@ -25,15 +25,15 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 		must(t, n.Start(ctx, database.Replica))
 	}
 	fromB, fromC := a.linkFrom("127.0.0.2").peer, a.linkFrom("127.0.0.3").peer
-	both := []database.Peer{b.peer, c.peer}
-	expect := func(standby database.Peer, may ...database.Peer) {
-		a.Expect(database.Expected{Partner: standby, Members: both, MayAcknowledge: may})
+	both := []dbstate.Peer{b.peer, c.peer}
+	expect := func(standby dbstate.Peer, may ...dbstate.Peer) {
+		a.Expect(dbstate.Expected{Partner: standby, Members: both, MayAcknowledge: may})
 	}
 	answering := func(count int) {
 		t.Helper()
 		a.await("the right members acknowledge", func() bool {
 			s := a.look()
-			if slices.ContainsFunc(s.Problems, func(p database.Problem) bool { return p.Breaks || p.Warns && p.Code == problem.Stranger }) {
+			if slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Breaks || p.Warns && p.Code == problem.Stranger }) {
 				t.Fatalf("%+v", s.Problems)
 			}
 			return len(s.Answering) == count && s.Unsure == ""
@@ -43,7 +43,7 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 		t.Helper()
 		n.await("its login is refused", func() bool {
 			a.look()
-			return slices.ContainsFunc(n.look().Problems, func(p database.Problem) bool { return strings.Contains(p.Text, "is locked") })
+			return slices.ContainsFunc(n.look().Problems, func(p dbstate.Problem) bool { return strings.Contains(p.Text, "is locked") })
 		})
 	}
 	letIn := func() { a.await("the task has run", func() bool { return a.Upkeep(ctx, dbstate.LetMembersIn) == nil }) }
@@ -53,7 +53,7 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 			t.Fatalf("%s has locked %q, want %q", n.peer.Node, got, want)
 		}
 	}
-	expect(database.Peer{}, both...)
+	expect(dbstate.Peer{}, both...)
 	must(t, a.Open(ctx, false))
 	must(t, b.Follow(ctx, fromB, true))
 	must(t, c.Follow(ctx, fromC, false))
@@ -66,7 +66,7 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 	must(t, frozen.Signal(syscall.SIGSTOP))
 	orders := a.shop(4)
 	a.await("commits are stuck", func() bool { return len(a.look().Answering) == 0 })
-	expect(database.Peer{}, both...)
+	expect(dbstate.Peer{}, both...)
 	must(t, c.Follow(ctx, fromC, true))
 	answering(2)
 	began := time.Now()
@@ -79,7 +79,7 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 
 	t.Log("a new daemon keeps it out")
 	a.upkeep.Stop()
-	a.reload(database.Expected{})
+	a.reload(dbstate.Expected{})
 	expect(c.peer, both...)
 	letIn()
 	must(t, frozen.Signal(syscall.SIGCONT))
@@ -114,11 +114,11 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 	answering(1)
 
 	t.Log("without a standby in the ledger, both acknowledge")
-	expect(database.Peer{}, both...)
+	expect(dbstate.Peer{}, both...)
 	a.await("all are let in", func() bool { return !slices.Contains(a.look().Due, dbstate.LetMembersIn) })
 	must(t, b.Follow(ctx, fromB, true))
 	answering(2)
-	_, err := a.CommitHeartbeat(ctx, database.Heartbeat{Data: "shop", Number: 1})
+	_, err := a.CommitHeartbeat(ctx, dbstate.Heartbeat{Data: "shop", Number: 1})
 	must(t, err)
 	must(t, a.probe.db.withSession(ctx, func(backup *session) error {
 		must(t, backup.Exec(ctx, "BACKUP STAGE START")) // a backup spends nearly all its time there

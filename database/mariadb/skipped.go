@@ -10,10 +10,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -39,7 +39,7 @@ type skipCheck struct {
 
 // skippedOwn reports a copy that is known to lack its own transactions. It compares the logs once
 // for each start of the applier.
-func (pr *probe) skippedOwn(ctx context.Context, f facts) []database.Problem {
+func (pr *probe) skippedOwn(ctx context.Context, f facts) []dbstate.Problem {
 	if f.writable() {
 		return nil
 	}
@@ -55,7 +55,7 @@ func (pr *probe) skippedOwn(ctx context.Context, f facts) []database.Problem {
 	if !found {
 		return nil
 	}
-	return []database.Problem{{
+	return []dbstate.Problem{{
 		Code:   problem.CommitsMissing,
 		Text:   "the replica lacks commits that it made as the primary and lost in a crash, up to GTID " + last,
 		Remedy: "rebuild this replica", Verb: "rebuild", Breaks: true, Gap: true,
@@ -82,7 +82,7 @@ func (s *skipCheck) begin(f facts) bool {
 
 func (pr *probe) compareOwn(ctx context.Context, f facts) error {
 	copyID := pr.data.copyID()
-	there, err := pr.db.wrap(pr.host.Dial(ctx, database.Peer{Node: "the primary", Address: f.replica.source()}))
+	there, err := pr.db.wrap(pr.host.Dial(ctx, dbstate.Peer{Node: "the primary", Address: f.replica.source()}))
 	if err != nil {
 		return err
 	}
@@ -189,7 +189,7 @@ func (c *session) lastLogged(ctx context.Context, g gtid) (uint64, error) {
 
 // awaitOwn waits until a standby has applied its own truncated transactions, and refuses one that
 // skipped them. The standby's own daemon may be too old to report that, or not have seen it yet.
-func (c *session) awaitOwn(ctx context.Context, there *session, standby database.Peer) error {
+func (c *session) awaitOwn(ctx context.Context, there *session, standby dbstate.Peer) error {
 	theirs, err := c.gtids(ctx, "@@global.gtid_binlog_state")
 	if err != nil {
 		return err

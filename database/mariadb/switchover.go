@@ -5,6 +5,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // The server shows who holds a lock only with the plugin metadata_lock_info, so the locks are tried.
@@ -40,7 +41,7 @@ func (ro *role) drain(ctx context.Context) error {
 	})
 }
 
-func (ro *role) watchStandby(ctx context.Context, standby database.Peer) (database.PartnerWatch, error) {
+func (ro *role) watchStandby(ctx context.Context, standby dbstate.Peer) (database.PartnerWatch, error) {
 	there, err := ro.host.Dial(ctx, standby)
 	if err != nil {
 		return nil, err

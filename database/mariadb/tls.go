@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // applyTime is how long commits may wait while a replica without lag applies the rest of its relay log.
@@ -15,7 +15,7 @@ const applyTime = 500 * time.Millisecond
 // needsOtherTLS reports whether a replica that is not connected must be set up again. After a failed
 // handshake it first logs in at the primary. That fails for an impostor, and lifts a block that
 // such handshakes have caused.
-func (re *replication) needsOtherTLS(ctx context.Context, c *session, f facts, primary database.Peer) (bool, error) {
+func (re *replication) needsOtherTLS(ctx context.Context, c *session, f facts, primary dbstate.Peer) (bool, error) {
 	if !re.host.Trust.Active() || !f.follows(primary) || f.replica["slave_io_running"] == "Yes" {
 		return false, nil
 	}
@@ -44,7 +44,7 @@ func (re *replication) fixTLS(ctx context.Context, c *session, f facts) error {
 		return err
 	}
 	// A replica must not give up a working connection for a primary that it can't reach.
-	there, err := re.db.logIn(ctx, c, database.Peer{Node: "the primary", Address: r.source()})
+	there, err := re.db.logIn(ctx, c, dbstate.Peer{Node: "the primary", Address: r.source()})
 	if err != nil {
 		return err
 	}

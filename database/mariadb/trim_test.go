@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -56,7 +57,7 @@ func TestWhatACrashCutsIsKept(t *testing.T) {
 		a.do(fmt.Sprintf("INSERT INTO shop.orders VALUES (%d, 'acknowledged')", round))
 		fork := a.get("SELECT @@gtid_binlog_pos")
 		for n := range uint64(5) {
-			_, err := a.CommitHeartbeat(a.ctx(), database.Heartbeat{Data: "shop", Number: n})
+			_, err := a.CommitHeartbeat(a.ctx(), dbstate.Heartbeat{Data: "shop", Number: n})
 			must(t, err)
 		}
 		must(t, a.Open(a.ctx(), true))

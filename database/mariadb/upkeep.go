@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/internal/db/dbstate"
@@ -134,7 +133,7 @@ func (re *replication) confirm(ctx context.Context, f facts) error {
 	return nil
 }
 
-func (re *replication) dialStandby(ctx context.Context, f facts) (*session, database.Peer, error) {
+func (re *replication) dialStandby(ctx context.Context, f facts) (*session, dbstate.Peer, error) {
 	standby, known := re.replicas.awaitedStandby(f)
 	if !known {
 		return nil, standby, errors.New("the synchronous standby is not known")

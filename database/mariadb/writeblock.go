@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -116,15 +116,15 @@ func (db *connections) hasStaleWriteBlock(f facts) bool {
 	return partly && !db.wantsWriteBlock(f)
 }
 
-func (db *connections) writeBlockProblems(f facts) []database.Problem {
-	p := database.Problem{Code: problem.BeingMended, Mendable: true}
+func (db *connections) writeBlockProblems(f facts) []dbstate.Problem {
+	p := dbstate.Problem{Code: problem.BeingMended, Mendable: true}
 	switch {
 	case db.needsWriteBlock(f):
 		p.Text = "administrators can write to this replica; solevip makes their sessions read-only"
 	case db.hasStaleWriteBlock(f):
 		p.Text = "solevip lets administrators write to this replica, for mariadb-upgrade or by your option file"
 	case f.replica.receives() && db.awaitsUpgrade(f):
-		p = database.Problem{
+		p = dbstate.Problem{
 			Code:   problem.WritableReplica,
 			Text:   "administrators can write to this replica until its system tables are upgraded",
 			Remedy: "on the replica", Command: problem.Command("mariadb-upgrade", "--skip-write-binlog"),
@@ -132,7 +132,7 @@ func (db *connections) writeBlockProblems(f facts) []database.Problem {
 	default:
 		return nil
 	}
-	return []database.Problem{p}
+	return []dbstate.Problem{p}
 }
 
 // blockWrites affects only new sessions. The exemptions come first, so no client meets the default alone.

@@ -3,8 +3,8 @@ package mysql
 import (
 	"context"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // connections runs statements on this node's server, and logs in to those of other members.
@@ -32,7 +32,7 @@ func (db connections) with(ctx context.Context, do func(session, facts) error) e
 }
 
 // remote connects to another member's server. The caller closes the session.
-func (db connections) remote(ctx context.Context, c session, peer database.Peer) (session, error) {
+func (db connections) remote(ctx context.Context, c session, peer dbstate.Peer) (session, error) {
 	there, err := db.host.Remote(ctx, c.Session, peer)
 	return session{there}, err
 }

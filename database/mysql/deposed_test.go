@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/ports"
 	"github.com/solevip/solevip/test/kit/tier"
 )
@@ -31,8 +32,8 @@ func TestTakeOverFromAFrozenPrimary(t *testing.T) {
 	t.Logf("promoted after %v", time.Since(began))
 	port, err := ports.Reserve()
 	must(t, err)
-	unreachable := database.Peer{Node: "db0", Address: netip.AddrPortFrom(b.peer.Address.Addr(), port)}
-	third.Expect(database.Expected{Unfenced: true, Members: []database.Peer{a.peer, b.peer}})
+	unreachable := dbstate.Peer{Node: "db0", Address: netip.AddrPortFrom(b.peer.Address.Addr(), port)}
+	third.Expect(dbstate.Expected{Unfenced: true, Members: []dbstate.Peer{a.peer, b.peer}})
 	if third.Follow(third.ctx, unreachable, true) == nil || third.look().Acknowledges {
 		t.Fatal("it still acknowledges its previous source")
 	}

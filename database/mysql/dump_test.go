@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/tier"
 )
@@ -19,7 +19,7 @@ func TestTheAccountIsRestoredAfterAForeignDump(t *testing.T) {
 	const accounts = "SELECT COUNT(*) FROM mysql.user WHERE user = 'solevip_replica' AND repl_slave_priv = 'Y'"
 	for _, n := range []*node{a, b} {
 		n.await("it notices that the account is gone", func() bool {
-			return slices.ContainsFunc(n.look().Problems, func(p database.Problem) bool {
+			return slices.ContainsFunc(n.look().Problems, func(p dbstate.Problem) bool {
 				return p.Code == problem.ReplicationAccount && p.Mendable
 			})
 		})

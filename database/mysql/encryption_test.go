@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/drivertest"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/internal/db/dbstate"
@@ -118,7 +117,7 @@ func TestAnEncryptedLogIsChecked(t *testing.T) {
 	a, b := newEncryptingReplica(t)
 	b.do("STOP REPLICA", "SET GLOBAL super_read_only = OFF", "ANALYZE TABLE shop.orders", "FLUSH PRIVILEGES")
 	must(t, b.Follow(b.ctx, a.peer, false))
-	isSkip := func(p database.Problem) bool { return strings.Contains(p.Text, "skipped by hand") }
+	isSkip := func(p dbstate.Problem) bool { return strings.Contains(p.Text, "skipped by hand") }
 	b.look() // the search begins here
 	a.do("SET binlog_transaction_compression = ON", "UPDATE shop.orders SET id = id + 1000 WHERE id > 1")
 	b.await("it has applied that", func() bool { return b.get("SELECT MAX(id) FROM shop.orders") == "1299" })

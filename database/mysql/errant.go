@@ -153,15 +153,15 @@ func (e *errantCheck) harmless(ctx context.Context, c session, is comparison) (b
 }
 
 // errantProblems reports a replica's errant transactions, and starts a comparison when one is due.
-func (p *probe) errantProblems(f facts) (unsure string, problems []database.Problem) {
+func (p *probe) errantProblems(f facts) (unsure string, problems []dbstate.Problem) {
 	switch last := p.errant.result(); {
 	case f.replica == nil && f.on("read_only") && last.copy == f.copy && last.own == f.own() && last.unlogged != "" && !last.harmless: // a former primary
-		return "", []database.Problem{{Code: problem.OnlyCopy, Warns: true, Remedy: dbstate.SaveOnlyCopy,
+		return "", []dbstate.Problem{{Code: problem.OnlyCopy, Warns: true, Remedy: dbstate.SaveOnlyCopy,
 			Text: "the server has transactions that are neither on the primary nor in a binary log, as after loading a dump that sets gtid_purged: " + last.unlogged}}
 	case !f.isReplica() || !f.byOurAccount():
 	case last.copy == f.copy && last.errant != "" && !last.harmless:
 		p.refresh(&p.comparing, "compare", recompareEvery, p.errant.recompare)
-		return "", []database.Problem{{
+		return "", []dbstate.Problem{{
 			Code:   problem.ExtraTransactions,
 			Text:   "the replica has errant transactions: " + last.errant,
 			Remedy: "save any that you need, then discard them with solevip db rebuild; to list them", Verb: "extra", Breaks: true,
@@ -181,7 +181,7 @@ func (e *errantCheck) recompare(ctx context.Context) error {
 	return e.db.with(ctx, func(c session, f facts) error {
 		brief, cancel := mysqlbase.Soon(ctx, recompareEvery)
 		defer cancel()
-		there, err := e.db.remote(brief, c, database.Peer{Node: "the primary", Address: f.source()})
+		there, err := e.db.remote(brief, c, dbstate.Peer{Node: "the primary", Address: f.source()})
 		if err != nil {
 			return err
 		}

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -117,13 +117,13 @@ func (r *replication) displace(ctx context.Context, f facts, uuid string) error 
 	return r.host.BeginDump(ctx, fmt.Sprintf("@replica_uuid = %s, @slave_uuid = %[1]s", mysqlbase.Quote(uuid)), end.file, end.offset)
 }
 
-func (r *replicas) evictionProblems() []database.Problem {
+func (r *replicas) evictionProblems() []dbstate.Problem {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if time.Since(r.evictedAt) > evictionShown {
 		return nil
 	}
-	return []database.Problem{{
+	return []dbstate.Problem{{
 		Code:   problem.Stranger,
 		Text:   r.evicted.String() + " acknowledged commits but is not the synchronous standby, and was disconnected",
 		Remedy: "on that replica: SET PERSIST rpl_semi_sync_replica_enabled = OFF; START REPLICA. A clone of a member also needs its own server_uuid and server_id",

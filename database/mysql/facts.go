@@ -18,7 +18,7 @@ import (
 // facts are what the server reports about itself.
 type facts struct {
 	process  local.Process
-	copy     string            // see [database.State.Copy]
+	copy     string            // see [dbstate.State.Copy]
 	set      map[string]string // global variables
 	counts   map[string]string // global status
 	threads  []map[string]string
@@ -30,7 +30,7 @@ type facts struct {
 	log         map[string]string // the result of [facts.logStatus]
 	logKnown    bool              // this server process has answered that query
 	oldestLog   string            // see [dataDir.oldestLog]
-	backup      string            // see [database.State.Backup]
+	backup      string            // see [dbstate.State.Backup]
 	bypassed    string            // see [probe.findBypassed]
 	discards    bool              // see [session.discardsRelayLog]
 	failure     failure

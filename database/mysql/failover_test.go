@@ -17,6 +17,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/test/kit/tier"
 )
@@ -221,8 +222,8 @@ func TestSwitchover(t *testing.T) {
 func TestProblems(t *testing.T) {
 	tier.Lab(t)
 	a, b, _ := newPair(t, "")
-	found := func(n *node) []database.Problem {
-		return slices.DeleteFunc(n.look().Problems, func(p database.Problem) bool { return strings.Contains(p.Text, "nearly full") })
+	found := func(n *node) []dbstate.Problem {
+		return slices.DeleteFunc(n.look().Problems, func(p dbstate.Problem) bool { return strings.Contains(p.Text, "nearly full") })
 	}
 	for _, row := range []struct {
 		on          *node

@@ -18,7 +18,7 @@ const needsRebuild = "the primary's binary logs don't have the transactions that
 // errSourceLog is the receiver's error number when the source can't read its binary log for it.
 const errSourceLog = "13114"
 
-func (r *replication) follow(ctx context.Context, primary database.Peer, standby bool) error {
+func (r *replication) follow(ctx context.Context, primary dbstate.Peer, standby bool) error {
 	return r.db.with(ctx, func(c session, f facts) error {
 		if err := r.files.removeOldData(); err != nil { // the daemon may have exited during a rebuild
 			return err
@@ -82,7 +82,7 @@ func (r *replication) follow(ctx context.Context, primary database.Peer, standby
 // stopIfErrant stops the receiver of a replica with errant transactions, which would otherwise
 // connect by itself. One that acknowledges to the primary stays, because commits may be waiting for
 // it.
-func (c session) stopIfErrant(ctx context.Context, f facts, primary database.Peer, refusal error) error {
+func (c session) stopIfErrant(ctx context.Context, f facts, primary dbstate.Peer, refusal error) error {
 	_, errant := errors.AsType[*database.Extra](refusal)
 	connected := f.source() == primary.Address && f.replica["replica_io_running"] == "Yes"
 	if !errant || f.replica == nil || connected && f.on("rpl_semi_sync_replica_enabled") {
@@ -93,7 +93,7 @@ func (c session) stopIfErrant(ctx context.Context, f facts, primary database.Pee
 
 // follows reports whether replication from the primary is set up, and one of its threads runs.
 // Otherwise it is set up from scratch, because a crash may have damaged the relay log.
-func (f facts) follows(primary database.Peer) bool {
+func (f facts) follows(primary dbstate.Peer) bool {
 	r := f.replica
 	return f.source() == primary.Address && f.byOurAccount() && (r["replica_io_running"] != "No" || r["replica_sql_running"] != "No")
 }
@@ -169,7 +169,7 @@ func (c session) applyDoubtful(ctx context.Context, f facts, theirs string, prom
 
 // changeSource replaces the replica's settings and its relay log. It leaves replication stopped.
 func (r *replication) changeSource(
-	ctx context.Context, c, there session, f facts, primary database.Peer, promotions []string,
+	ctx context.Context, c, there session, f facts, primary dbstate.Peer, promotions []string,
 ) error {
 	cipher, err1 := there.Row(ctx, "SHOW SESSION STATUS LIKE 'Ssl_cipher'")
 	filters, err2 := c.filters(ctx)

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/db/dbstate"
@@ -51,16 +50,16 @@ func (g *gaps) note(f facts, text string) {
 	g.text, g.copy, g.at = text, f.copy, time.Now()
 }
 
-func (g *gaps) problems(f facts) []database.Problem {
+func (g *gaps) problems(f facts) []dbstate.Problem {
 	if f.bypassed != "" {
-		return []database.Problem{database.Problem(dbstate.Bypassed("the replica lacks transactions that are in no binary log of the primary, as after loading a dump that sets gtid_purged: " + f.bypassed))}
+		return []dbstate.Problem{dbstate.Bypassed("the replica lacks transactions that are in no binary log of the primary, as after loading a dump that sets gtid_purged: " + f.bypassed)}
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.copy != f.copy || time.Since(g.at) > gapShown {
 		return nil
 	}
-	return []database.Problem{{Code: problem.WritesLeftOut, Text: g.text, Remedy: "run solevip db rebuild on each affected replica", Breaks: true, Gap: true}}
+	return []dbstate.Problem{{Code: problem.WritesLeftOut, Text: g.text, Remedy: "run solevip db rebuild on each affected replica", Breaks: true, Gap: true}}
 }
 
 // gapBetween describes writes that were left out between two checks, or returns "". The earlier

@@ -11,12 +11,13 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
 func (n *node) reports(code problem.Code) bool {
-	return slices.ContainsFunc(n.look().Problems, func(p database.Problem) bool { return p.Code == code })
+	return slices.ContainsFunc(n.look().Problems, func(p dbstate.Problem) bool { return p.Code == code })
 }
 
 func TestDefaultDumpIsAGap(t *testing.T) {

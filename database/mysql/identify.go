@@ -12,9 +12,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // identity distinguishes replicas. The server allows one connection for each UUID. A clone of a
@@ -66,8 +66,8 @@ type replicas struct {
 	db connections
 
 	mu        sync.Mutex
-	known     map[database.Peer]identity // as each member's server reported at its configured address
-	evicted   acknowledger               // the latest
+	known     map[dbstate.Peer]identity // as each member's server reported at its configured address
+	evicted   acknowledger              // the latest
 	evictedAt time.Time
 	mark      uint64 // see [dbstate.Acks.Evicted]
 	markedIn  local.Process
@@ -77,20 +77,20 @@ type replicas struct {
 	confirmedAt time.Time // the standby has all that was committed before
 }
 
-func (r *replicas) expect(e database.Expected) {
+func (r *replicas) expect(e dbstate.Expected) {
 	r.db.host.Expect(e)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(e.MayAcknowledge) > 0 { // the others may be rebuilt before they are nominated
-		maps.DeleteFunc(r.known, func(m database.Peer, _ identity) bool { return m != e.Partner && !slices.Contains(e.MayAcknowledge, m) })
+		maps.DeleteFunc(r.known, func(m dbstate.Peer, _ identity) bool { return m != e.Partner && !slices.Contains(e.MayAcknowledge, m) })
 	}
 }
 
-func (r *replicas) learn(member database.Peer, is identity) {
+func (r *replicas) learn(member dbstate.Peer, is identity) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.known == nil {
-		r.known = map[database.Peer]identity{}
+		r.known = map[dbstate.Peer]identity{}
 	}
 	r.known[member] = is
 	if r.evicted.identity == is { // it was not foreign, only slow to answer
@@ -98,36 +98,36 @@ func (r *replicas) learn(member database.Peer, is identity) {
 	}
 }
 
-func (r *replicas) identityOf(member database.Peer) identity {
+func (r *replicas) identityOf(member dbstate.Peer) identity {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.known[member]
 }
 
 // hostOf returns the host from which a member last acknowledged, or "".
-func (r *replicas) hostOf(member database.Peer) string { return r.identityOf(member).host }
+func (r *replicas) hostOf(member dbstate.Peer) string { return r.identityOf(member).host }
 
 // entitled returns the members that may acknowledge: the standby, or all while the ledger names
 // none. It is empty until [Server.Expect] is called.
-func (r *replicas) entitled() []database.Peer {
-	if standby := r.db.host.Expected().Partner; standby != (database.Peer{}) {
-		return []database.Peer{standby}
+func (r *replicas) entitled() []dbstate.Peer {
+	if standby := r.db.host.Expected().Partner; standby != (dbstate.Peer{}) {
+		return []dbstate.Peer{standby}
 	}
 	return r.db.host.Expected().Members
 }
 
-func (r *replicas) member(at netip.AddrPort) (database.Peer, bool) {
+func (r *replicas) member(at netip.AddrPort) (dbstate.Peer, bool) {
 	for _, m := range r.db.host.Expected().Members {
 		if m.Address == at {
 			return m, true
 		}
 	}
-	return database.Peer{}, false
+	return dbstate.Peer{}, false
 }
 
 // ackSources are the replicas that acknowledge commits.
 type ackSources struct {
-	answering  []netip.Addr   // see [database.State.Answering]
+	answering  []netip.Addr   // see [dbstate.State.Answering]
 	foreign    []acknowledger // these must not acknowledge
 	replacing  bool           // several members may acknowledge
 	unverified bool           // one of them was not identified by a member's own server
@@ -135,12 +135,12 @@ type ackSources struct {
 
 // classify separates the members' connections from foreign replicas. Until a member is identified,
 // the only replica from its address counts as that member. Without members no replica is foreign.
-func (r *replicas) classify(acks []acknowledger, members []database.Peer) (out ackSources) {
+func (r *replicas) classify(acks []acknowledger, members []dbstate.Peer) (out ackSources) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, a := range acks {
-		checked := slices.IndexFunc(members, func(m database.Peer) bool { return a.uuid != "" && r.known[m] == a.identity })
-		likely := slices.IndexFunc(members, func(m database.Peer) bool { return r.known[m] == identity{} && m.Address.Addr() == a.at.Unmap() })
+		checked := slices.IndexFunc(members, func(m dbstate.Peer) bool { return a.uuid != "" && r.known[m] == a.identity })
+		likely := slices.IndexFunc(members, func(m dbstate.Peer) bool { return r.known[m] == identity{} && m.Address.Addr() == a.at.Unmap() })
 		shares := slices.ContainsFunc(acks, func(other acknowledger) bool { return other != a && other.at == a.at })
 		switch {
 		case len(members) == 0:
@@ -157,7 +157,7 @@ func (r *replicas) classify(acks []acknowledger, members []database.Peer) (out a
 }
 
 // sole returns the only replica that acknowledges, if that is an identified and entitled member.
-func (r *replicas) sole(acks []acknowledger) (database.Peer, bool) {
+func (r *replicas) sole(acks []acknowledger) (dbstate.Peer, bool) {
 	entitled := r.entitled()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -166,7 +166,7 @@ func (r *replicas) sole(acks []acknowledger) (database.Peer, bool) {
 			return member, true
 		}
 	}
-	return database.Peer{}, false
+	return dbstate.Peer{}, false
 }
 
 // list reads and classifies the connections that acknowledge now.
@@ -187,7 +187,7 @@ var (
 
 // query identifies a member's server at its configured address. It succeeds once that server
 // acknowledges, and has received all that is logged here.
-func (r *replicas) query(ctx context.Context, c session, member database.Peer) error {
+func (r *replicas) query(ctx context.Context, c session, member dbstate.Peer) error {
 	ctx, cancel := mysqlbase.Soon(ctx, queryTime)
 	defer cancel()
 	there, err := r.db.remote(ctx, c, member)
@@ -218,7 +218,7 @@ func (r *replicas) queryAll(ctx context.Context) error {
 }
 
 // identify finds the connection by which a member's server receives and acknowledges.
-func (r *replicas) identify(ctx context.Context, c, there session, member database.Peer) error {
+func (r *replicas) identify(ctx context.Context, c, there session, member dbstate.Peer) error {
 	// Read the list first. If a clone had displaced the member by then, the member has stopped.
 	acks, err1 := c.acknowledgers(ctx)
 	own, err2 := c.value(ctx, "@@server_uuid")

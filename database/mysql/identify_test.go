@@ -4,11 +4,11 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 func TestClassify(t *testing.T) {
-	standby := database.Peer{Node: "db2", Address: netip.MustParseAddrPort("10.0.0.2:3306")}
+	standby := dbstate.Peer{Node: "db2", Address: netip.MustParseAddrPort("10.0.0.2:3306")}
 	from := func(uuid, host, address string) acknowledger {
 		at, _ := netip.ParseAddr(address)
 		return acknowledger{identity: identity{uuid, host}, at: at}
@@ -31,7 +31,7 @@ func TestClassify(t *testing.T) {
 	} {
 		var r replicas
 		r.learn(standby, row.known)
-		got := r.classify(row.acks, []database.Peer{standby})
+		got := r.classify(row.acks, []dbstate.Peer{standby})
 		if len(got.answering) != row.answering || len(got.foreign) != row.foreign || row.answering > 0 && got.answering[0] != standby.Address.Addr() {
 			t.Errorf("%s: %+v", row.name, got)
 		}

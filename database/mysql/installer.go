@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // installer plans the steps of db init and db detach. Some methods take a server argument for the
@@ -27,7 +28,7 @@ type installer struct {
 	replication *replication
 }
 
-func (i *installer) cautions(ctx context.Context, p database.Plan) ([]database.Problem, error) {
+func (i *installer) cautions(ctx context.Context, p database.Plan) ([]dbstate.Problem, error) {
 	tables, err := i.host.MemoryTables(ctx, p)
 	return slices.Concat(missingPrograms(), tables, i.db.cloneRoom(ctx), i.host.AccountCautions(ctx, p)), err
 }

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -24,7 +24,7 @@ var endsWithShutdown = regexp.MustCompile(`(?i)(^|;)\s*SHUTDOWN\s*;?\s*$`)
 // greetingTime is how long one check waits for such a server to accept a connection.
 const greetingTime = 300 * time.Millisecond
 
-var upgradeWaits = database.Problem{
+var upgradeWaits = dbstate.Problem{
 	Code: problem.PackageWaits, Mendable: true,
 	Text: "a package upgrade waits for its temporary server, which is read-only and has skipped its init file; solevip shuts that server down",
 }
@@ -55,7 +55,7 @@ func (d dataDir) missedShutdown() (local.Process, bool) {
 }
 
 // downState is the state of a server that doesn't respond on its usual socket.
-func (p *probe) downState(why error) database.State {
+func (p *probe) downState(why error) dbstate.State {
 	state := p.host.Down(why)
 	if _, missed := p.files.missedShutdown(); missed {
 		state.Problems = append(state.Problems, upgradeWaits)

@@ -39,7 +39,7 @@ type probe struct {
 	relaySync *relaysync.Leftover
 
 	lane                   runner.Lane // runs the reads that are too slow for a check
-	tables, earlyEvents    runner.Cache[[]database.Problem]
+	tables, earlyEvents    runner.Cache[[]dbstate.Problem]
 	identifying, comparing runner.Cache[struct{}]
 	purged                 runner.Cache[map[string]string] // see [probe.findBypassed]
 	gaps                   gaps
@@ -61,7 +61,7 @@ func (p *probe) refresh(cache *runner.Cache[struct{}], name string, every time.D
 	mysqlbase.InBackground(p.o.Log, &p.lane, cache, name, every, func(ctx context.Context) (struct{}, error) { return struct{}{}, read(ctx) })
 }
 
-func (p *probe) observe(ctx context.Context) database.State {
+func (p *probe) observe(ctx context.Context) dbstate.State {
 	state := p.check(ctx)
 	state.Copy = cmp.Or(state.Copy, local.CopyID(filepath.Join(p.o.Data, dictionary)))
 	state.FullDisk = p.host.FullDisk(p.lastFacts().set)
@@ -72,7 +72,7 @@ func (p *probe) observe(ctx context.Context) database.State {
 	return state
 }
 
-func (p *probe) check(ctx context.Context) database.State {
+func (p *probe) check(ctx context.Context) dbstate.State {
 	ctx, cancel := mysqlbase.Soon(ctx, checkTime)
 	defer cancel()
 	if state, ended := p.host.Ended(errors.New("the server process is not running")); ended {
@@ -199,7 +199,7 @@ func (p *probe) readFacts(ctx context.Context, was, f facts) (facts, error) {
 
 // blockedState is the state of a server that answers only queries of variables. No replica counts
 // as answering, so that a wait which blocks the server ends after alone_after.
-func (p *probe) blockedState(f facts, err error) database.State {
+func (p *probe) blockedState(f facts, err error) dbstate.State {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	known := p.last.process == f.process
@@ -211,7 +211,7 @@ func (p *probe) blockedState(f facts, err error) database.State {
 		state.Life = p.last.incarnation()
 	}
 	state.Unsure = "the server's state could not be read completely: " + err.Error()
-	state.Problems = []database.Problem{{Code: problem.Unconfirmed, Text: state.Unsure}}
+	state.Problems = []dbstate.Problem{{Code: problem.Unconfirmed, Text: state.Unsure}}
 	if state.Waits && !mysqlbase.Rejected(err) {
 		state.Problems[0].Remedy = "check the server's load, and whether a CREATE USER or GRANT is waiting for the synchronous standby, which blocks all logins"
 	}
@@ -221,8 +221,8 @@ func (p *probe) blockedState(f facts, err error) database.State {
 
 const blockedLogins = "a CREATE USER or GRANT that waits for the synchronous standby blocks all logins, including the standby's; with alone_after: never, only kill -9 of the server ends the wait"
 
-func (f facts) state() database.State {
-	out := database.State{
+func (f facts) state() dbstate.State {
+	out := dbstate.State{
 		Up: true, Writable: !f.on("read_only"), Life: f.incarnation(), Started: fmt.Sprint(f.process), Copy: f.copy, Version: f.set["version"], Lag: -1,
 		Position: position(f.set["gtid_executed"], f.replica["source_uuid"]), Received: f.replica["retrieved_gtid_set"],
 		Waits: f.waits(), Waiting: f.waiting(), Commits: f.set["gtid_executed"],

@@ -11,7 +11,7 @@ import (
 
 	driver "github.com/go-sql-driver/mysql"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -27,7 +27,7 @@ func (n *node) client(user string) *sql.DB {
 	return db
 }
 
-func (n *node) awaitStall(on database.Obstacle, detail string) (s database.State) {
+func (n *node) awaitStall(on dbstate.Obstacle, detail string) (s dbstate.State) {
 	n.t.Helper()
 	n.await("the heartbeat waits for "+detail, func() bool {
 		s = n.Look(n.ctx)
@@ -45,7 +45,7 @@ func TestALookSaysWhatTheHeartbeatWaitsFor(t *testing.T) {
 	defer cancel()
 	beats.Go(func() {
 		for number := uint64(1); ctx.Err() == nil; number++ {
-			a.CommitHeartbeat(ctx, database.Heartbeat{Data: "shop", Number: number})
+			a.CommitHeartbeat(ctx, dbstate.Heartbeat{Data: "shop", Number: number})
 		}
 	})
 	for _, lock := range []string{"FLUSH TABLES WITH READ LOCK", "BEGIN; SELECT 1 FROM solevip.heartbeat FOR UPDATE"} {
@@ -55,7 +55,7 @@ func TestALookSaysWhatTheHeartbeatWaitsFor(t *testing.T) {
 			_, err := holder.Exec(statement)
 			must(t, err)
 		}
-		held := a.awaitStall(database.OnLock, "session "+id).Commits
+		held := a.awaitStall(dbstate.OnLock, "session "+id).Commits
 		if now := a.look().Commits; now != held || held == "" {
 			t.Errorf("%s: the commits went from %q to %q", lock, held, now)
 		}
@@ -63,8 +63,8 @@ func TestALookSaysWhatTheHeartbeatWaitsFor(t *testing.T) {
 		a.await("commits end again", func() bool { return a.look().Commits != held })
 	}
 	must(t, b.Kill(b.ctx))
-	a.awaitStall(database.OnPartner, "")
-	if s := b.Look(b.ctx); s.Process != database.ProcessGone {
+	a.awaitStall(dbstate.OnPartner, "")
+	if s := b.Look(b.ctx); s.Process != dbstate.ProcessGone {
 		t.Errorf("a killed server: %+v", s)
 	}
 }

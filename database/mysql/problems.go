@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -26,8 +26,8 @@ const (
 	gap         // and writes may be missing already
 )
 
-func (h harm) problem(code problem.Code, text, remedy string) database.Problem {
-	return database.Problem{Code: code, Text: text, Remedy: remedy, Warns: h == warns, Breaks: h >= breaks, Gap: h == gap}
+func (h harm) problem(code problem.Code, text, remedy string) dbstate.Problem {
+	return dbstate.Problem{Code: code, Text: text, Remedy: remedy, Warns: h == warns, Breaks: h >= breaks, Gap: h == gap}
 }
 
 func either(holds bool, then, otherwise harm) harm {
@@ -80,7 +80,7 @@ func (r rule) statement() string { return "SET PERSIST " + r.name + " = " + r.wa
 func (r rule) text(f facts) string { return fmt.Sprintf("%s is %s: %s", r.name, f.set[r.name], r.why) }
 
 // check returns the problem of a setting that breaks the rule.
-func (r rule) check(f facts) (database.Problem, bool) {
+func (r rule) check(f facts) (dbstate.Problem, bool) {
 	h := either(f.isReplica(), r.replica, either(f.on("read_only"), min(r.primary, warns), r.primary))
 	if r.file {
 		return h.problem(problem.UnsafeSetting, r.text(f), removeOption(r.name)), !r.holds(f)
@@ -107,7 +107,7 @@ func (f facts) checkAppliesAll() error {
 	return nil
 }
 
-func (p *probe) problems(f facts) []database.Problem {
+func (p *probe) problems(f facts) []dbstate.Problem {
 	out := slices.Concat(f.logProblems(), f.problems(), p.replicaProblems(f), p.host.Storage(f.set),
 		mysqlbase.InBackground(p.o.Log, &p.lane, &p.tables, "tables", p.host.SurveyEvery(p.tables.Last()), p.checkTables),
 		missingPrograms(), p.relaySync.Problems(f.set[relaysync.Variable], p.files.storesRelaySync))
@@ -124,7 +124,7 @@ func (p *probe) problems(f facts) []database.Problem {
 }
 
 // logProblems finds a log that was switched off after an error, or leaves databases out.
-func (f facts) logProblems() (out []database.Problem) {
+func (f facts) logProblems() (out []dbstate.Problem) {
 	if f.logKnown && f.log == nil && f.on("log_bin") {
 		out = append(out, either(f.on("read_only"), breaks, gap).problem(problem.NoLog,
 			"the database server turned its binary log off after an error", "fix the cause shown in the server's error log, and restart the server"))
@@ -141,7 +141,7 @@ type finding struct {
 	text, remedy string
 }
 
-func problemsOf(findings []finding) (out []database.Problem) {
+func problemsOf(findings []finding) (out []dbstate.Problem) {
 	for _, row := range findings {
 		if p := row.harm.problem(row.code, row.text, row.remedy); row.is {
 			p.Mendable = row.fixable
@@ -154,13 +154,13 @@ func problemsOf(findings []finding) (out []database.Problem) {
 	return out
 }
 
-func (f facts) problems() (out []database.Problem) {
+func (f facts) problems() (out []dbstate.Problem) {
 	for _, r := range rules {
 		if p, broken := r.check(f); broken {
 			out = append(out, p)
 		}
 	}
-	for _, r := range waitRules { // [database.State.Waits] is then false, which drops the standby
+	for _, r := range waitRules { // [dbstate.State.Waits] is then false, which drops the standby
 		if f.on("rpl_semi_sync_source_enabled") && !r.holds(f) {
 			out = append(out, warns.problem(problem.CommitsDontWait, r.text(f), "SET GLOBAL "+r.name+" = "+r.want))
 		}
@@ -197,7 +197,7 @@ func (f facts) otherChannels() (names []string, running bool) {
 	return names, running
 }
 
-func (p *probe) replicaProblems(f facts) []database.Problem {
+func (p *probe) replicaProblems(f facts) []dbstate.Problem {
 	if !f.isReplica() {
 		return nil
 	}
@@ -226,7 +226,7 @@ func (f facts) accountsWait() bool {
 }
 
 // checkTables finds problems of tables and events, which is slow where there are many tables.
-func (p *probe) checkTables(ctx context.Context) (out []database.Problem, err error) {
+func (p *probe) checkTables(ctx context.Context) (out []dbstate.Problem, err error) {
 	err = p.db.with(ctx, func(c session, _ facts) error {
 		tables, err1 := c.OtherEngines(ctx)
 		asleep, err2 := c.Asleep(ctx)
@@ -240,11 +240,11 @@ func (p *probe) checkTables(ctx context.Context) (out []database.Problem, err er
 var callsLeave = regexp.MustCompile(`(?m)^ExecStop=.* db leave .*--stopping`)
 
 // unitProblems reports a missing or outdated drop-in.
-func unitProblems(name, path string) []database.Problem {
+func unitProblems(name, path string) []dbstate.Problem {
 	if text, _ := confine.ReadConfig(path); callsLeave.Match(text) {
 		return nil
 	}
-	return []database.Problem{{
+	return []dbstate.Problem{{
 		Code:   problem.DatabaseUnit,
 		Text:   name + " doesn't call solevip db leave, so stopping the server can acknowledge commits that the synchronous standby hasn't received",
 		Remedy: "to write " + path, Verb: "init",
@@ -252,7 +252,7 @@ func unitProblems(name, path string) []database.Problem {
 	}}
 }
 
-func missingPrograms() []database.Problem {
+func missingPrograms() []dbstate.Problem {
 	return setup.Missing([]setup.Program{{
 		Path: "mysqlbinlog", Without: "errant transactions can't be saved as SQL",
 		Packages: "of MySQL that has it: mysql-server-core, mysql-community-client or mysql",

@@ -9,13 +9,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/failpoint"
 	"github.com/solevip/solevip/internal/private"
 )
 
-func (r *role) catchUp(ctx context.Context) (state database.State, err error) {
+func (r *role) catchUp(ctx context.Context) (state dbstate.State, err error) {
 	err = r.db.with(ctx, func(c session, before facts) error {
 		if !before.on("read_only") {
 			if err := r.demote(ctx, false); err != nil {

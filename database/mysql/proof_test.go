@@ -16,13 +16,14 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/syncset"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // expect tells the primary and its standby of each other.
 func (n *node) expect(standby *node, l *link) {
-	n.Expect(database.Expected{Partner: standby.peer, Members: []database.Peer{standby.peer}})
-	standby.Expect(database.Expected{Members: []database.Peer{l.peer}})
+	n.Expect(dbstate.Expected{Partner: standby.peer, Members: []dbstate.Peer{standby.peer}})
+	standby.Expect(dbstate.Expected{Members: []dbstate.Peer{l.peer}})
 }
 
 // beat commits a heartbeat in the background, and delivers how it ended.
@@ -30,7 +31,7 @@ func (n *node) beat() <-chan error {
 	ended := make(chan error, 1)
 	go func() {
 		ended <- n.upkeep.Heartbeat(func() error {
-			_, err := n.CommitHeartbeat(n.ctx, database.Heartbeat{Data: "shop", Number: 1})
+			_, err := n.CommitHeartbeat(n.ctx, dbstate.Heartbeat{Data: "shop", Number: 1})
 			return err
 		})
 	}()
@@ -39,14 +40,14 @@ func (n *node) beat() <-chan error {
 
 // problem is the first one with some words in the very next look. A slow look may have left the
 // binary log out, so it doesn't count.
-func (n *node) problem(words string) database.Problem {
+func (n *node) problem(words string) dbstate.Problem {
 	n.t.Helper()
-	var all []database.Problem
+	var all []dbstate.Problem
 	var i int
 	n.await("a look is whole", func() bool {
 		began := time.Now()
 		all = n.look().Problems
-		i = slices.IndexFunc(all, func(p database.Problem) bool { return strings.Contains(p.Text, words) })
+		i = slices.IndexFunc(all, func(p dbstate.Problem) bool { return strings.Contains(p.Text, words) })
 		return i >= 0 || time.Since(began) < logTime
 	})
 	if i < 0 {
@@ -58,7 +59,7 @@ func (n *node) problem(words string) database.Problem {
 // well reports whether nothing stands in the way of a take-over, or is left to mend.
 func (n *node) well() bool {
 	s := n.look()
-	return s.Unsure == "" && !slices.ContainsFunc(s.Problems, func(p database.Problem) bool { return p.Breaks || p.Mendable })
+	return s.Unsure == "" && !slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Breaks || p.Mendable })
 }
 
 func (n *node) uuidText() string { return n.get("SELECT @@server_uuid") }
@@ -72,7 +73,7 @@ func TestFaultsShowAtOnce(t *testing.T) {
 	tier.Lab(t)
 	a, b, l := newPair(t, "")
 	a.expect(b, l)
-	position, err := a.CommitHeartbeat(a.ctx, database.Heartbeat{Data: "shop", Number: 7})
+	position, err := a.CommitHeartbeat(a.ctx, dbstate.Heartbeat{Data: "shop", Number: 7})
 	must(t, err)
 	has, err1 := b.HasReceived(b.ctx, position)
 	more, err2 := b.HasReceived(b.ctx, position+"0")
@@ -258,7 +259,7 @@ func TestForeignReplicas(t *testing.T) {
 	t.Log("the standby takes its place back from a copy with its UUID")
 	must(t, a.replication.displace(a.ctx, a.probe.lastFacts(), b.uuidText()))
 	b.await("it was displaced", func() bool { return !b.look().Connected })
-	if p := b.problem("clone of this replica"); !p.Mendable || slices.ContainsFunc(b.look().Problems, func(p database.Problem) bool { return p.Breaks }) {
+	if p := b.problem("clone of this replica"); !p.Mendable || slices.ContainsFunc(b.look().Problems, func(p dbstate.Problem) bool { return p.Breaks }) {
 		t.Errorf("%+v", b.look())
 	}
 	must(t, b.Mend(b.ctx))

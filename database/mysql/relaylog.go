@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // The relay log of a standby may be the only copy of acknowledged commits. MySQL keeps it through a
@@ -33,7 +33,7 @@ func (c session) fixRelayRecovery(ctx context.Context, f facts) error {
 
 // applyBeforeDiscard applies the relay log if it has transactions from the primary that the primary
 // no longer has. Its data were then put back, and these may be the only copy.
-func (r *replication) applyBeforeDiscard(ctx context.Context, c, there session, f facts, primary database.Peer) error {
+func (r *replication) applyBeforeDiscard(ctx context.Context, c, there session, f facts, primary dbstate.Peer) error {
 	if f.source() != primary.Address {
 		return nil
 	}

@@ -11,12 +11,13 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
 func (n *node) hasProblem(code problem.Code) bool {
-	return slices.ContainsFunc(n.Look(n.ctx).Problems, func(p database.Problem) bool { return p.Code == code })
+	return slices.ContainsFunc(n.Look(n.ctx).Problems, func(p dbstate.Problem) bool { return p.Code == code })
 }
 
 // TestAPackagesTemporaryServerEnds runs the server as the upgrade of Ubuntu 22.04's package does.
@@ -109,7 +110,7 @@ func TestMemoryTablesAfterAStandbysRestart(t *testing.T) {
 	}
 	a.do("DELETE FROM shop.cache WHERE id = 1")
 	b.await("the lost row is explained", func() bool {
-		return slices.ContainsFunc(b.look().Problems, func(p database.Problem) bool {
+		return slices.ContainsFunc(b.look().Problems, func(p dbstate.Problem) bool {
 			return p.Breaks && strings.Contains(p.Text, "shop.cache") && strings.Contains(p.Remedy, "MEMORY")
 		})
 	})

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -74,7 +75,7 @@ func TestAReusedGTIDIsErrant(t *testing.T) {
 		kept, err := os.ReadFile(path)
 		must(t, errors.Join(err, a.Trim(a.ctx, fork), os.WriteFile(path, kept, 0o640)))
 	})
-	third.Expect(database.Expected{Promotions: promotions})
+	third.Expect(dbstate.Expected{Promotions: promotions})
 	isTail := func(when string) {
 		t.Helper()
 		if errant := third.refuses(a); !third.IsTail(errant, promotions[1]) {
@@ -97,7 +98,7 @@ func TestAReusedGTIDIsErrant(t *testing.T) {
 
 	// No promotion counts that the primary's own GTIDs don't have, as after their reset.
 	uuid, _ := a.files.uuid()
-	b.Expect(database.Expected{Promotions: []string{uuid + ":1,11111111-1111-1111-1111-111111111111:1-9"}})
+	b.Expect(dbstate.Expected{Promotions: []string{uuid + ":1,11111111-1111-1111-1111-111111111111:1-9"}})
 	must(t, b.Follow(b.ctx, a.peer, false))
 
 	// A true copy passes, also if it has caught up before it is compared.
@@ -105,7 +106,7 @@ func TestAReusedGTIDIsErrant(t *testing.T) {
 	must(t, late.Follow(late.ctx, a.peer, false))
 	late.await("it has caught up", func() bool { return late.orders() == "1,3,4" })
 	life := late.look().Life
-	late.Expect(database.Expected{Promotions: promotions})
+	late.Expect(dbstate.Expected{Promotions: promotions})
 	must(t, late.Follow(late.ctx, a.peer, false))
 	if s := late.look(); s.Life != life || !s.Connected || late.replication.order.log == "" {
 		t.Errorf("after the search %+v: %+v", late.replication.order, s)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/setup"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -48,11 +49,11 @@ func (i *installer) schedulerSteps(f facts) []database.Step {
 }
 
 // checkEarlyEvents reports the events of a server that an older release has set up.
-func (p *probe) checkEarlyEvents(ctx context.Context) (out []database.Problem, err error) {
+func (p *probe) checkEarlyEvents(ctx context.Context) (out []dbstate.Problem, err error) {
 	err = p.db.with(ctx, func(c session, _ facts) error {
 		found, err := c.Rows(ctx, "SELECT 1 FROM information_schema.events WHERE status <> 'DISABLED' LIMIT 1")
 		if len(found) > 0 {
-			out = []database.Problem{{
+			out = []dbstate.Problem{{
 				Code: problem.WritableReplica, Text: "a scheduled event can write while this server starts, and a replica then needs a rebuild",
 				Remedy: "to start the scheduler later, without a restart", Verb: "init",
 			}}

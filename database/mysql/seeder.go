@@ -26,6 +26,7 @@ import (
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/failpoint"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -109,13 +110,13 @@ const makeCloneRoom = "mount a volume with room for the data at the directory of
 	"(usually /var/lib/mysql-files) and give it to the server's user, or configure a rebuild_command"
 
 // cloneRoom reports a server that is known to have no room for its clone.
-func (db connections) cloneRoom(ctx context.Context) []database.Problem {
+func (db connections) cloneRoom(ctx context.Context) []dbstate.Problem {
 	places, err := db.clonePlaces(ctx)
 	size := mysqlbase.SizeOf(db.o.Data)
 	if err != nil || db.o.HasBackup || slices.ContainsFunc(places, func(place string) bool { return mysqlbase.Room(place, size) == nil }) {
 		return nil
 	}
-	return []database.Problem{{Code: problem.CannotCopy, Remedy: makeCloneRoom,
+	return []dbstate.Problem{{Code: problem.CannotCopy, Remedy: makeCloneRoom,
 		Text: fmt.Sprintf("no standby can be built from this server: there is no room for its temporary clone (about %d MB) in %s", (size+size/10)>>20, strings.Join(places, " or "))}}
 }
 

@@ -10,12 +10,13 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // enableSync proves the standby complete with a write of its own. Enabling semi-sync is not enough,
 // because a commit that is half done at that moment doesn't wait.
-func (r *replication) enableSync(ctx context.Context, standby database.Peer) error {
+func (r *replication) enableSync(ctx context.Context, standby dbstate.Peer) error {
 	return r.db.with(ctx, func(c session, f facts) error {
 		there, err := r.db.remote(ctx, c, standby)
 		if err != nil {
@@ -29,7 +30,7 @@ func (r *replication) enableSync(ctx context.Context, standby database.Peer) err
 	})
 }
 
-func (r *replication) synchronize(ctx context.Context, c, there session, f facts, standby database.Peer) error {
+func (r *replication) synchronize(ctx context.Context, c, there session, f facts, standby dbstate.Peer) error {
 	var approach poll.Approach
 	_, rivals := r.host.Rivals() // a former standby acknowledges until this one is near
 	var interrupted []string
@@ -73,7 +74,7 @@ func (r *replication) synchronize(ctx context.Context, c, there session, f facts
 
 // acknowledgesAlone fails unless the standby replicates from this server, and no foreign replica
 // acknowledges. It evicts those. It returns false with an error that may be temporary.
-func (r *replication) acknowledgesAlone(ctx context.Context, c, there session, f facts, standby database.Peer, tolerated ...database.Peer) (done bool, err error) {
+func (r *replication) acknowledgesAlone(ctx context.Context, c, there session, f facts, standby dbstate.Peer, tolerated ...dbstate.Peer) (done bool, err error) {
 	err = r.evicting.Do(ctx, func() error { // the Evict task must not take the standby for foreign meanwhile
 		if err := r.replicas.identify(ctx, c, there, standby); err != nil {
 			done = !errors.Is(err, errNotReceiving) && !errors.Is(err, errNotAcknowledging)

@@ -68,8 +68,8 @@ func (s *Server) Stop() {
 }
 
 // Look implements [database.Server].
-func (s *Server) Look(ctx context.Context) database.State {
-	return s.host.Observe(func() database.State { return s.probe.observe(ctx) })
+func (s *Server) Look(ctx context.Context) dbstate.State {
+	return s.host.Observe(func() dbstate.State { return s.probe.observe(ctx) })
 }
 
 // Rehearse implements [database.Rehearser].
@@ -98,12 +98,12 @@ func (s *Server) HasReceived(ctx context.Context, position string) (bool, error)
 }
 
 // LastHeartbeat implements [database.Prover].
-func (s *Server) LastHeartbeat(ctx context.Context) (database.Heartbeat, error) {
+func (s *Server) LastHeartbeat(ctx context.Context) (dbstate.Heartbeat, error) {
 	return s.host.LastHeartbeat(ctx)
 }
 
 // Stopped implements [database.Stoppable].
-func (s *Server) Stopped() database.Stop { return s.host.Unit().Stopped() }
+func (s *Server) Stopped() dbstate.Stop { return s.host.Unit().Stopped() }
 
 // AwaitExit implements [database.ExitWatcher].
 func (s *Server) AwaitExit(ctx context.Context) error { return s.host.Find().AwaitExiting(ctx) }
@@ -132,7 +132,7 @@ func (s *Server) Environment(as database.Role) string { return "" }
 func (s *Server) TestDisks(ctx context.Context) error { return s.process.testDisks(ctx) }
 
 // Complete implements [database.Server].
-func (s *Server) Complete(ctx context.Context) (state database.State, err error) {
+func (s *Server) Complete(ctx context.Context) (state dbstate.State, err error) {
 	state, err = s.role.catchUp(ctx)
 	state.Life = s.host.Life(state.Life)
 	return state, err
@@ -151,7 +151,7 @@ func (s *Server) Reopen(ctx context.Context) error { return s.role.undoDemote(ct
 func (s *Server) Drain(ctx context.Context) error { return s.role.drain(ctx) }
 
 // WatchPartner implements [database.Mover].
-func (s *Server) WatchPartner(ctx context.Context, standby database.Peer) (database.PartnerWatch, error) {
+func (s *Server) WatchPartner(ctx context.Context, standby dbstate.Peer) (database.PartnerWatch, error) {
 	return s.role.watchStandby(ctx, standby)
 }
 
@@ -166,17 +166,17 @@ func (s *Server) PrepareSwap(ctx context.Context) error { return s.role.prepareS
 func (s *Server) PrepareStop(ctx context.Context) error { return s.role.prepareStop(ctx) }
 
 // CommitHeartbeat implements [database.Prover].
-func (s *Server) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (string, error) {
+func (s *Server) CommitHeartbeat(ctx context.Context, h dbstate.Heartbeat) (string, error) {
 	return s.role.commitHeartbeat(ctx, h)
 }
 
 // Follow implements [database.Server].
-func (s *Server) Follow(ctx context.Context, primary database.Peer, standby bool) error {
+func (s *Server) Follow(ctx context.Context, primary dbstate.Peer, standby bool) error {
 	return s.replication.follow(ctx, primary, standby)
 }
 
 // Pair implements [database.Server].
-func (s *Server) Pair(ctx context.Context, standby database.Peer) error {
+func (s *Server) Pair(ctx context.Context, standby dbstate.Peer) error {
 	return s.host.Pair(standby, func() error { return s.replication.enableSync(ctx, standby) })
 }
 
@@ -184,7 +184,7 @@ func (s *Server) Pair(ctx context.Context, standby database.Peer) error {
 func (s *Server) Unpair(ctx context.Context) error { return s.replication.disableSync(ctx) }
 
 // Expect implements [database.Prover].
-func (s *Server) Expect(e database.Expected) { s.replication.replicas.expect(e) }
+func (s *Server) Expect(e dbstate.Expected) { s.replication.replicas.expect(e) }
 
 // Admit implements [account.Admitter].
 func (s *Server) Admit(ctx context.Context, node string, seen netip.Addr, m account.Message) (account.Message, error) {
@@ -256,7 +256,7 @@ func (s *Server) Contents(ctx context.Context) ([]database.Content, error) {
 }
 
 // Cautions implements [database.Inspector].
-func (s *Server) Cautions(ctx context.Context, p database.Plan) ([]database.Problem, error) {
+func (s *Server) Cautions(ctx context.Context, p database.Plan) ([]dbstate.Problem, error) {
 	return s.installer.cautions(ctx, p)
 }
 

@@ -58,7 +58,7 @@ type node struct {
 	t    *testing.T
 	ctx  context.Context
 	dir  string
-	peer database.Peer
+	peer dbstate.Peer
 }
 
 var nodes atomic.Uint32
@@ -70,7 +70,7 @@ func newNode(t *testing.T, settings string) *node {
 	port, err := ports.Reserve()
 	must(t, err)
 	at := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), port)
-	n.peer = database.Peer{Node: fmt.Sprint("db", id), Address: at}
+	n.peer = dbstate.Peer{Node: fmt.Sprint("db", id), Address: at}
 	must(t, os.MkdirAll(n.dir+"/conf.d", 0o700))
 	must(t, os.Mkdir(n.dir+"/logs", 0o700))
 	n.write("my.cnf", fmt.Sprintf("[mysqld]\n%sdatadir = DIR/data\ntmpdir = DIR\nsocket = DIR/sock\npid_file = DIR/pid\nskip_name_resolve\n"+
@@ -254,7 +254,7 @@ func (n *node) has(orders string) {
 }
 
 // look is the state, as soon as the server has the time to say all of it.
-func (n *node) look() (s database.State) {
+func (n *node) look() (s dbstate.State) {
 	n.t.Helper()
 	n.await("it answers", func() bool {
 		s = n.upkeep.Look(n.ctx, n)
@@ -299,7 +299,7 @@ func (n *node) awaitWaiting(commits int) {
 
 // link is a cable to a server. Each direction passes so many more bytes, and loses the rest.
 type link struct {
-	peer     database.Peer
+	peer     dbstate.Peer
 	to, from atomic.Int64
 }
 
@@ -316,7 +316,7 @@ func (n *node) linkFrom(address string) *link {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must(n.t, err)
 	n.t.Cleanup(func() { listener.Close() })
-	l := &link{peer: database.Peer{Node: n.peer.Node, Address: netip.MustParseAddrPort(listener.Addr().String())}}
+	l := &link{peer: dbstate.Peer{Node: n.peer.Node, Address: netip.MustParseAddrPort(listener.Addr().String())}}
 	l.heal()
 	go func() {
 		for in, err := listener.Accept(); err == nil; in, err = listener.Accept() {

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
@@ -16,16 +15,16 @@ func TestAMemberAtItsRivalsAddressIsRefusedAsStandby(t *testing.T) {
 	t.Parallel()
 	a, b, c := newServer(t, ""), newServer(t, ""), newServer(t, "")
 	ctx := a.ctx
-	behindNAT, both := a.linkFrom("127.0.0.2").peer, []database.Peer{b.peer, c.peer}
-	a.Expect(database.Expected{Members: both, MayAcknowledge: both})
+	behindNAT, both := a.linkFrom("127.0.0.2").peer, []dbstate.Peer{b.peer, c.peer}
+	a.Expect(dbstate.Expected{Members: both, MayAcknowledge: both})
 	must(t, a.Open(ctx, false))
 	for _, move := range [][2]*node{{c, b}, {b, c}} { // while both respond, either may be the standby
 		must(t, move[1].Follow(ctx, behindNAT, false))
 		must(t, move[0].Follow(ctx, behindNAT, true))
 		a.await("the member is accepted", func() bool { return a.Pair(ctx, move[0].peer) == nil })
-		a.Expect(database.Expected{Partner: move[0].peer, Members: both, MayAcknowledge: []database.Peer{move[0].peer}})
+		a.Expect(dbstate.Expected{Partner: move[0].peer, Members: both, MayAcknowledge: []dbstate.Peer{move[0].peer}})
 		a.await("the other is let in", func() bool { return a.Upkeep(ctx, dbstate.LetMembersIn) == nil })
-		a.Expect(database.Expected{Members: both, MayAcknowledge: both})
+		a.Expect(dbstate.Expected{Members: both, MayAcknowledge: both})
 	}
 
 	must(t, b.Kill(ctx)) // it may come back at any moment, and would acknowledge then

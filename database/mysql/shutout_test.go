@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/tier"
@@ -24,15 +23,15 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 	a, b, c := newServer(t, ""), newServer(t, ""), newServer(t, "")
 	ctx := a.ctx
 	fromB, fromC := a.linkFrom("127.0.0.2").peer, a.linkFrom("127.0.0.3").peer
-	both := []database.Peer{b.peer, c.peer}
-	expect := func(standby database.Peer, may ...database.Peer) {
-		a.Expect(database.Expected{Partner: standby, Members: both, MayAcknowledge: may})
+	both := []dbstate.Peer{b.peer, c.peer}
+	expect := func(standby dbstate.Peer, may ...dbstate.Peer) {
+		a.Expect(dbstate.Expected{Partner: standby, Members: both, MayAcknowledge: may})
 	}
 	answering := func(count int) {
 		t.Helper()
 		a.await("the right members acknowledge", func() bool {
 			s := a.look()
-			if slices.ContainsFunc(s.Problems, func(p database.Problem) bool { return p.Breaks || p.Warns && p.Code == problem.Stranger }) {
+			if slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Breaks || p.Warns && p.Code == problem.Stranger }) {
 				t.Fatalf("%+v", s.Problems)
 			}
 			return len(s.Answering) == count && s.Unsure == ""
@@ -42,7 +41,7 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 		t.Helper()
 		n.await("its login is refused", func() bool {
 			a.look()
-			return slices.ContainsFunc(n.look().Problems, func(p database.Problem) bool { return strings.Contains(p.Text, "is locked") })
+			return slices.ContainsFunc(n.look().Problems, func(p dbstate.Problem) bool { return strings.Contains(p.Text, "is locked") })
 		})
 	}
 	locked := func(n *node, want string) {
@@ -51,7 +50,7 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 			t.Fatalf("%s has locked %q, want %q", n.peer.Node, got, want)
 		}
 	}
-	expect(database.Peer{}, both...)
+	expect(dbstate.Peer{}, both...)
 	must(t, a.Open(ctx, false))
 	must(t, b.Follow(ctx, fromB, true))
 	must(t, c.Follow(ctx, fromC, false))
@@ -65,7 +64,7 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 	b.await("it is frozen", func() bool { return !b.Look(ctx).Up })
 	ordered := a.order(1)
 	a.await("commits are stuck", func() bool { return len(a.look().Answering) == 0 })
-	expect(database.Peer{}, both...)
+	expect(dbstate.Peer{}, both...)
 	must(t, c.Follow(ctx, fromC, true))
 	answering(2)
 	began := time.Now()
@@ -109,11 +108,11 @@ func TestFormerStandbyIsShutOut(t *testing.T) {
 	locked(a, "")
 
 	t.Log("without a standby in the ledger, both acknowledge")
-	expect(database.Peer{}, both...)
+	expect(dbstate.Peer{}, both...)
 	a.await("all are let in", func() bool { return !slices.Contains(a.look().Due, dbstate.LetMembersIn) })
 	must(t, b.Follow(ctx, fromB, true))
 	answering(2)
-	_, err := a.CommitHeartbeat(ctx, database.Heartbeat{Data: "shop", Number: 1})
+	_, err := a.CommitHeartbeat(ctx, dbstate.Heartbeat{Data: "shop", Number: 1})
 	must(t, err)
 	must(t, a.Pair(ctx, b.peer))
 	expect(b.peer, both...)
@@ -137,8 +136,8 @@ func TestNoSocketIsClosedUnderTheAcknowledgementReader(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	a, replicas := newServer(t, ""), []*node{newServer(t, ""), newServer(t, "")}
-	links := []database.Peer{a.linkFrom("127.0.0.2").peer, a.linkFrom("127.0.0.3").peer}
-	ctx, both := a.ctx, []database.Peer{replicas[0].peer, replicas[1].peer}
+	links := []dbstate.Peer{a.linkFrom("127.0.0.2").peer, a.linkFrom("127.0.0.3").peer}
+	ctx, both := a.ctx, []dbstate.Peer{replicas[0].peer, replicas[1].peer}
 	must(t, a.Open(ctx, false))
 	var writer sync.WaitGroup
 	defer writer.Wait()
@@ -156,12 +155,12 @@ func TestNoSocketIsClosedUnderTheAcknowledgementReader(t *testing.T) {
 	var longest time.Duration
 	for round := range 60 {
 		next, former := round%2, 1-round%2
-		a.Expect(database.Expected{Members: both, MayAcknowledge: both})
+		a.Expect(dbstate.Expected{Members: both, MayAcknowledge: both})
 		must(t, replicas[next].Follow(ctx, links[next], true))
 		began := time.Now()
 		must(t, a.Pair(ctx, both[next]))
 		longest = max(longest, time.Since(began))
-		a.Expect(database.Expected{Partner: both[next], Members: both, MayAcknowledge: both[next : next+1]})
+		a.Expect(dbstate.Expected{Partner: both[next], Members: both, MayAcknowledge: both[next : next+1]})
 		must(t, replicas[former].db.with(ctx, func(c session, f facts) error { return c.setAcknowledging(ctx, f, false) }))
 		must(t, a.Upkeep(ctx, dbstate.LetMembersIn))
 	}

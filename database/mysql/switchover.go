@@ -8,6 +8,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // errBackupLock is the server's error number for a purge under LOCK INSTANCE FOR BACKUP.
@@ -64,7 +65,7 @@ func (r *role) drain(ctx context.Context) error {
 	})
 }
 
-func (r *role) watchStandby(ctx context.Context, standby database.Peer) (database.PartnerWatch, error) {
+func (r *role) watchStandby(ctx context.Context, standby dbstate.Peer) (database.PartnerWatch, error) {
 	there, err := r.host.Dial(ctx, standby)
 	if err != nil {
 		return nil, err

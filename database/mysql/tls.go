@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/logincheck"
 	"github.com/solevip/solevip/internal/db/servercert"
 	"github.com/solevip/solevip/internal/problem"
@@ -39,7 +40,7 @@ func (r *replication) fixConnectedTLS(ctx context.Context, c session, f facts) e
 	if options == "" || f.replica["replica_io_running"] != "Yes" || f.replica["seconds_behind_source"] != "0" {
 		return err
 	}
-	there, err := r.db.remote(ctx, c, database.Peer{Node: "the primary", Address: f.source()})
+	there, err := r.db.remote(ctx, c, dbstate.Peer{Node: "the primary", Address: f.source()})
 	if err != nil {
 		return err
 	}
@@ -89,12 +90,12 @@ func (db connections) needsCertificate(f facts) bool {
 		(f.set["ssl_ca"] == "" || data.Read(f.set["ssl_ca"]).Maker == logincheck.MySQL)
 }
 
-func (db connections) certificateProblems(f facts) []database.Problem {
+func (db connections) certificateProblems(f facts) []dbstate.Problem {
 	if !db.needsCertificate(f) {
 		return nil
 	}
 	const text = "the server has no certificate, or its generated one expires; solevip creates one for replication"
-	return []database.Problem{{Code: problem.BeingMended, Mendable: true, Text: text}}
+	return []dbstate.Problem{{Code: problem.BeingMended, Mendable: true, Text: text}}
 }
 
 // fixCertificate leaves the generated files as they are. It takes over their key, so members that

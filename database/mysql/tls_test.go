@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/logincheck"
 	"github.com/solevip/solevip/internal/db/servercert"
 	"github.com/solevip/solevip/test/kit/companyca"
@@ -44,7 +44,7 @@ func TestAnExpiredCertificateDoesNotCostTheOperatorsCA(t *testing.T) {
 		must(t, os.WriteFile(filepath.Join(data, name), text, 0o644))
 	}
 	s, err := New(Options{Socket: data + "/sock", Data: data, Port: 3306, Control: "/bin/false",
-		Account: &account.Options{Self: "db1", Members: []database.Peer{{Node: "db1"}, {Node: "db2"}}}})
+		Account: &account.Options{Self: "db1", Members: []dbstate.Peer{{Node: "db1"}, {Node: "db2"}}}})
 	must(t, err)
 	defer s.Stop()
 	for ca, want := range map[string]bool{"": true, "ca.pem": true, "clients.pem": false} {
@@ -66,7 +66,7 @@ func TestAReplicaDoesNotWaitForItsFormerSourcesNode(t *testing.T) {
 	type inFollow struct{}
 	o := *b.o
 	o.Account = &account.Options{Self: b.peer.Node,
-		Members: []database.Peer{b.peer, a.peer, {Node: "dead", Address: l.peer.Address}}}
+		Members: []dbstate.Peer{b.peer, a.peer, {Node: "dead", Address: l.peer.Address}}}
 	o.Account.Logins = func(ctx context.Context, node string) (logincheck.Facts, error) {
 		if node != "dead" {
 			return a.Logins(ctx)

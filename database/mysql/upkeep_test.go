@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
@@ -94,16 +93,16 @@ func TestEvictSparesTheNextStandby(t *testing.T) {
 	hung, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	defer hung.Close()
-	previous := database.Peer{Node: "previous", Address: netip.MustParseAddrPort(hung.Addr().String())}
-	members := []database.Peer{previous, b.peer}
+	previous := dbstate.Peer{Node: "previous", Address: netip.MustParseAddrPort(hung.Addr().String())}
+	members := []dbstate.Peer{previous, b.peer}
 	a.probe.lane.Close()
 	for _, m := range members {
 		a.probe.replicas.learn(m, identity{uuid: "before a rebuild"})
 	}
-	a.Expect(database.Expected{Partner: previous, Members: members})
+	a.Expect(dbstate.Expected{Partner: previous, Members: members})
 	go func() {
 		if conn, err := hung.Accept(); err == nil {
-			a.Expect(database.Expected{Partner: b.peer, Members: members})
+			a.Expect(dbstate.Expected{Partner: b.peer, Members: members})
 			conn.Close()
 		}
 	}()

@@ -9,11 +9,11 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/solevip/solevip/database"
 	accounts "github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	pgrole "github.com/solevip/solevip/database/postgresql/internal/role"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // account maintains the replication role, its password files and its lines in pg_hba.conf.
@@ -141,7 +141,7 @@ func (a *account) accept(ctx context.Context, c *session) error {
 	return err
 }
 
-func (a *account) problems(ctx context.Context, c *session) []database.Problem {
+func (a *account) problems(ctx context.Context, c *session) []dbstate.Problem {
 	return a.accounts.Problems(func() (accounts.Standing, error) {
 		is, _, err := a.compare(ctx, c)
 		return is, err

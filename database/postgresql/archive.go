@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
@@ -18,6 +17,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/salvage"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // archive keeps the operator's WAL archive free of gaps when the primary changes.
@@ -251,7 +251,7 @@ func (ar *archive) archiver(ctx context.Context, c *session) (a backlog.Archiver
 	return a, wal.TimelineOf(a.Failing) < wal.TimelineOf(r["present"])
 }
 
-func (ar *archive) problems(ctx context.Context, c *session) []database.Problem {
+func (ar *archive) problems(ctx context.Context, c *session) []dbstate.Problem {
 	a, _ := ar.archiver(ctx, c)
 	return ar.backlog.Problems(time.Now(), ar.pg.o.Data, a)
 }

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/localwal"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/need"
 	"github.com/solevip/solevip/test/kit/tier"
@@ -44,18 +44,18 @@ func (s shelf) restore() string {
 }
 
 // tendUntil mends what a server says is mendable, as the keeper does, until something is so.
-func (n *node) tendUntil(what string, is func(database.State) bool) {
+func (n *node) tendUntil(what string, is func(dbstate.State) bool) {
 	n.t.Helper()
-	n.sees(what, func(s database.State) bool {
-		if slices.ContainsFunc(s.Problems, func(p database.Problem) bool { return p.Mendable }) {
+	n.sees(what, func(s dbstate.State) bool {
+		if slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Mendable }) {
 			must(n.t, n.Mend(n.ctx()))
 		}
 		return is(s)
 	})
 }
 
-func reports(s database.State, code problem.Code) bool {
-	return slices.ContainsFunc(s.Problems, func(p database.Problem) bool { return p.Code == code && p.Warns })
+func reports(s dbstate.State, code problem.Code) bool {
+	return slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Code == code && p.Warns })
 }
 
 // fills waits until the archive has a writer's history file, and each segment from one on.
@@ -72,7 +72,7 @@ func (s shelf) fills(n *node, first string) {
 			names = append(names, name)
 		}
 	}
-	n.tendUntil(fmt.Sprint("the archive has ", names), func(database.State) bool {
+	n.tendUntil(fmt.Sprint("the archive has ", names), func(dbstate.State) bool {
 		return !slices.ContainsFunc(names, func(name string) bool { _, err := os.Stat(s.dir + "/" + name); return err != nil })
 	})
 }
@@ -153,7 +153,7 @@ func TestAFileThatIsInheritedInVain(t *testing.T) {
 			b.takeOver()
 			b.switchLog()
 			s.fills(b, twice)
-			b.tendUntil("its archiver has nothing left", func(database.State) bool { return len(b.pg.readyFiles()) == 0 })
+			b.tendUntil("its archiver has nothing left", func(dbstate.State) bool { return len(b.pg.readyFiles()) == 0 })
 			if reports(b.look(), problem.ArchiveGap) != (c.hidden && !c.restores) {
 				t.Errorf("%+v", b.look().Problems)
 			}
@@ -177,11 +177,11 @@ func TestWhatOnlyTheFormerWriterHas(t *testing.T) {
 	must(t, b.Open(b.ctx(), false))
 	a.followsAsItIs(b)
 	for _, n := range []*node{a, b} {
-		n.sees("it reports the gap", func(s database.State) bool { return reports(s, problem.ArchiveGap) })
+		n.sees("it reports the gap", func(s dbstate.State) bool { return reports(s, problem.ArchiveGap) })
 	}
 	s.recover()
 	for _, n := range []*node{a, b} {
-		n.tendUntil("the gap is closed", func(s database.State) bool { return !reports(s, problem.ArchiveGap) })
+		n.tendUntil("the gap is closed", func(s dbstate.State) bool { return !reports(s, problem.ArchiveGap) })
 	}
 	s.fills(b, first)
 	if left, _ := filepath.Glob(a.dir + "/data-extra*"); len(left) > 0 {

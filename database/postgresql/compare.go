@@ -25,7 +25,7 @@ type logs struct {
 	here, there *session
 	own         localwal.Log
 	theirs      wal.History
-	promotions  []string // see [database.Expected]
+	promotions  []string // see [dbstate.Expected]
 }
 
 // sample is how much is compared, in bytes.

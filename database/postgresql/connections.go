@@ -19,6 +19,7 @@ import (
 	pgrole "github.com/solevip/solevip/database/postgresql/internal/role"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // connections are solevip's sessions with the local server and with those of the other members.
@@ -216,7 +217,7 @@ func (cs *connections) endOwnSessions(ctx context.Context) {
 
 // remote returns the pooled connection to another node's server, as the replication account. The
 // caller closes it.
-func (cs *connections) remote(ctx context.Context, c *session, peer database.Peer) (*session, error) {
+func (cs *connections) remote(ctx context.Context, c *session, peer dbstate.Peer) (*session, error) {
 	password, err := cs.readPassword(ctx, c)
 	if err != nil {
 		return nil, err
@@ -225,7 +226,7 @@ func (cs *connections) remote(ctx context.Context, c *session, peer database.Pee
 }
 
 // takePeer is like remote. Given no password, it reads one when it has to log in.
-func (cs *connections) takePeer(ctx context.Context, password string, peer database.Peer) (*session, error) {
+func (cs *connections) takePeer(ctx context.Context, password string, peer dbstate.Peer) (*session, error) {
 	conn, err := cs.peers.At(peer.Address).Take(ctx, func(ctx context.Context) (_ *kept.Conn, err error) {
 		password := password
 		if password == "" {
@@ -247,7 +248,7 @@ func (cs *connections) takePeer(ctx context.Context, password string, peer datab
 
 // onPrimary runs ask over the kept connection to the primary.
 func (cs *connections) onPrimary(ctx context.Context, source netip.AddrPort, ask func(there *session) error) error {
-	there, err := cs.takePeer(ctx, "", database.Peer{Node: "the primary", Address: source})
+	there, err := cs.takePeer(ctx, "", dbstate.Peer{Node: "the primary", Address: source})
 	if err != nil {
 		return err
 	}
@@ -262,7 +263,7 @@ const (
 )
 
 // login connects to a member's server. If that refuses, its node is asked to admit this one.
-func (cs *connections) login(ctx context.Context, password string, peer database.Peer) (there *session, err error) {
+func (cs *connections) login(ctx context.Context, password string, peer dbstate.Peer) (there *session, err error) {
 	refused := func(err error) bool { return pgsql.HasCode(err, errNoRule) || pgsql.HasCode(err, errBadPassword) }
 	err = cs.accounts.LogIn(ctx, peer, password, refused, func(password string) error {
 		conn, err := cs.connectPeer(ctx, password, peer.Address)

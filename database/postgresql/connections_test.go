@@ -18,14 +18,15 @@ import (
 	"github.com/solevip/solevip/database/internal/drivertest"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/need"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
-func warnsOf(code problem.Code) func(database.State) bool {
-	return func(s database.State) bool {
-		return slices.ContainsFunc(s.Problems, func(p database.Problem) bool { return p.Code == code && p.Warns })
+func warnsOf(code problem.Code) func(dbstate.State) bool {
+	return func(s dbstate.State) bool {
+		return slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Code == code && p.Warns })
 	}
 }
 
@@ -106,7 +107,7 @@ func TestSlowLoginsAreNoDeath(t *testing.T) {
 	}
 	a.await("the warning", func() bool {
 		s := a.Look(a.ctx())
-		if s.Hangs || !s.Up && s.Process == database.ProcessGone {
+		if s.Hangs || !s.Up && s.Process == dbstate.ProcessGone {
 			t.Fatalf("%+v", s)
 		}
 		return s.Up && warnsOf(problem.LoginsSlow)(s)
@@ -124,7 +125,7 @@ func TestSlowLoginsAreNoDeath(t *testing.T) {
 
 	a.restartDaemon(func() {})
 	first := a.pg.postmaster()
-	if s := a.Look(a.ctx()); s.Up || s.Process != database.ProcessUnknown {
+	if s := a.Look(a.ctx()); s.Up || s.Process != dbstate.ProcessUnknown {
 		t.Errorf("a server that only keeps solevip waiting: %+v", s)
 	}
 	brief, cancel = context.WithTimeout(a.ctx(), 5*pause)
@@ -168,7 +169,7 @@ func TestAPostmasterThatAcceptsNobodyHangs(t *testing.T) {
 	if err := <-held; err != nil {
 		need.Missing(t, "needs ptrace: %v", err)
 	}
-	a.await("it hangs", func() bool { s := a.Look(a.ctx()); return !s.Up && s.Hangs && s.Process == database.ProcessRuns })
+	a.await("it hangs", func() bool { s := a.Look(a.ctx()); return !s.Up && s.Hangs && s.Process == dbstate.ProcessRuns })
 	held <- nil
 	a.change()
 }
@@ -191,10 +192,10 @@ func TestASmartShutdownWaitsForClientsOnly(t *testing.T) {
 	a.change()
 	client, _ := a.visitor()
 	a.beginSmartShutdown()
-	a.isDown(database.ProcessRuns)
+	a.isDown(dbstate.ProcessRuns)
 	must(t, client.Do(a.ctx(), "INSERT INTO public.orders VALUES (1)"))
 	client.Drop()
-	a.isDown(database.ProcessGone)
+	a.isDown(dbstate.ProcessGone)
 }
 
 // TestABusyCheckpointer: it switches the waiting on and off, and reads no settings during a long sync.
@@ -220,7 +221,7 @@ func TestABusyCheckpointer(t *testing.T) {
 
 	t.Log("a new daemon goes on with that")
 	a.restartDaemon(func() {})
-	a.sees("commits wait in vain", func(s database.State) bool { return named(s, "only after the running checkpoint").Mendable })
+	a.sees("commits wait in vain", func(s dbstate.State) bool { return named(s, "only after the running checkpoint").Mendable })
 	orders.more(20) // by the task alone
 	a.upkeep.Stop()
 	a.await("commits wait again", func() bool { return a.Server.Look(a.ctx()).Waiting == 2 })
@@ -231,7 +232,7 @@ func TestABusyCheckpointer(t *testing.T) {
 	must(t, a.conns.with(func(c *session, ctx context.Context) error {
 		return a.pg.exclusively(ctx, func() error { return a.replication.sync.setNames(ctx, c, standbys.Nobody) })
 	})(a.ctx()))
-	a.sees("both clients wait", func(s database.State) bool { return s.Waiting == 2 })
+	a.sees("both clients wait", func(s dbstate.State) bool { return s.Waiting == 2 })
 	count := orders.count()
 	time.Sleep(releaseAfter)
 	if orders.count() > count+2 { // two answers may have been on their way

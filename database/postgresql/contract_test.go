@@ -10,8 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/contract"
 	"github.com/solevip/solevip/test/kit/need"
 	"github.com/solevip/solevip/test/kit/tier"
@@ -50,7 +50,7 @@ func newContractMember(t *testing.T, index int) contract.Member {
 }
 
 func (m contractMember) Driver() contract.Driver { return m.n.Server }
-func (m contractMember) Peer() database.Peer     { return m.n.peer }
+func (m contractMember) Peer() dbstate.Peer      { return m.n.peer }
 
 func (m contractMember) Crash(ctx context.Context) error {
 	return contract.Crash(ctx, m.n.pg.processes()...)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -155,7 +156,7 @@ func TestAMoveWaitsForAllButThePostmaster(t *testing.T) {
 		}
 	}
 	must(t, <-closed)
-	if s := a.Look(a.ctx()); s.Up || s.Process != database.ProcessGone {
+	if s := a.Look(a.ctx()); s.Up || s.Process != dbstate.ProcessGone {
 		t.Errorf("%+v", s)
 	}
 	time.AfterFunc(10*pause, func() { first.Signal(syscall.SIGCONT) })

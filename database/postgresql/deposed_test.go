@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -36,11 +37,11 @@ func TestTakeOverFromALivingPrimary(t *testing.T) {
 	third.await("it has unacknowledged commits", func() bool {
 		return third.get("SELECT ("+count+") > "+b.get(count)) == "true"
 	})
-	third.Expect(database.Expected{Unfenced: true, Members: []database.Peer{a.peer, b.peer}})
+	third.Expect(dbstate.Expected{Unfenced: true, Members: []dbstate.Peer{a.peer, b.peer}})
 	if third.Follow(third.ctx(), b.peer, true) == nil || third.look().Connected {
 		t.Error("it was compared while it replicated, or rewound without a known fork")
 	}
-	third.Expect(database.Expected{Unfenced: true, Members: []database.Peer{a.peer, b.peer}, Fork: state.Position})
+	third.Expect(dbstate.Expected{Unfenced: true, Members: []dbstate.Peer{a.peer, b.peer}, Fork: state.Position})
 	must(t, third.Follow(third.ctx(), b.peer, true))
 	must(t, b.Pair(b.ctx(), third.peer))
 	must(t, b.Kill(b.ctx()))

@@ -18,6 +18,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
@@ -132,7 +133,7 @@ func (in *installer) connectAsReplica(ctx context.Context, c *session) error {
 func (in *installer) primaryWaits(ctx context.Context, c *session, f replstate.Facts) (waits bool) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	there, err := in.conns.remote(ctx, c, database.Peer{Node: f.Source["host"], Address: f.Follows()})
+	there, err := in.conns.remote(ctx, c, dbstate.Peer{Node: f.Source["host"], Address: f.Follows()})
 	if err != nil {
 		return false
 	}

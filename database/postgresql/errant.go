@@ -17,6 +17,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/database/postgresql/internal/waldump"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/failpoint"
 	"github.com/solevip/solevip/internal/private"
 )
@@ -25,7 +26,7 @@ const systemQuery = "SELECT system_identifier AS id, pg_is_in_recovery() AS stan
 
 // awaitPromotion waits briefly, because the ledger names a primary just before its promotion. It
 // returns the result of systemQuery.
-func (c *session) awaitPromotion(ctx context.Context, primary database.Peer) (system pgsql.Row, err error) {
+func (c *session) awaitPromotion(ctx context.Context, primary dbstate.Peer) (system pgsql.Row, err error) {
 	poll.Briefly(ctx, peerTime, func() (bool, error) {
 		system, err = c.Row(ctx, systemQuery)
 		return err != nil || system["standby"] == "f", nil
@@ -37,7 +38,7 @@ func (c *session) awaitPromotion(ctx context.Context, primary database.Peer) (sy
 }
 
 // reconcile makes the data able to follow the primary, or fails and leaves them as they are.
-func (rw *rewinder) reconcile(ctx context.Context, primary database.Peer) error {
+func (rw *rewinder) reconcile(ctx context.Context, primary dbstate.Peer) error {
 	c, err := rw.conns.session(ctx)
 	if err != nil {
 		return err

@@ -17,6 +17,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/salvage"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/need"
 	"github.com/solevip/solevip/test/kit/tier"
 )
@@ -103,7 +104,7 @@ func TestARewindKeepsWhatItRemoves(t *testing.T) {
 	}
 
 	t.Log("the third member returns when the former writer is the partner, and the ledger has forgotten the fork")
-	b.Expect(database.Expected{Fork: fork})
+	b.Expect(dbstate.Expected{Fork: fork})
 	must(t, errors.Join(a.Follow(a.ctx(), b.peer, true), b.Pair(b.ctx(), a.peer)))
 	third.rejoin(b)
 	for _, n := range []*node{a, third} {
@@ -133,7 +134,7 @@ func TestHeartbeatsAreNotMissed(t *testing.T) {
 	b.leave()
 	must(t, a.Unpair(a.ctx()))
 	idle := func(number uint64) {
-		_, err := a.CommitHeartbeat(a.ctx(), database.Heartbeat{Data: "shop", Number: number})
+		_, err := a.CommitHeartbeat(a.ctx(), dbstate.Heartbeat{Data: "shop", Number: number})
 		must(t, err)
 		a.do("ANALYZE public.orders", "SELECT pg_switch_wal()", "CHECKPOINT")
 	}
@@ -209,7 +210,7 @@ func TestAFormerWriterIsComparedBeforeItReadsTheArchive(t *testing.T) {
 			// That release also erased the note when it began to follow. The ledger's word is enough.
 			h, err := b.pg.data().History(wal.TimelineOf(b.switchLog()))
 			must(a.t, errors.Join(err, a.pg.data().WriteNote(datadir.Note{Life: a.pg.data().Note().Life, Born: a.pg.data().Note().Born})))
-			a.Expect(database.Expected{Fork: h[len(h)-1].Begin.String()})
+			a.Expect(dbstate.Expected{Fork: h[len(h)-1].Begin.String()})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -284,7 +285,7 @@ func TestWhatOnlyTheArchiveHas(t *testing.T) {
 	t.Log("a standby that streams at once after a restart gets its restore_command back")
 	must(t, errors.Join(a.process.stop(a.ctx()), a.Start(a.ctx(), database.Replica)))
 	a.await("there is something to mend", func() bool {
-		return slices.ContainsFunc(a.Look(a.ctx()).Problems, func(p database.Problem) bool { return p.Mendable })
+		return slices.ContainsFunc(a.Look(a.ctx()).Problems, func(p dbstate.Problem) bool { return p.Mendable })
 	})
 	must(t, a.Mend(a.ctx()))
 	a.await("it reads from the archive", a.readsArchive)

@@ -19,7 +19,7 @@ import (
 // withForeignReplica returns a primary whose standby is down, while a copy of it acknowledges.
 func withForeignReplica(t *testing.T) (a, b *node) {
 	a, b = newPair(t)
-	a.Expect(database.Expected{Partner: b.peer, Members: []database.Peer{b.peer}})
+	a.Expect(dbstate.Expected{Partner: b.peer, Members: []dbstate.Peer{b.peer}})
 	x := b.backup("x")
 	password, err := a.conns.password(a.ctx())
 	must(t, err)
@@ -33,7 +33,7 @@ func withForeignReplica(t *testing.T) (a, b *node) {
 
 // acks checks the server without starting a task.
 func (n *node) acks() dbstate.Acks {
-	var s database.State
+	var s dbstate.State
 	n.await("it responds", func() bool { s = n.Server.Look(n.ctx()); return s.Acks != nil && s.Unsure == "" })
 	return *s.Acks
 }
@@ -155,8 +155,8 @@ func TestAFullServerEvictsAndANewDaemonConfirms(t *testing.T) {
 
 	a.restartDaemon(func() {})
 	a.Expect(expected)
-	a.sees("the note's eviction counts", func(s database.State) bool { return strings.Contains(s.Unsure, "has not confirmed") })
+	a.sees("the note's eviction counts", func(s dbstate.State) bool { return strings.Contains(s.Unsure, "has not confirmed") })
 	must(t, b.Start(b.ctx(), database.Replica))
 	must(t, b.Follow(b.ctx(), a.peer, true))
-	a.sees("the standby has confirmed", func(s database.State) bool { return s.Unsure == "" && s.Acks.Evicted != 0 })
+	a.sees("the standby has confirmed", func(s dbstate.State) bool { return s.Unsure == "" && s.Acks.Evicted != 0 })
 }

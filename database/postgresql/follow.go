@@ -18,18 +18,19 @@ import (
 	pgrole "github.com/solevip/solevip/database/postgresql/internal/role"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // conninfo returns a standby's primary_conninfo. The server logs it, so the password is in a file.
 // The primary disconnects a standby that is silent for 3 s, and only then notices its loss. The
 // database name is needed to synchronize logical slots.
-func conninfo(primary database.Peer, name string) string {
+func conninfo(primary dbstate.Peer, name string) string {
 	return fmt.Sprintf("host=%s port=%d user=%s dbname=postgres passfile=%s application_name=%s connect_timeout=3 options=-cwal_sender_timeout=3000",
 		primary.Address.Addr(), primary.Address.Port(), pgrole.Name, datadir.PasswordFile, name)
 }
 
-func (r *replication) follow(ctx context.Context, primary database.Peer, synchronous bool) error {
+func (r *replication) follow(ctx context.Context, primary dbstate.Peer, synchronous bool) error {
 	f, err := r.role.asStandby(ctx)
 	if err != nil {
 		return err
@@ -76,7 +77,7 @@ func (r *replication) stopIfErrant(ctx context.Context, refusal error) error {
 }
 
 // stream connects a standby to the primary, and waits until it streams.
-func (r *replication) stream(ctx context.Context, primary database.Peer, synchronous bool) error {
+func (r *replication) stream(ctx context.Context, primary dbstate.Peer, synchronous bool) error {
 	c, err := r.conns.session(ctx)
 	if err != nil {
 		return err

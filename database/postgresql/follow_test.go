@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -156,7 +157,7 @@ func TestSameTimeline(t *testing.T) {
 }
 
 // followAndNeverAskForACopy looks at the server all through a rewind.
-func (n *node) followAndNeverAskForACopy(writer database.Peer) {
+func (n *node) followAndNeverAskForACopy(writer dbstate.Peer) {
 	n.t.Helper()
 	done := make(chan error, 1)
 	go func() { done <- n.Follow(n.ctx(), writer, true) }()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -22,7 +23,7 @@ func TestAPromotionThatWaitsNeedsTheCheckpointerOnce(t *testing.T) {
 	must(t, err)
 	checkpointer := b.child("checkpointer")
 	must(t, checkpointer.Signal(syscall.SIGSTOP))
-	b.Expect(database.Expected{AloneAfter: time.Second})
+	b.Expect(dbstate.Expected{AloneAfter: time.Second})
 	if err := b.Open(b.ctx(), true); !errors.Is(err, database.ErrNotInForce) {
 		t.Errorf("the promotion ended with %v", err)
 	}
@@ -30,7 +31,7 @@ func TestAPromotionThatWaitsNeedsTheCheckpointerOnce(t *testing.T) {
 	if s := b.look(); !s.Up || s.Writable {
 		t.Fatalf("after that promotion: %+v", s)
 	}
-	b.Expect(database.Expected{})
+	b.Expect(dbstate.Expected{})
 	must(t, b.Open(b.ctx(), true))
 	must(t, a.Start(a.ctx(), database.Replica))
 	must(t, a.Follow(a.ctx(), b.peer, true))

@@ -8,9 +8,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -39,7 +39,7 @@ func (n *node) checkpointer() local.Process {
 	return n.pg.kernel().Child(n.get("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"))
 }
 
-func (n *node) isDown(want database.Process) {
+func (n *node) isDown(want dbstate.Process) {
 	n.t.Helper()
 	n.await("it is down", func() bool { s := n.Look(n.ctx()); return !s.Up && s.Process == want })
 }
@@ -54,7 +54,7 @@ func TestGoneAsSoonAsThatIsCertain(t *testing.T) {
 	a.change()
 
 	must(t, first.Signal(syscall.SIGSTOP))
-	a.isDown(database.ProcessRuns)
+	a.isDown(dbstate.ProcessRuns)
 	if !a.Look(a.ctx()).Hangs {
 		t.Error("a stopped postmaster is no hang")
 	}
@@ -66,7 +66,7 @@ func TestGoneAsSoonAsThatIsCertain(t *testing.T) {
 	must(t, crashes.Signal(syscall.SIGKILL))
 	a.await("the checkpointer has ended", func() bool { return !checkpointer.Runs() })
 	first.Signal(syscall.SIGSTOP) // it would kill the last child after some seconds
-	if s := a.Look(a.ctx()); s.Up || s.Process != database.ProcessGone {
+	if s := a.Look(a.ctx()); s.Up || s.Process != dbstate.ProcessGone {
 		t.Errorf("after a crash: %+v", s)
 	}
 	first.Signal(syscall.SIGCONT)
@@ -76,7 +76,7 @@ func TestGoneAsSoonAsThatIsCertain(t *testing.T) {
 	_, lingers = a.visitor()
 	must(t, lingers.Signal(syscall.SIGSTOP))
 	must(t, a.pg.postmaster().Kill(a.ctx()))
-	a.isDown(database.ProcessGone)
+	a.isDown(dbstate.ProcessGone)
 	a.open()
 }
 
@@ -100,17 +100,17 @@ func TestCommitsAndStalls(t *testing.T) {
 	holder, process := a.visitor("BEGIN", "ALTER SEQUENCE solevip.heartbeat CACHE 1")
 	ended := make(chan error, 1)
 	go func() { _, err := a.CommitHeartbeat(a.ctx(), beat(1)); ended <- err }()
-	a.sees("the lock and its holder", func(s database.State) bool {
-		return s.Stall.On == database.OnLock && strings.Contains(s.Stall.Detail, strconv.Itoa(process.ID))
+	a.sees("the lock and its holder", func(s dbstate.State) bool {
+		return s.Stall.On == dbstate.OnLock && strings.Contains(s.Stall.Detail, strconv.Itoa(process.ID))
 	})
 	a.change("ALTER SYSTEM SET synchronous_standby_names = '" + standbys.Nobody + "'")
 	must(t, holder.Do(a.ctx(), "CHECKPOINT", "ROLLBACK"))
-	if s := a.sees("the wait for the partner", func(s database.State) bool { return s.Stall.On == database.OnPartner }); s.Commits != before {
+	if s := a.sees("the wait for the partner", func(s dbstate.State) bool { return s.Stall.On == dbstate.OnPartner }); s.Commits != before {
 		t.Error("a commit that waits counts")
 	}
 	must(t, a.Unpair(a.ctx()))
 	must(t, <-ended)
-	if s := a.change(); s.Commits == before || s.Stall != (database.Stall{}) {
+	if s := a.change(); s.Commits == before || s.Stall != (dbstate.Stall{}) {
 		t.Errorf("after the heartbeat: %+v", s)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // heartbeatRow is a sequence in the database postgres. Its value is the heartbeat's number, and its
@@ -25,7 +26,7 @@ const heartbeatRow = "solevip.heartbeat"
 var createHeartbeat = []string{"CREATE SCHEMA IF NOT EXISTS solevip", "CREATE SEQUENCE IF NOT EXISTS " + heartbeatRow + " MINVALUE 0"}
 
 // commitHeartbeat cancels the wait of this one commit when ctx ends.
-func (r *role) commitHeartbeat(ctx context.Context, h database.Heartbeat) (string, error) {
+func (r *role) commitHeartbeat(ctx context.Context, h dbstate.Heartbeat) (string, error) {
 	c, err := r.conns.take(ctx, r.conns.beats)
 	if err != nil {
 		return "", err
@@ -74,7 +75,7 @@ func (c *session) confirmed(ctx context.Context, at string) error {
 	return err
 }
 
-func (p *probe) lastHeartbeat(ctx context.Context) (h database.Heartbeat, err error) {
+func (p *probe) lastHeartbeat(ctx context.Context) (h dbstate.Heartbeat, err error) {
 	err = p.conns.using(ctx, p.conns.beats, func(c *session) error {
 		p.conns.heartbeatPID.CompareAndSwap(0, c.Conn().PID()) // a heartbeat begins with this, and may wait here for a lock
 		defer p.conns.heartbeatPID.CompareAndSwap(c.Conn().PID(), 0)

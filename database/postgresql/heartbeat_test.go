@@ -11,10 +11,11 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
-func beat(number uint64) database.Heartbeat { return database.Heartbeat{Data: "shop1", Number: number} }
+func beat(number uint64) dbstate.Heartbeat { return dbstate.Heartbeat{Data: "shop1", Number: number} }
 
 // beatInVain begins a heartbeat, and returns when that waits.
 func (n *node) beatInVain(ctx context.Context, number uint64) <-chan error {
@@ -24,7 +25,7 @@ func (n *node) beatInVain(ctx context.Context, number uint64) <-chan error {
 	return ended
 }
 
-func (n *node) lastBeat() database.Heartbeat {
+func (n *node) lastBeat() dbstate.Heartbeat {
 	n.t.Helper()
 	h, err := n.LastHeartbeat(n.ctx())
 	must(n.t, err)
@@ -43,7 +44,7 @@ func TestHeartbeat(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t, "log_statement = all")
 	a.do("DROP SEQUENCE solevip.heartbeat") // an earlier release made none
-	if h := a.lastBeat(); h != (database.Heartbeat{}) {
+	if h := a.lastBeat(); h != (dbstate.Heartbeat{}) {
 		t.Errorf("before the first heartbeat there is %v", h)
 	}
 	at, err := a.CommitHeartbeat(a.ctx(), beat(1))

@@ -9,10 +9,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // replicas identifies the replicas that are connected to a primary. It only reads.
@@ -22,7 +22,7 @@ type replicas struct {
 	census runner.Cache[standbys.Census]
 
 	mu     sync.Mutex
-	expect database.Expected
+	expect dbstate.Expected
 }
 
 const (
@@ -35,14 +35,14 @@ func peerQuery(name string) runner.Query {
 	return runner.Query{Name: name, Limit: peerTime, Wait: peerWait}
 }
 
-func (rs *replicas) setExpected(e database.Expected) {
+func (rs *replicas) setExpected(e dbstate.Expected) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	rs.expect = e
 }
 
 // expected returns the members and the synchronous standby that the ledger named last.
-func (rs *replicas) expected() database.Expected {
+func (rs *replicas) expected() dbstate.Expected {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	return rs.expect
@@ -73,7 +73,7 @@ func (rs *replicas) current(ctx context.Context) (replstate.Facts, standbys.Conn
 }
 
 // receivers asks all members at once about their WAL receivers, until the answers suffice.
-func (rs *replicas) receivers(ctx context.Context, members []database.Peer, suffice func([]standbys.Receiver) bool) ([]standbys.Receiver, error) {
+func (rs *replicas) receivers(ctx context.Context, members []dbstate.Peer, suffice func([]standbys.Receiver) bool) ([]standbys.Receiver, error) {
 	password, err := rs.conns.password(ctx)
 	if err != nil {
 		return nil, err
@@ -102,7 +102,7 @@ func (rs *replicas) receivers(ctx context.Context, members []database.Peer, suff
 }
 
 // takeCensus finds the origin of the connections that the last census gave to no member.
-func (rs *replicas) takeCensus(ctx context.Context, last standbys.Census, all []standbys.Sender, members []database.Peer) standbys.Census {
+func (rs *replicas) takeCensus(ctx context.Context, last standbys.Census, all []standbys.Sender, members []dbstate.Peer) standbys.Census {
 	heard, err := rs.receivers(ctx, members, func(heard []standbys.Receiver) bool { return last.Explains(all, members, heard) })
 	if err != nil {
 		return last

@@ -22,6 +22,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/peertls"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -41,14 +42,14 @@ func (n *node) backup(name string) *node {
 }
 
 // sees waits for a look that is so.
-func (n *node) sees(what string, is func(database.State) bool) (s database.State) {
+func (n *node) sees(what string, is func(dbstate.State) bool) (s dbstate.State) {
 	n.t.Helper()
 	n.await(what, func() bool { s = n.Look(n.ctx()); return s.Up && is(s) })
 	return s
 }
 
 // look waits for a whole look: on a busy machine some run out of time.
-func (n *node) look() (s database.State) {
+func (n *node) look() (s dbstate.State) {
 	n.t.Helper()
 	n.await("it says how it stands", func() bool {
 		began := time.Now()
@@ -59,22 +60,22 @@ func (n *node) look() (s database.State) {
 }
 
 // named is the problem with these words; its text is "" if there is none.
-func named(s database.State, words string) database.Problem {
-	if i := slices.IndexFunc(s.Problems, func(p database.Problem) bool { return strings.Contains(p.Text, words) }); i >= 0 {
+func named(s dbstate.State, words string) dbstate.Problem {
+	if i := slices.IndexFunc(s.Problems, func(p dbstate.Problem) bool { return strings.Contains(p.Text, words) }); i >= 0 {
 		return s.Problems[i]
 	}
-	return database.Problem{}
+	return dbstate.Problem{}
 }
 
 // settles does what the two keepers do, until the partner answers and nothing is left to mend.
 func settles(a, b *node) {
 	a.t.Helper()
-	a.sees("the partner answers", func(s database.State) bool {
+	a.sees("the partner answers", func(s dbstate.State) bool {
 		if p := b.Look(b.ctx()); p.Up && (!p.Acknowledges || !p.Connected) {
 			must(a.t, b.Follow(b.ctx(), a.peer, true))
 			return false
 		}
-		if slices.ContainsFunc(s.Problems, func(p database.Problem) bool { return p.Mendable }) {
+		if slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool { return p.Mendable }) {
 			must(a.t, a.Mend(a.ctx()))
 			return false
 		}
@@ -94,14 +95,14 @@ func (n *node) ownName() string {
 
 func (n *node) streams() {
 	n.t.Helper()
-	n.sees("it streams", func(s database.State) bool { return s.Connected })
+	n.sees("it streams", func(s dbstate.State) bool { return s.Connected })
 }
 
 // TestACopyOfThePartner: all run at one address, so only the partner's own word tells them apart.
 func TestACopyOfThePartner(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
-	a.Expect(database.Expected{Partner: b.peer, Members: []database.Peer{b.peer}})
+	a.Expect(dbstate.Expected{Partner: b.peer, Members: []dbstate.Peer{b.peer}})
 	life := b.pg.data().Note().Life
 	settles(a, b)
 
@@ -125,13 +126,13 @@ func TestACopyOfThePartner(t *testing.T) {
 	must(t, x.pg.data().WritePassword(password))
 	must(t, x.pg.autoconf().Configure(autoconf.Set("primary_conninfo", conninfo(a.peer, source["application_name"]))))
 	must(t, x.Start(x.ctx(), database.Replica))
-	s := a.sees("the copy is found", func(s database.State) bool { return impersonated(s) })
+	s := a.sees("the copy is found", func(s dbstate.State) bool { return impersonated(s) })
 	if len(s.Answering) > 0 || s.Unsure == "" {
 		t.Errorf("with a copy in the partner's place: %+v", s)
 	}
-	a.sees("the copy is evicted", func(s database.State) bool { return s.Acks.Evicted != 0 })
+	a.sees("the copy is evicted", func(s dbstate.State) bool { return s.Acks.Evicted != 0 })
 	orders := a.shop(2)
-	s = a.sees("commits wait", func(s database.State) bool { return s.Waiting == 2 })
+	s = a.sees("commits wait", func(s dbstate.State) bool { return s.Waiting == 2 })
 	if orders.count() > 0 || !s.Waits || s.Unsure == "" {
 		t.Errorf("%d orders are acknowledged: %+v", orders.count(), s)
 	}
@@ -141,7 +142,7 @@ func TestACopyOfThePartner(t *testing.T) {
 
 	t.Log("a standby beside the partner, under its new name, drives it nowhere")
 	x.do("ALTER SYSTEM SET primary_slot_name = ''", "ALTER SYSTEM SET primary_conninfo = "+pgsql.Quote(conninfo(a.peer, b.ownName())), "SELECT pg_reload_conf()")
-	s = a.sees("the copy is found", func(s database.State) bool { return named(s, "under the synchronous standby's name").Warns })
+	s = a.sees("the copy is found", func(s dbstate.State) bool { return named(s, "under the synchronous standby's name").Warns })
 	if impersonated(s) || len(s.Answering) != 1 || s.Unsure == "" {
 		t.Errorf("with a copy beside the partner: %+v", s)
 	}
@@ -163,9 +164,9 @@ func TestACopyOfThePartner(t *testing.T) {
 
 	t.Log("nor does a namesake keep a writer that is alone from pairing")
 	must(t, a.Unpair(a.ctx()))
-	a.Expect(database.Expected{Members: []database.Peer{b.peer}})
+	a.Expect(dbstate.Expected{Members: []dbstate.Peer{b.peer}})
 	x.do("ALTER SYSTEM SET primary_conninfo = "+pgsql.Quote(conninfo(a.peer, b.ownName())), "SELECT pg_reload_conf()")
-	b.sees("the partner notices", func(s database.State) bool { return !s.Acknowledges })
+	b.sees("the partner notices", func(s dbstate.State) bool { return !s.Acknowledges })
 	must(t, b.Follow(b.ctx(), a.peer, true))
 	must(t, a.Pair(a.ctx(), b.peer))
 	orders.more(10)
@@ -198,11 +199,11 @@ func TestABackupOfAnEarlierReleasesPartner(t *testing.T) {
 		t.Fatal("the partner has changed its connection by itself")
 	}
 	t.Log("while the partner's daemon is the old one, its name counts")
-	a.Expect(database.Expected{Partner: b.peer, Members: []database.Peer{b.peer}})
-	a.sees("the name should change", func(s database.State) bool { return named(s, "restored from its backup").Mendable })
+	a.Expect(dbstate.Expected{Partner: b.peer, Members: []dbstate.Peer{b.peer}})
+	a.sees("the name should change", func(s dbstate.State) bool { return named(s, "restored from its backup").Mendable })
 	must(t, a.Mend(a.ctx()))
 	orders.more(10)
-	a.sees("nothing else is to do", func(s database.State) bool {
+	a.sees("nothing else is to do", func(s dbstate.State) bool {
 		return s.Waits && len(s.Answering) == 1 && s.Unsure == "" && named(s, "restored from its backup").Text == ""
 	})
 
@@ -214,7 +215,7 @@ func TestABackupOfAnEarlierReleasesPartner(t *testing.T) {
 	must(t, x.pg.autoconf().Configure(autoconf.Set("primary_slot_name", ""))) // its slot is gone
 	must(t, x.Start(x.ctx(), database.Replica))
 	x.streams()
-	s := a.sees("the backup is named", func(s database.State) bool { return named(s, "commits don't wait for it").Text != "" })
+	s := a.sees("the backup is named", func(s dbstate.State) bool { return named(s, "commits don't wait for it").Text != "" })
 	if len(s.Answering) > 0 || s.Waiting != 2 {
 		t.Errorf("with only the backup: %+v", s)
 	}
@@ -223,8 +224,8 @@ func TestABackupOfAnEarlierReleasesPartner(t *testing.T) {
 }
 
 // impersonated reports whether the standby must be dropped, because a foreign replica has its place.
-func impersonated(s database.State) bool {
-	return slices.ContainsFunc(s.Problems, func(p database.Problem) bool {
+func impersonated(s dbstate.State) bool {
+	return slices.ContainsFunc(s.Problems, func(p dbstate.Problem) bool {
 		return p.Breaks && strings.Contains(p.Text, "under the synchronous standby's name")
 	})
 }
@@ -250,7 +251,7 @@ func TestACensusDoesNotWaitOutASilentMember(t *testing.T) {
 	mute, err := net.Listen("tcp", "127.0.0.99:0")
 	must(t, err)
 	defer mute.Close()
-	members := []database.Peer{b.peer, {Node: "c", Address: netip.MustParseAddrPort(mute.Addr().String())}}
+	members := []dbstate.Peer{b.peer, {Node: "c", Address: netip.MustParseAddrPort(mute.Addr().String())}}
 	var census standbys.Census
 	a.await("a census ends before its timeout", func() bool {
 		f, err := a.conns.facts(a.ctx())
@@ -258,6 +259,6 @@ func TestACensusDoesNotWaitOutASilentMember(t *testing.T) {
 		all, began := standbys.Senders(f.Replicas), time.Now()
 		census = a.replication.replicas.takeCensus(a.ctx(), census, all, members)
 		t.Log(time.Since(began))
-		return time.Since(began) < peerTime/2 && len(census.Classify(all, f.Awaited(), database.Expected{Members: members}).Addresses()) == 1
+		return time.Since(began) < peerTime/2 && len(census.Classify(all, f.Awaited(), dbstate.Expected{Members: members}).Addresses()) == 1
 	})
 }

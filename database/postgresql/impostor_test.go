@@ -14,8 +14,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -145,7 +145,7 @@ func (n *node) visit(m *impostor, source string) []string {
 	n.t.Helper()
 	password, err := n.conns.password(n.ctx())
 	must(n.t, err)
-	if there, err := n.conns.login(n.ctx(), password, database.Peer{Node: "a", Address: m.address}); err == nil {
+	if there, err := n.conns.login(n.ctx(), password, dbstate.Peer{Node: "a", Address: m.address}); err == nil {
 		there.Drop()
 		return []string{"the daemon's login"}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	pgrole "github.com/solevip/solevip/database/postgresql/internal/role"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/locate"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/text/printable"
@@ -47,7 +48,7 @@ func (in *installer) contents(ctx context.Context) ([]database.Content, error) {
 	return out, err
 }
 
-func (in *installer) cautions(ctx context.Context, p database.Plan) ([]database.Problem, error) {
+func (in *installer) cautions(ctx context.Context, p database.Plan) ([]dbstate.Problem, error) {
 	others, _ := in.pg.others(ctx)
 	out := append(in.pg.programs.Missing(), in.pg.conflicts(others, true)...)
 	if !p.Data {
@@ -57,7 +58,7 @@ func (in *installer) cautions(ctx context.Context, p database.Plan) ([]database.
 	out = append(out, accounts.Postponed(postponed)...)
 	names, first, err := in.unloggedTables(ctx)
 	if len(names) > 0 {
-		out = append(out, database.Problem{
+		out = append(out, dbstate.Problem{
 			Code: problem.UnsafeTables,
 			Text: "under solevip, unlogged tables lose their rows at each restart and each switchover: " +
 				printable.ListFirst(names, 5),

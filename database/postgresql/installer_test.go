@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -29,7 +30,7 @@ func TestSetupRestart(t *testing.T) {
 		t.Errorf("contents: %v, %v", contents, err)
 	}
 	a.do("CREATE TABLESPACE fast LOCATION " + pgsql.Quote(a.dir+"/run"))
-	if cautions, err := a.Cautions(a.ctx(), plan); err != nil || len(cautions) != 1 || strings.Contains(text(database.State{Problems: cautions}), "tablespace") {
+	if cautions, err := a.Cautions(a.ctx(), plan); err != nil || len(cautions) != 1 || strings.Contains(text(dbstate.State{Problems: cautions}), "tablespace") {
 		t.Errorf("cautions: %v, %v", cautions, err)
 	}
 	if steps, err := a.Setup(a.ctx(), database.Plan{Managed: true, Replaced: true}); err != nil || len(steps) != 1 {

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
@@ -16,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 	"github.com/solevip/solevip/database/postgresql/internal/tablespace"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -114,12 +114,12 @@ type lifecycle struct {
 }
 
 // processState reports whether a server that doesn't respond still runs.
-func (lc *lifecycle) processState() database.Process {
+func (lc *lifecycle) processState() dbstate.Process {
 	switch p := lc.pg.kernel().Process(); {
-	case p == database.ProcessGone && pgsql.Listens(lc.pg.endpoint().Socket()): // see [errUnseen]
-		return database.ProcessUnknown
-	case p == database.ProcessRuns && (lc.crashed() || lc.lingers()):
-		return database.ProcessGone
+	case p == dbstate.ProcessGone && pgsql.Listens(lc.pg.endpoint().Socket()): // see [errUnseen]
+		return dbstate.ProcessUnknown
+	case p == dbstate.ProcessRuns && (lc.crashed() || lc.lingers()):
+		return dbstate.ProcessGone
 	default:
 		return p
 	}

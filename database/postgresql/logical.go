@@ -5,12 +5,12 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/postgresql/internal/logical"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // logicalSlots checks that logical replication slots survive a failover.
@@ -74,7 +74,7 @@ func (ls *logicalSlots) askPrimary(ctx context.Context, source netip.AddrPort, o
 }
 
 // problems omits what can't be read, because a lossless failover doesn't depend on it.
-func (ls *logicalSlots) problems(ctx context.Context, c *session, f replstate.Facts) []database.Problem {
+func (ls *logicalSlots) problems(ctx context.Context, c *session, f replstate.Facts) []dbstate.Problem {
 	if !f.Decodes() {
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/tier"
 )
@@ -24,7 +25,7 @@ func logicalPair(t *testing.T, more ...string) (a, b *node, copies bool) {
 
 // slotProblem is the first one about logical slots that solevip can't mend. It mends the others,
 // as the keeper would.
-func (n *node) slotProblem() (found database.Problem) {
+func (n *node) slotProblem() (found dbstate.Problem) {
 	for _, p := range n.Look(n.ctx()).Problems {
 		switch {
 		case p.Code != problem.SlotNotCopied:
@@ -62,7 +63,7 @@ func TestASlotWithoutFailoverIsNamed(t *testing.T) {
 	must(t, a.Start(a.ctx(), database.Replica))
 	must(t, a.Follow(a.ctx(), b.peer, true))
 	must(t, a.Mend(a.ctx()))
-	left := func(p database.Problem) bool { return strings.Contains(p.Remedy, "pg_drop_replication_slot('plain')") }
+	left := func(p dbstate.Problem) bool { return strings.Contains(p.Remedy, "pg_drop_replication_slot('plain')") }
 	if problems := a.Look(a.ctx()).Problems; !slices.ContainsFunc(problems, left) {
 		t.Errorf("the former writer dropped its slot, or doesn't name it: %+v", problems)
 	}

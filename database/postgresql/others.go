@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/internal/unit"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/locate"
 	"github.com/solevip/solevip/internal/host/systemctl"
 	"github.com/solevip/solevip/internal/problem"
@@ -22,7 +22,7 @@ func (pg *instance) others(context.Context) ([]locate.Other, error) {
 }
 
 // conflicts reports the clusters that compete for this server's port, or have replaced the server.
-func (pg *instance) conflicts(others []locate.Other, up bool) (out []database.Problem) {
+func (pg *instance) conflicts(others []locate.Other, up bool) (out []dbstate.Problem) {
 	u := unit.Named(pg.o.Unit)
 	for _, o := range others {
 		if p, matters := o.Problem(locate.Place{Unit: u.Name, Port: pg.o.Port}, up, u.Missing(u.DropIn()) == nil); matters {
@@ -34,13 +34,13 @@ func (pg *instance) conflicts(others []locate.Other, up bool) (out []database.Pr
 
 // withConflicts completes the problems of a check. A cluster that runs in this server's place explains
 // more than the failed login does.
-func (p *probe) withConflicts(ctx context.Context, state database.State) []database.Problem {
+func (p *probe) withConflicts(ctx context.Context, state dbstate.State) []dbstate.Problem {
 	q := runner.Query{Name: "other clusters", Every: 10 * time.Second, Limit: time.Minute}
 	if !state.Up {
 		q.Every = 2 * time.Second
 	}
 	found := p.pg.conflicts(p.others.Get(ctx, p.reads, q, p.pg.others), state.Up || p.pg.postmaster().Runs())
-	if slices.ContainsFunc(found, func(one database.Problem) bool { return one.Code != problem.DatabaseUnit }) {
+	if slices.ContainsFunc(found, func(one dbstate.Problem) bool { return one.Code != problem.DatabaseUnit }) {
 		return found
 	}
 	return slices.Concat(state.Problems, found)

@@ -61,10 +61,10 @@ type probe struct {
 
 // answer is the result of the examinations so far.
 type answer struct {
-	err   error          // of the newest
-	state database.State // from the newest that succeeded
-	stamp string         // from before that one
-	at    time.Time      // when the server last responded
+	err   error         // of the newest
+	state dbstate.State // from the newest that succeeded
+	stamp string        // from before that one
+	at    time.Time     // when the server last responded
 }
 
 const (
@@ -74,12 +74,12 @@ const (
 	errLocked   = "55P03"
 )
 
-func (p *probe) observe(ctx context.Context) database.State {
+func (p *probe) observe(ctx context.Context) dbstate.State {
 	restarting := p.lifecycle.restarting.Load()
 	state := p.check(ctx)
 	if !state.Up && (restarting || p.lifecycle.restarting.Load()) {
 		// A step restarts the server. If it counted as down, the node would give up the group.
-		state = database.State{Up: true, Life: p.pg.data().Note().Life, Lag: -1}
+		state = dbstate.State{Up: true, Life: p.pg.data().Note().Life, Lag: -1}
 	}
 	if state.Problems = p.withConflicts(ctx, state); !state.Up {
 		state.Problems = p.lifecycle.spaces.Explain(p.pg.exchange(), state.Problems)
@@ -116,11 +116,11 @@ func (p *probe) awaitedSource(ctx context.Context) (netip.AddrPort, error) {
 
 // check asks the kernel first, because sessions keep working while the postmaster accepts no
 // logins.
-func (p *probe) check(ctx context.Context) database.State {
+func (p *probe) check(ctx context.Context) dbstate.State {
 	if p.lifecycle.lingers() || p.ended(ctx) {
 		switch {
 		case p.lifecycle.rewinds.Load():
-			return database.State{Lag: -1, Process: p.lifecycle.processState(), Problems: []database.Problem{rewinding}}
+			return dbstate.State{Lag: -1, Process: p.lifecycle.processState(), Problems: []dbstate.Problem{rewinding}}
 		case p.pg.data().RewindUnfinished():
 			return p.down(errRuined)
 		}
@@ -151,12 +151,12 @@ func (p *probe) check(ctx context.Context) database.State {
 		state.Logins = p.logins.Result()
 		return state
 	}
-	if state = p.down(err); state.Process == database.ProcessRuns && p.conns.checks.LockedOut() && !p.logins.Overdue() {
+	if state = p.down(err); state.Process == dbstate.ProcessRuns && p.conns.checks.LockedOut() && !p.logins.Overdue() {
 		rejected, _ := errors.AsType[*database.LoginError](err)
 		if rejected = cmp.Or(p.logins.Rejection(), rejected); rejected != nil { // this login may only be slow
 			return rejected.State()
 		}
-		state.Process, state.Problems = database.ProcessUnknown, append(state.Problems, p.logins.Problems(kept.Full(err))...)
+		state.Process, state.Problems = dbstate.ProcessUnknown, append(state.Problems, p.logins.Problems(kept.Full(err))...)
 	}
 	return state
 }
@@ -173,14 +173,14 @@ func (p *probe) ended(ctx context.Context) bool {
 
 // next returns the result of an examination that began after the call, if that comes in time. Only
 // one runs at a time, and it continues after its caller has given up.
-func (p *probe) next(ctx context.Context) (database.State, error) {
+func (p *probe) next(ctx context.Context) (dbstate.State, error) {
 	const name = "examine"
 	if !p.reads.Running(name).Wait(ctx) {
 		return p.late(context.Cause(ctx))
 	}
 	switch job, _ := p.reads.Start(context.Background(), name, p.refresh); {
 	case job == nil: // the driver was stopped
-		return database.State{}, context.Canceled
+		return dbstate.State{}, context.Canceled
 	case !job.Wait(ctx):
 		return p.late(context.Cause(ctx))
 	}
@@ -202,7 +202,7 @@ func (p *probe) refresh(ctx context.Context) {
 	case err == nil:
 		p.last = answer{state: state, stamp: stamp, at: time.Now()}
 	case pgsql.HasCode(err, errLocked): // that is a response, too
-		p.last.at, p.last.state.Stall = time.Now(), database.Stall{On: database.OnLock, Detail: "a session has locked a system catalog"}
+		p.last.at, p.last.state.Stall = time.Now(), dbstate.Stall{On: dbstate.OnLock, Detail: "a session has locked a system catalog"}
 	}
 }
 
@@ -216,10 +216,10 @@ func (p *probe) lastAnswer() answer {
 
 // late returns the last answer, marked as unsure, so that a slow server counts as up. It returns
 // err if that answer is no longer valid.
-func (p *probe) late(err error) (database.State, error) {
+func (p *probe) late(err error) (dbstate.State, error) {
 	stamp, standby, last := p.stamp(), p.pg.data().StartsAsStandby(), p.lastAnswer()
 	if promoting := standby == last.state.Writable; promoting || time.Since(last.at) > answerLasts || stamp != last.stamp {
-		return database.State{}, err
+		return dbstate.State{}, err
 	}
 	last.state.Unsure, last.state.Log = "the database server responds slowly", nil
 	return last.state, nil
@@ -232,16 +232,16 @@ func (p *probe) stamp() string {
 }
 
 // examine queries the server's state.
-func (p *probe) examine(ctx context.Context) (database.State, error) {
+func (p *probe) examine(ctx context.Context) (dbstate.State, error) {
 	first := p.pg.postmaster()
 	c, err := p.conns.take(ctx, p.conns.checks)
 	if err != nil {
-		return database.State{}, err
+		return dbstate.State{}, err
 	}
 	f, err := c.facts(ctx)
 	if err != nil {
 		c.Close()
-		return database.State{}, err
+		return dbstate.State{}, err
 	}
 	if !f.Standby() && f.Activity["full"] != "t" { // the progress poll must not take one of the last connections
 		p.conns.polls.Warm()
@@ -280,7 +280,7 @@ func (p *probe) examine(ctx context.Context) (database.State, error) {
 		state.Answering, state.Acks = a.Addresses(), &acks
 		state.Problems = append(state.Problems, a.Problems()...)
 		for _, slot := range slots.Abandoned(f, a, len(p.replicas.expected().Members)) {
-			state.Problems = append(state.Problems, database.Problem{Code: problem.SlotKeepsLog, Text: "the slot " + slot + " is unused and retains WAL", Mendable: true})
+			state.Problems = append(state.Problems, dbstate.Problem{Code: problem.SlotKeepsLog, Text: "the slot " + slot + " is unused and retains WAL", Mendable: true})
 		}
 	}
 	if err != nil {
@@ -291,23 +291,23 @@ func (p *probe) examine(ctx context.Context) (database.State, error) {
 	return state, nil
 }
 
-func (p *probe) hangs(why string) database.State {
+func (p *probe) hangs(why string) dbstate.State {
 	state := p.down(errors.New(why + ", so no client can log in"))
-	state.Hangs = state.Process == database.ProcessRuns
+	state.Hangs = state.Process == dbstate.ProcessRuns
 	return state
 }
 
-func (p *probe) down(err error) database.State {
+func (p *probe) down(err error) dbstate.State {
 	return p.unavailable("PostgreSQL is not responding: " + err.Error())
 }
 
-func (p *probe) unavailable(text string) database.State {
-	down := database.Problem{Code: problem.ServerDown, Text: text, Warns: true}
-	return database.State{Lag: -1, Process: p.lifecycle.processState(), Problems: []database.Problem{down}}
+func (p *probe) unavailable(text string) dbstate.State {
+	down := dbstate.Problem{Code: problem.ServerDown, Text: text, Warns: true}
+	return dbstate.State{Lag: -1, Process: p.lifecycle.processState(), Problems: []dbstate.Problem{down}}
 }
 
 // awaitUp repeats the check like [database.AwaitAnswer], because a silent server may only be busy.
-func (p *probe) awaitUp(ctx context.Context) database.State {
+func (p *probe) awaitUp(ctx context.Context) dbstate.State {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	for {
@@ -317,7 +317,7 @@ func (p *probe) awaitUp(ctx context.Context) database.State {
 	}
 }
 
-func (p *probe) stopped() database.Stop { return unit.Named(p.pg.o.Unit).Stopped() }
+func (p *probe) stopped() dbstate.Stop { return unit.Named(p.pg.o.Unit).Stopped() }
 
 func (p *probe) awaitExit(ctx context.Context) error {
 	return local.ProcessOf(p.pg.postmaster().ID).AwaitExit(ctx)

@@ -15,14 +15,15 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // change runs statements, and returns the very next look that is whole.
-func (n *node) change(statements ...string) database.State {
+func (n *node) change(statements ...string) dbstate.State {
 	n.t.Helper()
 	must(n.t, n.conns.with(func(c *session, ctx context.Context) error { return c.Reload(ctx, statements...) })(n.ctx()))
-	return n.sees("it answers", func(s database.State) bool { return s.Unsure == "" })
+	return n.sees("it answers", func(s dbstate.State) bool { return s.Unsure == "" })
 }
 
 // TestTheNextLookShowsIt: each way in which commits stop waiting for the partner alone.
@@ -61,7 +62,7 @@ func TestTheNextLookShowsIt(t *testing.T) {
 		t.Fatalf("the session isn't named, or costs the standby: %+v", p)
 	}
 	a.do(strings.TrimPrefix(p.Remedy, "unless that is intended: "))
-	a.sees("it has ended", func(s database.State) bool { return named(s, "role app").Text == "" })
+	a.sees("it has ended", func(s dbstate.State) bool { return named(s, "role app").Text == "" })
 
 	t.Log("a mistake in a file stops every reload")
 	for _, n := range []*node{a, b} {
@@ -88,7 +89,7 @@ func TestAPinnedBufferBlocksReplay(t *testing.T) {
 	b.await("replay waits for the page", func() bool {
 		return strings.HasPrefix(b.get("SELECT wait_event FROM pg_stat_activity WHERE backend_type = 'startup'"), "Buffer")
 	})
-	b.sees("a query blocks replay", func(s database.State) bool { return !s.Applying && s.Replay.Blocked != "" })
+	b.sees("a query blocks replay", func(s dbstate.State) bool { return !s.Applying && s.Replay.Blocked != "" })
 }
 
 // TestAStandbyThatDoesNotApply says so.
@@ -97,10 +98,10 @@ func TestAStandbyThatDoesNotApply(t *testing.T) {
 	a, b := newPair(t, "max_standby_streaming_delay = -1")
 	stands := func(words string) {
 		t.Helper()
-		b.sees(words, func(s database.State) bool { return !s.Applying && named(s, words).Text != "" })
+		b.sees(words, func(s dbstate.State) bool { return !s.Applying && named(s, words).Text != "" })
 	}
 	b.change("ALTER SYSTEM SET recovery_min_apply_delay = '1h'")
-	b.sees("a delay ends the partnership", func(s database.State) bool { return named(s, "recovery_min_apply_delay").Breaks })
+	b.sees("a delay ends the partnership", func(s dbstate.State) bool { return named(s, "recovery_min_apply_delay").Breaks })
 	b.change("ALTER SYSTEM RESET recovery_min_apply_delay")
 
 	reader, err := b.client(b.ctx())
@@ -110,10 +111,10 @@ func TestAStandbyThatDoesNotApply(t *testing.T) {
 	a.do("TRUNCATE public.orders")
 	stands("a query blocks replay")
 	must(t, reader.Close(b.ctx()))
-	b.sees("it applies again", func(s database.State) bool { return s.Applying })
+	b.sees("it applies again", func(s dbstate.State) bool { return s.Applying })
 
 	b.do("SELECT pg_wal_replay_pause()")
-	b.sees("a promotion would resume replay", func(s database.State) bool {
+	b.sees("a promotion would resume replay", func(s dbstate.State) bool {
 		return strings.Contains(s.Replay.Blocked, "pg_wal_replay_pause()") && s.Replay.SmallBacklog
 	})
 	f, err := b.conns.facts(b.ctx())
@@ -161,7 +162,7 @@ func TestTheFirstLookAfterItsDeath(t *testing.T) {
 		}
 	}
 	must(t, first.Kill(a.ctx()))
-	if s := a.Look(a.ctx()); s.Up || s.Process != database.ProcessGone || a.PID() != 0 {
+	if s := a.Look(a.ctx()); s.Up || s.Process != dbstate.ProcessGone || a.PID() != 0 {
 		t.Errorf("PID is %d: %+v", a.PID(), s)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
@@ -23,12 +22,12 @@ import (
 )
 
 // problems lists the problems that concern this server alone. With an error the list is incomplete.
-func (p *probe) problems(ctx context.Context, c *session, f replstate.Facts) ([]database.Problem, error) {
+func (p *probe) problems(ctx context.Context, c *session, f replstate.Facts) ([]dbstate.Problem, error) {
 	out := settings.Problems(f)
 	if f.Standby() {
 		out = append(out, f.StandbyProblems()...)
 	} else if names := f.Settings["synchronous_standby_names"]; names != "" && f.Awaited() == nil {
-		out = append(out, database.Problem{
+		out = append(out, dbstate.Problem{
 			Code:   problem.UnsafeSetting,
 			Text:   "synchronous_standby_names is " + pgsql.Quote(names) + ", and solevip didn't set that",
 			Remedy: "ALTER SYSTEM SET synchronous_standby_names = ''; SELECT pg_reload_conf()", Warns: true,
@@ -43,10 +42,10 @@ func (p *probe) problems(ctx context.Context, c *session, f replstate.Facts) ([]
 
 // checkSubscriptions asks for the fix of a primary's asynchronous subscriptions. That costs the
 // standby nothing, and a locked catalog only leaves it to a later check.
-func checkSubscriptions(ctx context.Context, c *session, state *database.State) {
+func checkSubscriptions(ctx context.Context, c *session, state *dbstate.State) {
 	if names, _ := subscriptions.ListAsynchronous(ctx, c); len(names) > 0 {
 		state.Due = append(state.Due, dbstate.SyncSubscriptions)
-		state.Problems = append(state.Problems, database.Problem{
+		state.Problems = append(state.Problems, dbstate.Problem{
 			Code: problem.BeingMended,
 			Text: "solevip sets synchronous_commit = on for these subscriptions: " + strings.Join(names, ", "),
 		})
@@ -58,10 +57,10 @@ const rareEvery = 5 * time.Second
 // rareProblems caches the problems that rarely change.
 type rareProblems struct {
 	at    time.Time
-	found []database.Problem
+	found []dbstate.Problem
 }
 
-func (p *probe) checkRare(ctx context.Context, c *session, f replstate.Facts) []database.Problem {
+func (p *probe) checkRare(ctx context.Context, c *session, f replstate.Facts) []dbstate.Problem {
 	p.mu.Lock()
 	old := p.rare
 	p.mu.Unlock()
@@ -74,7 +73,7 @@ func (p *probe) checkRare(ctx context.Context, c *session, f replstate.Facts) []
 		return old.found
 	}
 	if lacksConnect && !f.Standby() {
-		found = append(found, database.Problem{Code: problem.BeingMended, Text: "solevip grants CONNECT on the database postgres to " + pgrole.Name, Mendable: true})
+		found = append(found, dbstate.Problem{Code: problem.BeingMended, Text: "solevip grants CONNECT on the database postgres to " + pgrole.Name, Mendable: true})
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -84,15 +83,15 @@ func (p *probe) checkRare(ctx context.Context, c *session, f replstate.Facts) []
 
 // drainProblems reports a drain that has outlasted its switchover, on the old primary or after the
 // daemon died.
-func (p *probe) drainProblems() []database.Problem {
+func (p *probe) drainProblems() []dbstate.Problem {
 	if !p.pg.autoconf().Draining() {
 		return nil
 	}
-	return []database.Problem{{Code: problem.BeingMended, Text: "default_transaction_read_only is on for a switchover; solevip turns it off afterwards", Mendable: true}}
+	return []dbstate.Problem{{Code: problem.BeingMended, Text: "default_transaction_read_only is on for a switchover; solevip turns it off afterwards", Mendable: true}}
 }
 
 // unitProblems reports a drop-in that is missing, or of an older release.
-func (p *probe) unitProblems() []database.Problem {
+func (p *probe) unitProblems() []dbstate.Problem {
 	if p.pg.o.Control != "" {
 		return nil
 	}

@@ -11,11 +11,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // text is all that a state complains of.
-func text(state database.State) string {
+func text(state dbstate.State) string {
 	var out []string
 	for _, p := range state.Problems {
 		out = append(out, p.Text+" -> "+p.Remedy)

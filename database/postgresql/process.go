@@ -22,6 +22,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/locate"
 	"github.com/solevip/solevip/proc"
 )
@@ -38,7 +39,7 @@ type process struct {
 func (p *process) start(ctx context.Context, role database.Role) error {
 	// A crashed server ends by itself, and one that has just been started writes its pid file.
 	err := poll.Until(ctx, func() (bool, error) {
-		if p.lifecycle.crashed() || p.lifecycle.lingers() || !p.pg.postmaster().Runs() && p.pg.kernel().Process() == database.ProcessRuns {
+		if p.lifecycle.crashed() || p.lifecycle.lingers() || !p.pg.postmaster().Runs() && p.pg.kernel().Process() == dbstate.ProcessRuns {
 			return false, errors.New("a process of the server is starting or exiting")
 		}
 		return true, nil

@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/install"
 	"github.com/solevip/solevip/database/postgresql/internal/limits"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -96,7 +97,7 @@ func TestAnotherServerAtTheSocketIsLeftAlone(t *testing.T) {
 	if _, err := s.Setup(a.ctx(), database.Plan{Data: true}); err == nil || !strings.Contains(err.Error(), "database.data") {
 		t.Errorf("setup: %v", err)
 	}
-	if s.Close(a.ctx(), false) == nil || s.Kill(a.ctx()) == nil || s.Look(a.ctx()).Process == database.ProcessGone {
+	if s.Close(a.ctx(), false) == nil || s.Kill(a.ctx()) == nil || s.Look(a.ctx()).Process == dbstate.ProcessGone {
 		t.Error("the server counts as demoted or down")
 	}
 	if !a.look().Writable {

@@ -52,13 +52,13 @@ func TestPointInTimeRecovery(t *testing.T) {
 				}
 				return
 			}
-			b.sees("the target", func(s database.State) bool { return s.Recovery == dbstate.Recovered })
+			b.sees("the target", func(s dbstate.State) bool { return s.Recovery == dbstate.Recovered })
 			must(t, b.process.stop(b.ctx()))
 			must(t, b.Start(b.ctx(), database.Writer))
-			b.sees("the target after a restart", func(s database.State) bool { return s.Recovery == dbstate.Recovered })
+			b.sees("the target after a restart", func(s dbstate.State) bool { return s.Recovery == dbstate.Recovered })
 			if c.name == "resumed by hand" {
 				b.do("SELECT pg_wal_replay_resume()")
-				b.sees("the promotion", func(s database.State) bool { return s.Writable })
+				b.sees("the promotion", func(s dbstate.State) bool { return s.Writable })
 			}
 			b.takeOver()
 			got := b.get("SELECT count(*) || current_setting('recovery_target_name') || current_setting('recovery_target_timeline') FROM public.orders")

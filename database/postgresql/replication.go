@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/netip"
 
-	"github.com/solevip/solevip/database"
 	accounts "github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
@@ -30,7 +29,7 @@ type replication struct {
 	accounts *accounts.Store
 }
 
-func (r *replication) expect(e database.Expected) { r.replicas.setExpected(e) }
+func (r *replication) expect(e dbstate.Expected) { r.replicas.setExpected(e) }
 
 func (r *replication) upkeep(ctx context.Context, task dbstate.Task) error {
 	switch task {
@@ -72,7 +71,7 @@ func (r *replication) admit(ctx context.Context, node string, seen netip.Addr, m
 // fix evicts foreign replicas first.
 func (r *replication) fix(ctx context.Context) error {
 	return r.conns.withFacts(ctx, func(c *session, f replstate.Facts) (err error) {
-		if f.WaitProblems() != nil && r.replicas.expected().Partner == (database.Peer{}) {
+		if f.WaitProblems() != nil && r.replicas.expected().Partner == (dbstate.Peer{}) {
 			err = r.pg.exclusively(ctx, func() error { r.sync.startRelease(); return nil })
 		}
 		if !f.Standby() {
@@ -97,7 +96,7 @@ func (r *replication) fixReceiverTLS(ctx context.Context, f replstate.Facts) err
 		return nil
 	}
 	defer r.tls.way.Expire()
-	return r.stream(ctx, database.Peer{Node: "the primary", Address: f.Follows()}, f.State().Acknowledges)
+	return r.stream(ctx, dbstate.Peer{Node: "the primary", Address: f.Follows()}, f.State().Acknowledges)
 }
 
 // resetAllRoles removes a setting with which nobody's commits wait for the standby.

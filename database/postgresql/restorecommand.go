@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -93,11 +94,11 @@ func (c *session) resumeOnTimeline(ctx context.Context, f replstate.Facts, there
 
 // paused reports a server that may read from the archive again, and doesn't yet. A standby
 // that streams right after its start is never compared: it has applied all of its own WAL by then.
-func (ar *archive) paused(f replstate.Facts) []database.Problem {
+func (ar *archive) paused(f replstate.Facts) []dbstate.Problem {
 	if f.Settings["restore_command"] != autoconf.NoArchive || !ar.pg.data().ReloadsRestoreCommand() || f.Standby() && f.Receiver["status"] != "streaming" {
 		return nil
 	}
-	return []database.Problem{{Code: problem.BeingMended, Text: "solevip turned restore_command off while this standby rejoined, and turns it on again", Mendable: true}}
+	return []dbstate.Problem{{Code: problem.BeingMended, Text: "solevip turned restore_command off while this standby rejoined, and turns it on again", Mendable: true}}
 }
 
 // restoreCommand returns the operator's restore_command, whether it is in force or not.

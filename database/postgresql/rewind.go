@@ -21,6 +21,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/database/postgresql/internal/tablespace"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/failpoint"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/proc"
@@ -38,7 +39,7 @@ type rewinder struct {
 
 var errRuined = errors.New("pg_rewind was interrupted, so the server needs a rebuild: solevip db rebuild")
 
-var rewinding = database.Problem{
+var rewinding = dbstate.Problem{
 	Code: problem.ServerDown, Text: "PostgreSQL is stopped while pg_rewind runs", Warns: true,
 	Remedy: "wait; solevip starts the server as a replica afterwards",
 }
@@ -46,7 +47,7 @@ var rewinding = database.Problem{
 var errNotRewound = errors.New("pg_rewind can't rewind the data, so the server needs a rebuild: solevip db rebuild")
 
 // rewind takes the data back to where their WAL diverged from the primary's, and starts the server.
-func (rw *rewinder) rewind(ctx context.Context, l logs, primary database.Peer) error {
+func (rw *rewinder) rewind(ctx context.Context, l logs, primary dbstate.Peer) error {
 	c, there := l.here, l.there
 	if err := l.mayRewind(ctx); err != nil {
 		return err
@@ -146,7 +147,7 @@ const checkpointTime = time.Hour
 
 // awaitFirstCheckpoint waits for the primary's first checkpoint on its timeline. Until then
 // pg_rewind before version 16 sees no divergence.
-func (c *session) awaitFirstCheckpoint(ctx context.Context, primary database.Peer) error {
+func (c *session) awaitFirstCheckpoint(ctx context.Context, primary dbstate.Peer) error {
 	ctx, cancel := context.WithTimeout(ctx, checkpointTime)
 	defer cancel()
 	gauge.Wait(ctx, "the rewind waits for a checkpoint on "+primary.Node)
@@ -175,7 +176,7 @@ func (rw *rewinder) stopAtWALEnd(ctx context.Context, c *session) error {
 }
 
 // relay opens pg_rewind's connection to the primary.
-func (rw *rewinder) relay(ctx context.Context, password string, primary database.Peer) (*relay.Relay, error) {
+func (rw *rewinder) relay(ctx context.Context, password string, primary dbstate.Peer) (*relay.Relay, error) {
 	return relay.Open(ctx, rw.pg.uid, func(ctx context.Context) (*kept.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, kept.LoginTime)
 		defer cancel()

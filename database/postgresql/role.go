@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
@@ -45,25 +46,25 @@ func (r *role) asStandby(ctx context.Context) (replstate.Facts, error) {
 	return r.conns.facts(ctx)
 }
 
-func (r *role) catchUp(ctx context.Context) (database.State, error) {
+func (r *role) catchUp(ctx context.Context) (dbstate.State, error) {
 	f, err := r.asStandby(ctx)
 	if err == nil && r.pg.data().Recovering() {
 		err = r.endRecovery(ctx)
 	}
 	if err != nil {
-		return database.State{}, err
+		return dbstate.State{}, err
 	}
 	c, err := r.conns.session(ctx)
 	if err != nil {
-		return database.State{}, err
+		return dbstate.State{}, err
 	}
 	defer c.Close()
 	if err := c.pauseArchive(ctx); err != nil { // first: a standby that stops receiving asks the archive
-		return database.State{}, err
+		return dbstate.State{}, err
 	}
 	if f.Settings["primary_conninfo"] != "" {
 		if err := c.stopReceiver(ctx, f, autoconf.Set("primary_slot_name", "")); err != nil {
-			return database.State{}, err
+			return dbstate.State{}, err
 		}
 	}
 	failpoint.Reach("postgresql.promote.receiver-stopped")
@@ -72,7 +73,7 @@ func (r *role) catchUp(ctx context.Context) (database.State, error) {
 		return f.State(), err
 	}
 	if err := r.process.restartWithoutArchive(ctx); err != nil {
-		return database.State{}, err
+		return dbstate.State{}, err
 	}
 	return r.catchUp(ctx)
 }

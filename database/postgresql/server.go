@@ -130,10 +130,10 @@ func (s *Server) Stop() {
 func (s *Server) PID() int { return s.pg.postmaster().ID }
 
 // Look implements [database.Server].
-func (s *Server) Look(ctx context.Context) database.State { return s.probe.observe(ctx) }
+func (s *Server) Look(ctx context.Context) dbstate.State { return s.probe.observe(ctx) }
 
 // Stopped implements [database.Stoppable].
-func (s *Server) Stopped() database.Stop { return s.probe.stopped() }
+func (s *Server) Stopped() dbstate.Stop { return s.probe.stopped() }
 
 // AwaitExit implements [database.ExitWatcher].
 func (s *Server) AwaitExit(ctx context.Context) error { return s.probe.awaitExit(ctx) }
@@ -165,7 +165,7 @@ func (s *Server) Unfinished(ctx context.Context) ([]database.Work, error) {
 func (s *Server) FeedsRewind(ctx context.Context) (bool, error) { return s.probe.feedsRewind(ctx) }
 
 // LastHeartbeat implements [database.Prover].
-func (s *Server) LastHeartbeat(ctx context.Context) (h database.Heartbeat, err error) {
+func (s *Server) LastHeartbeat(ctx context.Context) (h dbstate.Heartbeat, err error) {
 	return s.probe.lastHeartbeat(ctx)
 }
 
@@ -201,7 +201,7 @@ func (s *Server) OverrideLimits(ctx context.Context) error { return s.process.ov
 func (s *Server) RestoreLimits(ctx context.Context) error { return s.process.restoreLimits(ctx) }
 
 // Complete implements [database.Server].
-func (s *Server) Complete(ctx context.Context) (database.State, error) { return s.role.catchUp(ctx) }
+func (s *Server) Complete(ctx context.Context) (dbstate.State, error) { return s.role.catchUp(ctx) }
 
 // Open implements [database.Server].
 func (s *Server) Open(ctx context.Context, wait bool) error { return s.role.promote(ctx, wait) }
@@ -219,12 +219,12 @@ func (s *Server) Flush(ctx context.Context) error { return s.role.flush(ctx) }
 func (s *Server) Drain(ctx context.Context) error { return s.role.drain(ctx) }
 
 // WatchPartner implements [database.Mover].
-func (s *Server) WatchPartner(ctx context.Context, standby database.Peer) (database.PartnerWatch, error) {
+func (s *Server) WatchPartner(ctx context.Context, standby dbstate.Peer) (database.PartnerWatch, error) {
 	return s.role.watchStandby(ctx, standby)
 }
 
 // CommitHeartbeat implements [database.Prover].
-func (s *Server) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (position string, err error) {
+func (s *Server) CommitHeartbeat(ctx context.Context, h dbstate.Heartbeat) (position string, err error) {
 	return s.role.commitHeartbeat(ctx, h)
 }
 
@@ -240,17 +240,17 @@ func (s *Server) Admit(ctx context.Context, node string, seen netip.Addr, m acco
 func (s *Server) Mend(ctx context.Context) error { return s.replication.fix(ctx) }
 
 // Follow implements [database.Server].
-func (s *Server) Follow(ctx context.Context, primary database.Peer, synchronous bool) error {
+func (s *Server) Follow(ctx context.Context, primary dbstate.Peer, synchronous bool) error {
 	return s.replication.follow(ctx, primary, synchronous)
 }
 
 // Pair implements [database.Server].
-func (s *Server) Pair(ctx context.Context, standby database.Peer) error {
+func (s *Server) Pair(ctx context.Context, standby dbstate.Peer) error {
 	return s.replication.enableSync(ctx, standby)
 }
 
 // Expect implements [database.Prover].
-func (s *Server) Expect(e database.Expected) { s.replication.expect(e) }
+func (s *Server) Expect(e dbstate.Expected) { s.replication.expect(e) }
 
 // Upkeep performs one task of the keeper's upkeep lane. It may run beside a step.
 func (s *Server) Upkeep(ctx context.Context, task dbstate.Task) error {
@@ -298,7 +298,7 @@ func (s *Server) Contents(ctx context.Context) ([]database.Content, error) {
 }
 
 // Cautions implements [database.Inspector].
-func (s *Server) Cautions(ctx context.Context, p database.Plan) ([]database.Problem, error) {
+func (s *Server) Cautions(ctx context.Context, p database.Plan) ([]dbstate.Problem, error) {
 	return s.installer.cautions(ctx, p)
 }
 

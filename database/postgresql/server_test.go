@@ -25,6 +25,7 @@ import (
 	"github.com/solevip/solevip/database/internal/drivertest"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/need"
 	"github.com/solevip/solevip/test/kit/ports"
 	"github.com/solevip/solevip/test/kit/postgres"
@@ -39,13 +40,13 @@ type node struct {
 	t    *testing.T
 	name string
 	dir  string
-	peer database.Peer
+	peer dbstate.Peer
 
 	upkeep *drivertest.Upkeep
 }
 
 // Look is a check as the keeper reports it. It starts the tasks that are due.
-func (n *node) Look(ctx context.Context) database.State { return n.upkeep.Look(ctx, n.Server) }
+func (n *node) Look(ctx context.Context) dbstate.State { return n.upkeep.Look(ctx, n.Server) }
 
 // Stop ends the tasks first, as the keeper does.
 func (n *node) Stop() {
@@ -190,7 +191,7 @@ func newNode(t *testing.T, name string, more ...string) *node {
 	s, err := New(Options{Socket: dir + "/run", Data: dir + "/data", Port: port, Control: dir + "/control", Log: slog.New(slog.NewTextHandler(t.Output(), nil)).With("node", name)})
 	must(t, err)
 	must(t, s.pg.autoconf().Configure(autoconf.Set("fsync", "off"), autoconf.Set("listen_addresses", "127.0.0.1")))
-	n := &node{s, t, name, dir, database.Peer{Node: name, Address: netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), port)}, new(drivertest.Upkeep)}
+	n := &node{s, t, name, dir, dbstate.Peer{Node: name, Address: netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), port)}, new(drivertest.Upkeep)}
 	t.Cleanup(func() {
 		if t.Failed() {
 			log, _ := os.ReadFile(dir + "/log")

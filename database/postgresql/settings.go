@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // settingSteps applies the settings that a lossless failover needs, with a restart only if
@@ -38,7 +39,7 @@ func (in *installer) settingSteps(ctx context.Context, p database.Plan, f replst
 // restart plans the restart during a setup. A server that the daemon manages starts as a standby.
 func (in *installer) restart(ctx context.Context, p database.Plan, f replstate.Facts, names []string) setup.Restart {
 	r := setup.Restart{For: names, Stop: in.process.stop, Runs: in.pg.runs, Start: in.startAsPrimary}
-	r.Look = func(ctx context.Context) database.State {
+	r.Look = func(ctx context.Context) dbstate.State {
 		in.conns.endOwnSessions(ctx) // a command has no keeper that would do it
 		return in.probe.observe(ctx)
 	}

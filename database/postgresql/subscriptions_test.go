@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/tier"
 )
@@ -41,7 +42,7 @@ func (n *node) sessionIn(db string, statements ...string) *session {
 // keepsStandby checks the server, and fails if a problem would cost the standby or call somebody.
 func (n *node) keepsStandby() {
 	n.t.Helper()
-	s := n.sees("it answers", func(s database.State) bool { return s.Up && s.Unsure == "" })
+	s := n.sees("it answers", func(s dbstate.State) bool { return s.Up && s.Unsure == "" })
 	for _, p := range s.Problems {
 		if p.Code == problem.BeingMended && (p.Breaks || p.Warns) || p.Code == problem.CommitsDontWait || !s.Waits {
 			n.t.Fatalf("%+v in %+v", p, s)
@@ -107,7 +108,7 @@ func TestAFailoverLosesNoSubscribedRow(t *testing.T) {
 		return a.get("SELECT subsynccommit FROM pg_subscription") == "on"
 	})
 	publisher.do("INSERT INTO public.orders VALUES (11)", "INSERT INTO public.orders VALUES (12)")
-	a.sees("the running worker waits", func(s database.State) bool { return s.Waiting == 1 })
+	a.sees("the running worker waits", func(s dbstate.State) bool { return s.Waiting == 1 })
 
 	must(t, a.Kill(a.ctx()))
 	b.takeOver()

@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // shortCheckpoint is a checkpoint during which so little changes that another one would gain nothing.
@@ -106,7 +107,7 @@ type standbyWatch struct {
 	there *session
 }
 
-func (r *role) watchStandby(ctx context.Context, standby database.Peer) (database.PartnerWatch, error) {
+func (r *role) watchStandby(ctx context.Context, standby dbstate.Peer) (database.PartnerWatch, error) {
 	c, err := r.conns.session(ctx)
 	if err != nil {
 		return nil, err

@@ -19,6 +19,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -146,7 +147,7 @@ func TestADrain(t *testing.T) {
 	}
 
 	t.Log("a drain that nobody takes back is mended")
-	a.sees("it is seen", func(s database.State) bool { return named(s, "default_transaction_read_only").Mendable })
+	a.sees("it is seen", func(s dbstate.State) bool { return named(s, "default_transaction_read_only").Mendable })
 	must(t, a.Mend(a.ctx()))
 	_, err = late.Exec(a.ctx(), "INSERT INTO orders VALUES (-3, 'late')").ReadAll()
 	must(t, err)
@@ -182,7 +183,7 @@ func TestATakeOverEndsWhatBlocksIt(t *testing.T) {
 	b.change("ALTER SYSTEM SET restore_command = " + pgsql.Quote(hangs))
 	b.begin("BEGIN; SELECT FROM orders")
 	a.do("TRUNCATE public.orders", "INSERT INTO public.orders VALUES (1, 'behind the lock')")
-	b.sees("it says what it waits for", func(s database.State) bool { return strings.Contains(s.Unsure, "a query") })
+	b.sees("it says what it waits for", func(s dbstate.State) bool { return strings.Contains(s.Unsure, "a query") })
 	must(t, a.Kill(a.ctx()))
 	_, err := b.Complete(b.within())
 	must(t, err)

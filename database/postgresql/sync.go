@@ -20,6 +20,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
@@ -108,7 +109,7 @@ func (c *session) inForce(ctx context.Context, giveUp time.Time) error {
 
 // enableSync commits a test write, and asks the standby whether it has received it, and with it all
 // earlier commits. The sync_state that the primary shows proves nothing.
-func (r *replication) enableSync(ctx context.Context, standby database.Peer) error {
+func (r *replication) enableSync(ctx context.Context, standby dbstate.Peer) error {
 	r.recordFork()
 	c, err := r.conns.session(ctx)
 	if err != nil {
@@ -224,7 +225,7 @@ func (c *session) requireSyncCommit(ctx context.Context) error {
 
 // nameOf asks the standby for its application_name. That must be a synchronous standby's name, and
 // be connected to this server.
-func (c *session) nameOf(ctx context.Context, there *session, standby database.Peer) (who string, err error) {
+func (c *session) nameOf(ctx context.Context, there *session, standby dbstate.Peer) (who string, err error) {
 	err = poll.Until(ctx, func() (bool, error) {
 		r, err := standbys.ReadReceiver(ctx, there)
 		if err != nil {

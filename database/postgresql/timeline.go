@@ -9,10 +9,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/database/postgresql/internal/waldump"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // A promotion takes the first timeline number that its server doesn't know. So after db
@@ -100,7 +100,7 @@ func (rw *rewinder) checkCanReplay(ctx context.Context, c, there *session, f rep
 
 // sharesHistory compares a standby whose receiver is connected, without waiting for its replay. A
 // receiver also counts as streaming just before the primary refuses it.
-func (rw *rewinder) sharesHistory(ctx context.Context, primary database.Peer) (bool, error) {
+func (rw *rewinder) sharesHistory(ctx context.Context, primary dbstate.Peer) (bool, error) {
 	c, err := rw.conns.session(ctx)
 	if err != nil {
 		return false, err

@@ -20,6 +20,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	pgrole "github.com/solevip/solevip/database/postgresql/internal/role"
 	"github.com/solevip/solevip/database/postgresql/internal/servertls"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/logincheck"
 	"github.com/solevip/solevip/internal/db/servercert"
 	"github.com/solevip/solevip/internal/problem"
@@ -68,9 +69,9 @@ func (e *encryption) waitsAfterFailure() bool {
 }
 
 // problems reports a server without TLS, and a standby that connects in another way than it should.
-func (e *encryption) problems(ctx context.Context, f replstate.Facts) (out []database.Problem) {
+func (e *encryption) problems(ctx context.Context, f replstate.Facts) (out []dbstate.Problem) {
 	if e.lacksTLS(f) {
-		p := database.Problem{Code: problem.ReplicationUnprotected, Text: "ssl is off; solevip turns it on"}
+		p := dbstate.Problem{Code: problem.ReplicationUnprotected, Text: "ssl is off; solevip turns it on"}
 		if failure := e.failure.Load(); failure != nil {
 			p.Text, p.Warns = "ssl is off, and solevip can't turn it on: "+failure.err.Error(), true
 			p.Remedy = "see the PostgreSQL log; correct that, or set ssl = on yourself"
@@ -78,14 +79,14 @@ func (e *encryption) problems(ctx context.Context, f replstate.Facts) (out []dat
 		p.Mendable = !e.waitsAfterFailure()
 		out = append(out, p)
 	}
-	p := database.Problem{Code: problem.ReplicationUnprotected, Warns: true}
+	p := dbstate.Problem{Code: problem.ReplicationUnprotected, Warns: true}
 	switch way, known := e.wayToPrimary(ctx, f); {
 	case !known || way.err != nil && f.Source["sslrootcert"] == peertls.IssuerFile:
 		return out
 	case way.err != nil:
 		p.Text = "the standby doesn't verify the primary: " + way.err.Error()
 	case !way.Matches(f.Source):
-		p = database.Problem{
+		p = dbstate.Problem{
 			Code: problem.BeingMended, Mendable: true,
 			Text: "the standby connects with outdated TLS parameters; solevip reconnects it",
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/access"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/logincheck"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/need"
@@ -44,7 +45,7 @@ func newMembers(t *testing.T, prepare func(primary *node)) (a, b *node) {
 func (n *node) join(other *node, at netip.AddrPort) {
 	n.t.Helper()
 	n.restartDriver(&accounts.Options{
-		Self: n.name, Members: []database.Peer{n.peer, {Node: other.name, Address: at}},
+		Self: n.name, Members: []dbstate.Peer{n.peer, {Node: other.name, Address: at}},
 		Exchange: func(context.Context, string, accounts.Message) (m accounts.Message, err error) { return m, nil },
 		Logins:   func(ctx context.Context, _ string) (logincheck.Facts, error) { return other.Logins(ctx) },
 	})
@@ -120,7 +121,7 @@ func (n *node) tlsWarning() string {
 func (n *node) fixUntil(what string, done func() bool) {
 	n.t.Helper()
 	n.await(what, func() bool {
-		if slices.ContainsFunc(n.Look(n.ctx()).Problems, func(p database.Problem) bool { return p.Mendable }) {
+		if slices.ContainsFunc(n.Look(n.ctx()).Problems, func(p dbstate.Problem) bool { return p.Mendable }) {
 			_ = n.Mend(n.ctx()) // a failure shows as a problem
 		}
 		return done()

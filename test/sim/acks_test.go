@@ -8,14 +8,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // The simulated driver only reports who acknowledges, and performs tasks. The keeper's tracker decides.
 
 // upkeep is the state of a server's process that concerns acknowledgements.
 type upkeep struct {
-	acks          database.Acks // the marks
+	acks          dbstate.Acks  // the marks
 	acksLostUntil time.Duration // the standby receives, and its acknowledgements don't arrive
 	tasks         []runningTask
 	onPair        func() // is called when a Pair begins
@@ -23,11 +23,11 @@ type upkeep struct {
 
 type runningTask struct {
 	by        *Process
-	name      database.Task
+	name      dbstate.Task
 	cancelled func() error
 }
 
-func (s *Server) showAcks(state *database.State) {
+func (s *Server) showAcks(state *dbstate.State) {
 	if !s.writable {
 		return
 	}
@@ -56,7 +56,7 @@ func (s *Server) standbyHas(position int) bool {
 	return r != nil && slices.Contains(s.replicas(), r) && len(r.log)+len(r.received) >= position
 }
 
-func (d *statements) Upkeep(ctx context.Context, task database.Task) error {
+func (d *statements) Upkeep(ctx context.Context, task dbstate.Task) error {
 	s, logged := d.s, -1
 	return d.until(ctx, "upkeep "+string(task), func() (bool, error) {
 		if logged < 0 {
@@ -66,17 +66,17 @@ func (d *statements) Upkeep(ctx context.Context, task database.Task) error {
 		switch {
 		case !s.writable:
 			return true, errClosed
-		case task == database.LetMembersIn:
+		case task == dbstate.LetMembersIn:
 			d.letIn()
-		case task == database.Evict:
+		case task == dbstate.Evict:
 			if s.evict(); s.suffersFrom(stranger) {
 				return true, errors.New("the foreign replica connects again")
 			}
 		case !s.standbyHas(logged):
 			return false, nil
-		case task == database.Confirm && logged >= s.doubted:
+		case task == dbstate.Confirm && logged >= s.doubted:
 			s.doubted = 0
-		case task == database.ReleaseCommits:
+		case task == dbstate.ReleaseCommits:
 			s.end(logged)
 		}
 		return true, nil

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Ailments keep commits from ending, or only look as if they did. A writer is disturbed for its own
@@ -67,25 +67,25 @@ func (s *Server) has(some ...ailment) bool {
 func (s *Server) diskFails() bool { return s.has(diskFull, diskCrammed, diskHangs) }
 
 // showAilments adds them to a look.
-func (s *Server) showAilments(out *database.State) {
+func (s *Server) showAilments(out *dbstate.State) {
 	switch {
 	case s.heldUp == 0:
 	case s.has(diskFull, diskHangs):
-		out.Stall.On = database.OnStorage
+		out.Stall.On = dbstate.OnStorage
 	case s.has(backupLock):
-		out.Stall.On = database.OnLock
+		out.Stall.On = dbstate.OnLock
 	case len(s.commits) > 0 && s.n.w.now > s.well+time.Second:
-		out.Stall.On = database.OnPartner
+		out.Stall.On = dbstate.OnPartner
 	default:
-		out.Stall.On = database.OnServer
+		out.Stall.On = dbstate.OnServer
 	}
 }
 
 // unanswered is the look at a server that gave no answer.
-func (s *Server) unanswered() database.State {
-	out := database.State{Process: database.ProcessGone, FullDisk: s.fullDisk()}
+func (s *Server) unanswered() dbstate.State {
+	out := dbstate.State{Process: dbstate.ProcessGone, FullDisk: s.fullDisk()}
 	if s.up {
-		out.Process = database.ProcessRuns
+		out.Process = dbstate.ProcessRuns
 	}
 	s.showDeadEnd(&out)
 	return out

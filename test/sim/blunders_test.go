@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // blunderKind is something that people do to a pair of servers, and that spoils it quietly.
@@ -154,11 +154,11 @@ func (s *Server) ageBlunders() {
 var strangerAddress = netip.AddrFrom4([4]byte{10, 0, 9, 9})
 
 // showBlunders adds what a look at the server shows of them.
-func (s *Server) showBlunders(state *database.State) {
+func (s *Server) showBlunders(state *dbstate.State) {
 	s.showSkippedCommit(state)
 	s.showDeadEnd(state)
 	for _, b := range s.blunders {
-		p := database.Problem{Text: b.kind.String()}
+		p := dbstate.Problem{Text: b.kind.String()}
 		switch b.kind {
 		case logOff, filtered:
 			p.Breaks, p.Gap = true, true

@@ -5,28 +5,28 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
-func (h holding) Backlog(ctx context.Context) (database.Backlog, error) {
-	var b database.Backlog
+func (h holding) Backlog(ctx context.Context) (dbstate.Backlog, error) {
+	var b dbstate.Backlog
 	s := h.s
 	err := h.p.wait(ctx, "database", s.data.group+" backlog", func(answer func()) {
 		if !s.works() {
 			return
 		}
 		for _, c := range s.commits {
-			b.Waiters = append(b.Waiters, database.Waiter{Port: uint16(s.log[c.at-1]), Position: uint64(c.at)})
+			b.Waiters = append(b.Waiters, dbstate.Waiter{Port: uint16(s.log[c.at-1]), Position: uint64(c.at)})
 		}
 		for _, r := range s.replicas() {
-			b.Streams = append(b.Streams, database.Stream{
+			b.Streams = append(b.Streams, dbstate.Stream{
 				To: netip.AddrPortFrom(r.n.address, replicaPort), Delivered: uint64(min(s.n.w.now, s.data.bulk) / 100),
 			})
 		}
 		answer()
 	})
 	if err != nil {
-		return database.Backlog{}, err
+		return dbstate.Backlog{}, err
 	}
 	return b, nil
 }

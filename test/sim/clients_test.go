@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/sim/exception"
 )
 
@@ -22,14 +22,14 @@ type Data struct {
 	quiet        time.Duration // until this true instant the usual clients write nothing
 	written      int
 	acknowledged []int
-	unpaired     int                        // how many of them did not wait, or came while the address was up without a partner
-	single       int                        // how many of them did not wait
-	longestWait  time.Duration              // of a commit
-	proving      string                     // the standby whose proof began last
-	proposed     string                     // the standby that a primary proposed last
-	heartbeats   map[int]database.Heartbeat // the writes that are heartbeats
-	copies       int                        // how many were made
-	record       arbiter.Group              // as the ledger has it
+	unpaired     int                       // how many of them did not wait, or came while the address was up without a partner
+	single       int                       // how many of them did not wait
+	longestWait  time.Duration             // of a commit
+	proving      string                    // the standby whose proof began last
+	proposed     string                    // the standby that a primary proposed last
+	heartbeats   map[int]dbstate.Heartbeat // the writes that are heartbeats
+	copies       int                       // how many were made
+	record       arbiter.Group             // as the ledger has it
 	losses
 	succession
 	tended bool // an operator does what the status asks for
@@ -39,7 +39,7 @@ type Data struct {
 const clients = 4
 
 func newData(w *World, group string) *Data {
-	d := &Data{w: w, group: group, heartbeats: map[int]database.Heartbeat{}, losses: newLosses()}
+	d := &Data{w: w, group: group, heartbeats: map[int]dbstate.Heartbeat{}, losses: newLosses()}
 	for _, n := range w.nodes {
 		d.servers = append(d.servers, &Server{n: n, data: d, disk: disk{copy: d.newCopy()}})
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/contract"
 )
 
@@ -154,9 +155,9 @@ func (f flawed) do(method string, right func() error) (err error) {
 	return err
 }
 
-func (f flawed) Look(ctx context.Context) database.State {
+func (f flawed) Look(ctx context.Context) dbstate.State {
 	s := f.statements.Look(ctx)
-	if f.m.flaw.method == "Look" && s.Process == database.ProcessRuns {
+	if f.m.flaw.method == "Look" && s.Process == dbstate.ProcessRuns {
 		time.Sleep(time.Second)
 	}
 	return s
@@ -166,7 +167,7 @@ func (f flawed) Start(ctx context.Context, role database.Role) error {
 	return f.do("Start", func() error { return f.statements.Start(ctx, role) })
 }
 
-func (f flawed) Rehearse(ctx context.Context) (found []database.Finding, _ error) {
+func (f flawed) Rehearse(ctx context.Context) (found []dbstate.Finding, _ error) {
 	err := f.do("Rehearse", func() (err error) { found, err = f.statements.Rehearse(ctx); return err })
 	return found, err
 }
@@ -179,11 +180,11 @@ func (f flawed) AwaitExit(ctx context.Context) error {
 	return f.do("AwaitExit", func() error { return f.statements.AwaitExit(ctx) })
 }
 
-func (f flawed) Follow(ctx context.Context, primary database.Peer, acknowledges bool) error {
+func (f flawed) Follow(ctx context.Context, primary dbstate.Peer, acknowledges bool) error {
 	return f.do("Follow", func() error { return f.statements.Follow(ctx, primary, acknowledges) })
 }
 
-func (f flawed) Pair(ctx context.Context, standby database.Peer) error {
+func (f flawed) Pair(ctx context.Context, standby dbstate.Peer) error {
 	return f.do("Pair", func() error { return f.statements.Pair(ctx, standby) })
 }
 
@@ -191,7 +192,7 @@ func (f flawed) Unpair(ctx context.Context) error {
 	return f.do("Unpair", func() error { return f.statements.Unpair(ctx) })
 }
 
-func (f flawed) Complete(ctx context.Context) (s database.State, err error) {
+func (f flawed) Complete(ctx context.Context) (s dbstate.State, err error) {
 	err = f.do("Complete", func() (err error) { s, err = f.statements.Complete(ctx); return err })
 	return s, err
 }
@@ -212,7 +213,7 @@ func (f flawed) Reopen(ctx context.Context) error {
 	return f.do("Reopen", func() error { return f.statements.Reopen(ctx) })
 }
 
-func (f flawed) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (at string, err error) {
+func (f flawed) CommitHeartbeat(ctx context.Context, h dbstate.Heartbeat) (at string, err error) {
 	err = f.do("CommitHeartbeat", func() (err error) { at, err = f.statements.CommitHeartbeat(ctx, h); return err })
 	return at, err
 }
@@ -221,7 +222,7 @@ func (f flawed) Replace(ctx context.Context, from io.Reader) error {
 	return f.do("Replace", func() error { return f.statements.Replace(ctx, from) })
 }
 
-func (f flawed) WatchPartner(ctx context.Context, standby database.Peer) (database.PartnerWatch, error) {
+func (f flawed) WatchPartner(ctx context.Context, standby dbstate.Peer) (database.PartnerWatch, error) {
 	watch, err := f.statements.WatchPartner(ctx, standby)
 	return flawedWatch{watch, f}, err
 }

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/contract"
 )
 
@@ -80,8 +80,8 @@ func (m *contractMember) Driver() contract.Driver {
 	return flawed{m.d, m}
 }
 
-func (m *contractMember) Peer() database.Peer {
-	return database.Peer{Node: m.d.s.n.name, Address: netip.AddrPortFrom(m.d.s.n.address, port)}
+func (m *contractMember) Peer() dbstate.Peer {
+	return dbstate.Peer{Node: m.d.s.n.name, Address: netip.AddrPortFrom(m.d.s.n.address, port)}
 }
 
 // change has the world act on the server, whether that answers or not.
@@ -132,7 +132,7 @@ func (m *contractMember) BlockReplay(ctx context.Context) error {
 	return m.change(ctx, func(s *Server) { s.stuck, s.blocked = s.n.w.now+time.Hour, s.n.w.now })
 }
 
-func (m *contractMember) Route(source database.Peer) (database.Peer, error) { return source, nil }
+func (m *contractMember) Route(source dbstate.Peer) (dbstate.Peer, error) { return source, nil }
 
 func (m *contractMember) SetLink(state contract.LinkState) {
 	_ = m.change(context.Background(), func(s *Server) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/private"
 )
 
@@ -100,11 +101,11 @@ func (d *statements) until(ctx context.Context, what string, do func() (bool, er
 	})
 }
 
-func (d *statements) Look(ctx context.Context) database.State {
+func (d *statements) Look(ctx context.Context) dbstate.State {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	s := d.s
-	var answered, unanswered database.State
+	var answered, unanswered dbstate.State
 	err := d.call(ctx, "look", func(done func(error)) {
 		if unanswered = s.unanswered(); !s.up || !s.has(lateLooks) {
 			d.when(func() error {
@@ -119,12 +120,12 @@ func (d *statements) Look(ctx context.Context) database.State {
 		return answered
 	}
 	unanswered.Recovery = s.recovery
-	unanswered.Problems = []database.Problem{{Text: err.Error()}}
+	unanswered.Problems = []dbstate.Problem{{Text: err.Error()}}
 	return unanswered
 }
 
-func (s *Server) state() database.State {
-	out := database.State{
+func (s *Server) state() dbstate.State {
+	out := dbstate.State{
 		Up: true, Writable: s.writable, Life: s.life(), Copy: s.copy, Recovery: s.recovery, Position: fmt.Sprint(len(s.log)), Waits: s.waits, Waiting: len(s.commits), Acknowledges: s.acknowledges,
 	}
 	if s.source != nil {
@@ -141,7 +142,7 @@ func (s *Server) state() database.State {
 	if s.queried {
 		out.Unsure, out.Replay.Blocked = "a query blocks replay", "a query blocks replay"
 	}
-	out.Tables = database.Tables{Count: s.tables, From: 1, To: 1} // no logged write makes one, so lag is of no account
+	out.Tables = dbstate.Tables{Count: s.tables, From: 1, To: 1} // no logged write makes one, so lag is of no account
 	out.Logins.Result = s.loginResult()
 	s.showAilments(&out)
 	s.showBlunders(&out)
@@ -182,7 +183,7 @@ func (s *Server) whenAwake(ctx context.Context, goOn func()) {
 }
 
 // Pair ends with a write of its own, behind whatever was written before: when the partner has that, it has everything.
-func (d *statements) Pair(ctx context.Context, partner database.Peer) error {
+func (d *statements) Pair(ctx context.Context, partner dbstate.Peer) error {
 	s, marker, r := d.s, 0, d.s.data.named(partner.Node)
 	err := d.until(ctx, "pair with "+partner.Node, func() (bool, error) {
 		if s.logsNothing() {
@@ -217,7 +218,7 @@ func (d *statements) Pair(ctx context.Context, partner database.Peer) error {
 func (d *statements) mayWaitFor(standby *Server) bool {
 	s := d.s
 	competes := func(r *Server) bool {
-		named := func(p database.Peer) bool { return p.Node == r.n.name }
+		named := func(p dbstate.Peer) bool { return p.Node == r.n.name }
 		return r != standby && r.acknowledges && !slices.ContainsFunc(s.expected.MayAcknowledge, named)
 	}
 	near := standby.source == s && standby.connected() && standby.acknowledges && s.n.w.now >= s.data.bulk
@@ -234,7 +235,7 @@ func (d *statements) Unpair(ctx context.Context) error {
 	})
 }
 
-func (d *statements) Complete(ctx context.Context) (state database.State, err error) {
+func (d *statements) Complete(ctx context.Context) (state dbstate.State, err error) {
 	s := d.s
 	if err := d.demoteFirst(ctx); err != nil {
 		return state, err
@@ -355,7 +356,7 @@ func (d *statements) Kill(ctx context.Context) error {
 }
 
 // Follow needs no login to stop acknowledging. It waits a while for a primary that has shut it out.
-func (d *statements) Follow(ctx context.Context, writer database.Peer, partner bool) error {
+func (d *statements) Follow(ctx context.Context, writer dbstate.Peer, partner bool) error {
 	s, source, tries := d.s, d.s.data.named(writer.Node), 0
 	if err := d.demoteFirst(ctx); err != nil {
 		return err

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Stories about replicas that can't continue. No operator rebuilds them.
@@ -26,9 +26,9 @@ type deadEnds struct {
 	comparedIn uint64 // the epoch of the last promotion before the last Follow
 }
 
-const errLogMissing = database.LogMissing("the log is missing")
+const errLogMissing = dbstate.LogMissing("the log is missing")
 
-func (s *Server) showDeadEnd(state *database.State) {
+func (s *Server) showDeadEnd(state *dbstate.State) {
 	if s.unrewound {
 		state.Copy, state.Rebuild.RewindInterrupted = s.copy, true
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // The statements by which a server is a [database.Mover], and stories about planned moves. Its
@@ -17,7 +18,7 @@ func (d *statements) Unfinished(ctx context.Context) ([]database.Work, error) {
 	return nil, d.now(ctx, "list transactions", func() error { return nil })
 }
 
-func (d *statements) WatchPartner(ctx context.Context, partner database.Peer) (database.PartnerWatch, error) {
+func (d *statements) WatchPartner(ctx context.Context, partner dbstate.Peer) (database.PartnerWatch, error) {
 	d.p.tell("watch partner", func() { d.s.watchedAt = d.s.n.w.now })
 	return partnerWatch{d, partner.Node}, ctx.Err()
 }

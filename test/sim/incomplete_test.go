@@ -7,7 +7,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
@@ -35,9 +35,9 @@ func (t trio) skipCommit(s *Server) bool {
 }
 
 // showSkippedCommit adds the driver's problem, which lasts as long as the copy.
-func (s *Server) showSkippedCommit(state *database.State) {
+func (s *Server) showSkippedCommit(state *dbstate.State) {
 	if c := s.n.w.audit.incomplete; c != nil && c.server == s && c.id == s.copy {
-		state.Problems = append(state.Problems, database.Problem{Text: "a commit was skipped", Breaks: true, Gap: true})
+		state.Problems = append(state.Problems, dbstate.Problem{Text: "a commit was skipped", Breaks: true, Gap: true})
 	}
 }
 

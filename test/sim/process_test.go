@@ -15,9 +15,9 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon"
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/vrrp"
 )
@@ -226,7 +226,7 @@ func (p *Process) group(i int, name string) daemon.Group {
 			holdAnswers(g.Database)
 		}
 		for _, m := range w.nodes[:w.plan.Members] {
-			g.Database.Peers = append(g.Database.Peers, database.Peer{Node: m.name, Address: netip.AddrPortFrom(m.address, port)})
+			g.Database.Peers = append(g.Database.Peers, dbstate.Peer{Node: m.name, Address: netip.AddrPortFrom(m.address, port)})
 		}
 	}
 	p.configureFailback(&g, name)

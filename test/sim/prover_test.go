@@ -7,13 +7,14 @@ import (
 	"strconv"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // The statements by which a server is a [database.Prover]. A heartbeat is a write like any other.
 
 var errClosed = errors.New("the server accepts no writes")
 
-func (d *statements) Expect(e database.Expected) {
+func (d *statements) Expect(e dbstate.Expected) {
 	d.p.tell("expect", func() {
 		if d.s.expected = e; e.Partner.Node == d.nominee {
 			d.nominee = ""
@@ -21,7 +22,7 @@ func (d *statements) Expect(e database.Expected) {
 	})
 }
 
-func (d *statements) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (string, error) {
+func (d *statements) CommitHeartbeat(ctx context.Context, h dbstate.Heartbeat) (string, error) {
 	s, at := d.s, 0
 	err := d.call(ctx, "commit heartbeat", func(done func(error)) {
 		commit := func(err error) {
@@ -53,8 +54,8 @@ func (d *statements) CommitHeartbeat(ctx context.Context, h database.Heartbeat) 
 	return strconv.Itoa(at), nil
 }
 
-func (d *statements) LastHeartbeat(ctx context.Context) (database.Heartbeat, error) {
-	var row database.Heartbeat
+func (d *statements) LastHeartbeat(ctx context.Context) (dbstate.Heartbeat, error) {
+	var row dbstate.Heartbeat
 	err := d.now(ctx, "read heartbeat", func() error {
 		for _, id := range slices.Backward(d.s.log[:d.s.ended]) {
 			if row = d.s.data.heartbeats[id]; row.Number != 0 {
@@ -64,7 +65,7 @@ func (d *statements) LastHeartbeat(ctx context.Context) (database.Heartbeat, err
 		return nil
 	})
 	if err != nil {
-		return database.Heartbeat{}, err
+		return dbstate.Heartbeat{}, err
 	}
 	return row, nil
 }

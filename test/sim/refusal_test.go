@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // A server that refuses new logins keeps its sessions, and those are the simulation's clients.
@@ -15,21 +15,21 @@ const refusalLimit = 30 * time.Second
 
 // refusing is how new logins to a server fail.
 type refusing struct {
-	logins       database.LoginResult // zero while they work
+	logins       dbstate.LoginResult // zero while they work
 	refusesSince time.Duration
 	refusesIn    int  // the life with which a curable fault ends
 	misjudged    bool // a restart doesn't cure it after all
 	shutdowns    int
 }
 
-func (s *Server) refuse(how database.LoginResult) {
+func (s *Server) refuse(how dbstate.LoginResult) {
 	s.note("refuses new logins (%d)", how)
 	s.logins, s.refusesSince, s.refusesIn = how, s.n.w.now, s.lives
 }
 
-func (s *Server) loginResult() database.LoginResult {
-	if s.logins == 0 || s.logins == database.RefusesUntilRestart && s.lives != s.refusesIn && !s.misjudged {
-		return database.LoginWorks
+func (s *Server) loginResult() dbstate.LoginResult {
+	if s.logins == 0 || s.logins == dbstate.RefusesUntilRestart && s.lives != s.refusesIn && !s.misjudged {
+		return dbstate.LoginWorks
 	}
 	return s.logins
 }
@@ -50,7 +50,7 @@ func (a *Audit) mayShutDown(p *Process, s *Server) {
 	w := a.w
 	a.respectsStop(p, s, "restarts its server")
 	switch {
-	case s.loginResult() != database.RefusesUntilRestart || w.now < s.refusesSince+refusalLimit:
+	case s.loginResult() != dbstate.RefusesUntilRestart || w.now < s.refusesSince+refusalLimit:
 		w.fail("serves", "%s restarts its server, although no restart is known to help yet", s.n.name)
 	case w.ledger.record.Maintenance.On:
 		w.fail("serves", "%s restarts its server during a maintenance", s.n.name)
@@ -74,14 +74,14 @@ func TestRefusals(t *testing.T) { playAll(t, refusalStories, *seeds/20) }
 // cured is that the servers accept logins by now, and that all is well without a new copy.
 func (w *World) cured(all ...*Server) {
 	for _, s := range all {
-		w.awaits(s.n.name+" accepts logins", func() bool { return s.up && s.loginResult() == database.LoginWorks })
+		w.awaits(s.n.name+" accepts logins", func() bool { return s.up && s.loginResult() == dbstate.LoginWorks })
 	}
 	w.needsNoCopy()
 }
 
 func primaryRefuses(w *World) {
 	if primary, standby, ok := w.proved(); ok {
-		primary.refuse(database.RefusesUntilRestart)
+		primary.refuse(dbstate.RefusesUntilRestart)
 		w.undisturbed(primary, refusalLimit)
 		w.servesWithin(standby, 10*time.Second)
 		w.cured(primary)
@@ -90,7 +90,7 @@ func primaryRefuses(w *World) {
 
 func standbyRefuses(w *World) {
 	if primary, standby, ok := w.proved(); ok {
-		standby.refuse(database.RefusesUntilRestart)
+		standby.refuse(dbstate.RefusesUntilRestart)
 		w.undisturbed(primary, refusalLimit)
 		w.cured(standby)
 		w.awaitsRoles(primary, standby)
@@ -100,8 +100,8 @@ func standbyRefuses(w *World) {
 func bothRefuse(w *World) {
 	if primary, standby, ok := w.proved(); ok {
 		epoch := primary.data.record.Epoch
-		standby.refuse(database.RefusesUntilRestart)
-		primary.refuse(database.RefusesUntilRestart)
+		standby.refuse(dbstate.RefusesUntilRestart)
+		primary.refuse(dbstate.RefusesUntilRestart)
 		if w.cured(primary, standby); primary.data.record.Epoch != epoch {
 			w.fail("serves", "the group has moved to a server that refused everybody")
 		}
@@ -110,8 +110,8 @@ func bothRefuse(w *World) {
 
 func bothRefuseForGood(w *World) {
 	if primary, standby, ok := w.proved(); ok {
-		primary.refuse(database.RefusesForGood)
-		standby.refuse(database.RefusesForGood)
+		primary.refuse(dbstate.RefusesForGood)
+		standby.refuse(dbstate.RefusesForGood)
 		w.undisturbed(primary, 2*refusalLimit)
 		standby.logins = 0
 		w.servesWithin(standby, 20*time.Second) // the primary first waits for its own next test login
@@ -123,7 +123,7 @@ func bothRefuseForGood(w *World) {
 func refusesInMaintenance(w *World) {
 	if primary, _, ok := w.proved(); ok {
 		w.suspend(primary.n)
-		primary.refuse(database.RefusesUntilRestart)
+		primary.refuse(dbstate.RefusesUntilRestart)
 		w.undisturbed(primary, 2*refusalLimit)
 	}
 }
@@ -131,7 +131,7 @@ func refusesInMaintenance(w *World) {
 func restartsInVain(w *World) {
 	if _, standby, ok := w.proved(); ok {
 		standby.misjudged = true
-		standby.refuse(database.RefusesUntilRestart)
+		standby.refuse(dbstate.RefusesUntilRestart)
 		if w.runTo(w.now + 3*refusalLimit); standby.shutdowns != 1 {
 			w.fail("serves", "the server of %s was restarted %d times", standby.n.name, standby.shutdowns)
 		}
@@ -142,7 +142,7 @@ func restartsInVain(w *World) {
 
 func diesBesideRefusal(w *World) {
 	if primary, standby, ok := w.proved(); ok {
-		standby.refuse(database.RefusesUntilRestart)
+		standby.refuse(dbstate.RefusesUntilRestart)
 		w.runTo(w.now + 5*time.Second)
 		primary.die("crashes")
 		w.servesWithin(standby, 5*time.Second)

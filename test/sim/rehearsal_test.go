@@ -6,14 +6,14 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
 // A failed rehearsal changes the status and the operator's moves, and nothing else.
 
 // Rehearse makes a server a [database.Rehearser]. Only the stories below make it fail.
-func (d *statements) Rehearse(ctx context.Context) ([]database.Finding, error) {
+func (d *statements) Rehearse(ctx context.Context) ([]dbstate.Finding, error) {
 	var lacks, works bool
 	if err := d.p.wait(ctx, "database", d.s.data.group+" rehearse", func(answer func()) {
 		d.s.n.w.after(time.Millisecond, func() { lacks, works = d.s.lacksKey, d.s.works(); answer() })
@@ -26,9 +26,9 @@ func (d *statements) Rehearse(ctx context.Context) ([]database.Finding, error) {
 	case !lacks:
 		return nil, nil
 	}
-	found := database.Finding{Needs: "table cards"}
+	found := dbstate.Finding{Needs: "table cards"}
 	found.Code, found.Text, found.Remedy = problem.DataUnreadable, "the table cards can't be opened", keyRemedy
-	return []database.Finding{found}, nil
+	return []dbstate.Finding{found}, nil
 }
 
 // keyRemedy is the simulated driver's own text, which the status must pass on.

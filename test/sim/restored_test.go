@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 var restoreStories = []story{
@@ -42,10 +42,10 @@ func recoversPrimary(w *World) {
 	if !ok {
 		return
 	}
-	standby.stop.Store(&database.Stop{Ordered: true})
+	standby.stop.Store(&dbstate.Stop{Ordered: true})
 	standby.stoppedAt = w.now
 	w.runTo(w.now + 1500*time.Millisecond)
-	primary.recovery = database.Recovered
+	primary.recovery = dbstate.Recovered
 	primary.putInPlace(primary.older(olderBackup), false)
 	w.runTo(w.now + 4*time.Second)
 	standby.stop.Store(nil)

@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/test/sim/exception"
 )
 
 // As on MariaDB and MySQL, any replica's acknowledgement ends a commit, and a former standby
-// reconnects by itself. The simulated driver shuts such rivals out as [database.Expected] asks.
+// reconnects by itself. The simulated driver shuts such rivals out as [dbstate.Expected] asks.
 
 // rivalry is a server's part in the replacement of a standby.
 type rivalry struct {
@@ -45,7 +45,7 @@ func (d *statements) rivals() (out []*Server) {
 }
 
 // shutOutRivals begins the proof of a nominee.
-func (d *statements) shutOutRivals(nominee database.Peer) {
+func (d *statements) shutOutRivals(nominee dbstate.Peer) {
 	d.nominee, d.s.data.proving, d.proofs = nominee.Node, nominee.Node, d.proofs+1
 	for _, r := range d.rivals() {
 		if !slices.Contains(d.s.shutOut, r) {
@@ -68,9 +68,9 @@ func (d *statements) endProof(err error) {
 	})
 }
 
-func (d *statements) letInDue() []database.Task {
+func (d *statements) letInDue() []dbstate.Task {
 	if d.s.writable && slices.ContainsFunc(d.s.shutOut, func(r *Server) bool { return !slices.Contains(d.rivals(), r) }) {
-		return []database.Task{database.LetMembersIn}
+		return []dbstate.Task{dbstate.LetMembersIn}
 	}
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Server is the database server behind a group on one node, and its disk. It keeps a log of numbered writes, as
@@ -29,7 +29,7 @@ type Server struct {
 	demoted  bool      // by Drain or Close, which Reopen can undo
 	waits    bool      // commits end when a replica has them
 	commits  []*commit // that wait for a replica
-	expected database.Expected
+	expected dbstate.Expected
 	blunders []*blunder // that are in force
 	doubted  int        // how long the log was when a stranger was silenced; 0 once the partner has that
 
@@ -48,9 +48,9 @@ type Server struct {
 
 	exits []func() // wake those who watch its process
 
-	stop       atomic.Pointer[database.Stop] // that an operator ordered
+	stop       atomic.Pointer[dbstate.Stop] // that an operator ordered
 	stoppedAt  time.Duration
-	recovery   database.Recovery
+	recovery   dbstate.Recovery
 	ordinary   bool     // it was detached
 	startsOpen bool     // as the writer
 	operated   *Process // that an operator's command waits for

@@ -4,15 +4,15 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Stopped reads the notes that the server's unit leaves: [database.Stoppable].
-func (d *statements) Stopped() database.Stop {
+func (d *statements) Stopped() dbstate.Stop {
 	if stop := d.s.stop.Load(); stop != nil {
 		return *stop
 	}
-	return database.Stop{}
+	return dbstate.Stop{}
 }
 
 // orderStop is systemctl stop. The unit notes it and tries to hand the group over. After a while it
@@ -23,7 +23,7 @@ func (s *Server) orderStop(long time.Duration) {
 		return
 	}
 	s.note("systemctl stop")
-	stop := &database.Stop{Ordered: true, Undo: "systemctl start"}
+	stop := &dbstate.Stop{Ordered: true, Undo: "systemctl start"}
 	s.stop.Store(stop)
 	s.stoppedAt = w.now
 	s.starts++
@@ -36,7 +36,7 @@ func (s *Server) orderStop(long time.Duration) {
 		}
 	})
 	w.after(2*long, func() {
-		if s.stop.CompareAndSwap(stop, &database.Stop{Ordered: true, Done: true, Undo: stop.Undo}) {
+		if s.stop.CompareAndSwap(stop, &dbstate.Stop{Ordered: true, Done: true, Undo: stop.Undo}) {
 			s.die("ends in order")
 		}
 	})

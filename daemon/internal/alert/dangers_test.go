@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
 	"github.com/solevip/solevip/daemon/internal/status"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -83,15 +84,15 @@ func TestTheLogOfADatabaseHasNoFalseAlarmAndNoFalseAllClear(t *testing.T) {
 	paired.Data.Life = "first"
 	restarted, rebooted := paired, paired
 	restarted.Data.Life, rebooted.Holder.Kernel = "former", "former"
-	up := database.Report{At: 1, State: database.State{Up: true}}
-	down := database.Report{At: 1, State: database.State{Problems: []database.Problem{{Text: "it doesn't run", Breaks: true}}}}
+	up := database.Report{At: 1, State: dbstate.State{Up: true}}
+	down := database.Report{At: 1, State: dbstate.State{Problems: []dbstate.Problem{{Text: "it doesn't run", Breaks: true}}}}
 	crashed, stopping, unsafe := down, up, up
 	crashed.Serves = true
 	stopping.Serves, stopping.Stop.Ordered = true, true
-	unsafe.Problems = []database.Problem{{Text: "fsync is off", Breaks: true}}
+	unsafe.Problems = []dbstate.Problem{{Text: "fsync is off", Breaks: true}}
 
 	full := up
-	full.Problems = []database.Problem{{Code: problem.ConnectionsFull, Text: "its connections are used up", Warns: true}}
+	full.Problems = []dbstate.Problem{{Code: problem.ConnectionsFull, Text: "its connections are used up", Warns: true}}
 
 	fresh := unsafe
 	fresh.NotSetUp, fresh.Failed = true, database.ErrNotSetUp.Error()
@@ -131,7 +132,7 @@ func TestTheLogOfADatabaseHasNoFalseAlarmAndNoFalseAllClear(t *testing.T) {
 		{"it is down again", time.Minute, paired, down, ""},
 		{"and stays so", restartTime, paired, down, "is down"},
 		{"it is back", 0, paired, up, "is responding again"},
-		{"the primary misses a check", 0, paired, database.Report{At: 1, Serves: true, State: database.State{Process: database.ProcessRuns}}, ""},
+		{"the primary misses a check", 0, paired, database.Report{At: 1, Serves: true, State: dbstate.State{Process: dbstate.ProcessRuns}}, ""},
 		{"and answers the next", time.Second, paired, up, ""},
 		{"the writer's server crashes", 0, paired, crashed, "is down"},
 		{"the group leaves it", 0, alone, down, ""},
@@ -163,7 +164,7 @@ func TestADrainedNodesServerMayBeDownUntilTheDrainIsStuck(t *testing.T) {
 		self := cl.Record.Nodes[cl.Self]
 		self.Drain = arbiter.Drain{State: state, At: time.Now().UnixMilli()}
 		cl.Record.Nodes[cl.Self], g.Server = self, &snapshot.Server{}
-		down := database.Report{At: 1, State: database.State{Problems: []database.Problem{{Text: "it doesn't run", Breaks: true}}}}
+		down := database.Report{At: 1, State: dbstate.State{Problems: []dbstate.Problem{{Text: "it doesn't run", Breaks: true}}}}
 		for range 2 {
 			cl.Now += time.Minute
 			status.TrackServer(&g.Server.Tracker, cl, g, down)
@@ -189,7 +190,7 @@ func TestAFurtherReplicaRisksNoWrite(t *testing.T) {
 		snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2"), Data: arbiter.Data{Writer: "db2", Epoch: 1, Partner: row.standby}})
 		g, is := snap.Group("db"), dangers{}
 		g.Config.Async = strings.Fields(row.async)
-		state := database.State{Up: true, Writable: row.writable, Source: netip.MustParseAddrPort("192.0.2.2:5432"), Problems: []database.Problem{{Text: "delayed", Breaks: true}}}
+		state := dbstate.State{Up: true, Writable: row.writable, Source: netip.MustParseAddrPort("192.0.2.2:5432"), Problems: []dbstate.Problem{{Text: "delayed", Breaks: true}}}
 		databaseDangers(snap.Cluster, g, database.Report{At: 1, State: state}, is)
 		if kinds := is.kinds(); !kinds[danger{group: "db", kind: row.want}] {
 			t.Errorf("%s: %v", name, kinds)
@@ -198,20 +199,20 @@ func TestAFurtherReplicaRisksNoWrite(t *testing.T) {
 }
 
 func TestAReplicaMayStartSlowly(t *testing.T) {
-	starts := database.State{Process: database.ProcessRuns}
+	starts := dbstate.State{Process: dbstate.ProcessRuns}
 	for name, row := range map[string]struct {
 		standby string
-		state   database.State
+		state   dbstate.State
 		after   time.Duration
 		down    bool
 	}{
 		"it starts":            {"db3", starts, time.Minute - 1, false},
 		"it hangs":             {"db3", starts, time.Minute, true},
-		"it has no process":    {"db3", database.State{}, restartTime, true},
+		"it has no process":    {"db3", dbstate.State{}, restartTime, true},
 		"it is the standby":    {"db1", starts, restartTime, true},
 		"it starts in a pair":  {"", starts, time.Minute - 1, false},
 		"it hangs in a pair":   {"", starts, time.Minute, true},
-		"it is gone in a pair": {"", database.State{}, restartTime, true},
+		"it is gone in a pair": {"", dbstate.State{}, restartTime, true},
 	} {
 		snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2"), Data: arbiter.Data{Writer: "db2", Epoch: 1, Partner: row.standby}})
 		g, is, r := snap.Group("db"), dangers{}, database.Report{At: 1, State: row.state}

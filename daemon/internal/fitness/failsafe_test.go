@@ -8,6 +8,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
@@ -47,14 +48,14 @@ func TestReadersStayThroughAnOutageOfTheLedger(t *testing.T) {
 
 func TestFailsReaders(t *testing.T) {
 	for name, row := range map[string]struct {
-		state         database.State
+		state         dbstate.State
 		serves, fails bool
 	}{
-		"it follows":          {state: database.State{Up: true, Connected: true, Applying: true}},
-		"it is the writer":    {state: database.State{Up: true}, serves: true},
+		"it follows":          {state: dbstate.State{Up: true, Connected: true, Applying: true}},
+		"it is the writer":    {state: dbstate.State{Up: true}, serves: true},
 		"it is down":          {fails: true},
-		"it receives nothing": {state: database.State{Up: true, Applying: true}, fails: true},
-		"it lags":             {state: database.State{Up: true, Connected: true, Applying: true, Lag: time.Hour}, fails: true},
+		"it receives nothing": {state: dbstate.State{Up: true, Applying: true}, fails: true},
+		"it lags":             {state: dbstate.State{Up: true, Connected: true, Applying: true, Lag: time.Hour}, fails: true},
 	} {
 		if got := FailsReaders(snapshot.Server{Report: database.Report{State: row.state, Serves: row.serves}}, time.Minute); got != row.fails {
 			t.Errorf("%s: %v", name, got)

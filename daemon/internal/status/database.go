@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/fitness"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -62,7 +63,7 @@ func spare(primary, replica proof.Side) string {
 }
 
 // databaseStatus is nil for a group without a database.
-func databaseStatus(cl *snapshot.Cluster, g *snapshot.Group, drift []database.Problem) *api.Database {
+func databaseStatus(cl *snapshot.Cluster, g *snapshot.Group, drift []dbstate.Problem) *api.Database {
 	in := cl.Record.Groups[g.LedgerName]
 	if !g.HasDatabase {
 		return nil
@@ -264,7 +265,7 @@ func partnerWarnings(cl *snapshot.Cluster, g *snapshot.Group, c proof.Case) []pr
 }
 
 // serverProblem is a problem of a node's server, as all nodes show it.
-func serverProblem(node string, p database.Problem) problem.Problem {
+func serverProblem(node string, p dbstate.Problem) problem.Problem {
 	out := problem.Problem{Code: cmp.Or(p.Code, problem.Other), Node: node, What: node + ": " + p.Text, Remedy: p.Remedy, Command: p.Command}
 	if p.Command != "" {
 		out.RunOn = node

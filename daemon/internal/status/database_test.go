@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/status/findings"
@@ -103,7 +104,7 @@ func TestAServersProblemHasANextStep(t *testing.T) {
 	cl := snap.Cluster
 	snapshottest.Beat(cl, time.Second, "db1", "db2")
 	r := database.Report{At: 1, Serves: true}
-	r.Problems = []database.Problem{
+	r.Problems = []dbstate.Problem{
 		{Code: problem.ServerDown, Text: "no answer", Warns: true},
 		{Code: problem.Unconfirmed, Text: "unread", Breaks: true},
 		{Code: problem.DiskFull, Text: "full", Remedy: "make room", Warns: true},

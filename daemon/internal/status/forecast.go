@@ -7,7 +7,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/fitness"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/status/verdict"
@@ -35,7 +35,7 @@ func Forecaster(snap *snapshot.Snapshot) ForecastFunc {
 }
 
 // group returns the status of one group, and the forecast for its members.
-func (j *judge) group(g *snapshot.Group, drift []database.Problem) (api.Group, []verdict.Forecast) {
+func (j *judge) group(g *snapshot.Group, drift []dbstate.Problem) (api.Group, []verdict.Forecast) {
 	s := groupStatus(j.cl, g, j.cluster.Quorum)
 	if g.Config.Protection == arbiter.ProtectVRRP && j.snap.Services[s.Holder][g.Name].Down != "" {
 		s.Held = false // its adverts go on

@@ -10,7 +10,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -21,7 +21,7 @@ import (
 //  3. [describeNetwork] replaces it on a holder whose clients are not served.
 
 // Groups yields each group with its status and verdict. drift may be nil; see [Details].
-func Groups(snap *snapshot.Snapshot, quorum bool, drift map[string][]database.Problem) iter.Seq2[*snapshot.Group, api.Group] {
+func Groups(snap *snapshot.Snapshot, quorum bool, drift map[string][]dbstate.Problem) iter.Seq2[*snapshot.Group, api.Group] {
 	return func(yield func(*snapshot.Group, api.Group) bool) {
 		j := newJudge(snap, quorum)
 		for _, g := range snap.Groups {

@@ -3,6 +3,7 @@ package status
 import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -27,7 +28,7 @@ func ServerIsDown(cl *snapshot.Cluster, g *snapshot.Group, r database.Report) bo
 // while it serves clients has none.
 func unanswered(cl *snapshot.Cluster, g *snapshot.Group, r database.Report) problem.Found {
 	data := cl.Record.Groups[g.LedgerName].Data
-	down, runs := problem.Problem{Code: problem.ServerDown}, r.Process == database.ProcessRuns
+	down, runs := problem.Problem{Code: problem.ServerDown}, r.Process == dbstate.ProcessRuns
 	switch {
 	case r.At == 0 || r.Up || r.LockedOut:
 		return problem.Found{}

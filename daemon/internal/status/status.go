@@ -15,8 +15,8 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/status/findings"
 	"github.com/solevip/solevip/internal/status/tasks"
@@ -28,8 +28,8 @@ type Details struct {
 	Served         []api.Served
 	VirtualServers []api.VirtualServer
 	History        []api.Change
-	OtherFiles     []api.Problem                 // see package confdiff
-	Drift          map[string][]database.Problem // by group: settings that differ between its servers
+	OtherFiles     []api.Problem                // see package confdiff
+	Drift          map[string][]dbstate.Problem // by group: settings that differ between its servers
 }
 
 // Build returns the node's status.

@@ -53,14 +53,7 @@ type (
 		After time.Duration
 	}
 	// Expect passes the members on to the driver.
-	Expect struct {
-		Standby                 dbstate.Peer
-		Members, MayAcknowledge []dbstate.Peer
-		Fork                    string
-		Promotions              []string
-		Deposed, Unfenced       bool
-		AloneAfter              time.Duration
-	}
+	Expect struct{ dbstate.Expected }
 	// Notify has the daemon read the report.
 	Notify struct{}
 	// LogFailure says that the event's error is new.

@@ -120,8 +120,8 @@ func (m *Machine) PromotionNeedsDiskTest() (bool, error) {
 
 // MayRestoreStandby reports whether the standby that the record of a promotion has just dropped is
 // named again if the promotion fails.
-func (m *Machine) MayRestoreStandby(before Standing) bool {
-	return before.hasIntactStandby() && !m.standbyMayLackWrites()
+func (m *Machine) MayRestoreStandby(before dbstate.Standing) bool {
+	return Standing{Standing: before}.hasIntactStandby() && !m.standbyMayLackWrites()
 }
 
 // ExpectsSwap reports whether this standby can count on the primary that handed over to follow it.

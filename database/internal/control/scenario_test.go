@@ -64,7 +64,7 @@ type player struct {
 	now time.Duration
 	out strings.Builder
 
-	ledger   Standing
+	ledger   dbstate.Standing
 	server   dbstate.State
 	stop     dbstate.Stop
 	db2, db3 proof.Facts

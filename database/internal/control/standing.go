@@ -6,39 +6,23 @@ import (
 	"slices"
 	"time"
 
-	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
-// Standing is the group's state in the ledger. database.Standing documents the fields.
+// Standing is the group's state in the ledger, with what the machine derives from it.
 type Standing struct {
-	Self, Group string
-	Wanted      string
-	Epoch       uint64
-	Data        arbiter.Data
-	Members     []Member
-	Heartbeat   arbiter.Heartbeat
-
-	CheckRequests map[string]uint64
-
-	Holds, Taken, HandedOver, Maintenance, KnowsCopies, Sealed, CutOff, Failsafe bool
+	dbstate.Standing
 
 	sides     []proof.Side // of Members, parsed once for the many decisions that read them
 	positions []string     // of [arbiter.Data.PastPromotions], likewise
 }
 
-// Member is one node that may hold the group. database.Member documents the fields.
-type Member struct {
-	dbstate.Peer
-	Life, Unfit string
-	Report      arbiter.Served
-
-	Alive, Fresh, Outdated, Promised, OutOfService, Async bool
-}
+// Member is one node that may hold the group.
+type Member = dbstate.Member
 
 func (e Recorded) apply(m *Machine, _ time.Duration) {
-	was, g := m.ledger, e.Standing
+	was, g := m.ledger, Standing{Standing: e.Standing}
 	if g.sides = was.sides; g.Data != was.Data || !slices.Equal(g.Members, was.Members) {
 		g.sides = nil // copies of the machine share the old slice
 		for _, member := range g.Members {
@@ -67,7 +51,7 @@ func (e Recorded) apply(m *Machine, _ time.Duration) {
 		if expect.Unfenced = m.Unfenced; !m.Never {
 			expect.AloneAfter = m.AloneAfter
 		}
-		m.emit(expect)
+		m.emit(Expect{expect})
 	}
 	if g.Data.Serial != was.Data.Serial || g.Data.Copies != was.Data.Copies || reported && g.gists() != was.gists() ||
 		g.Failsafe != was.Failsafe || g.Wanted != was.Wanted || !maps.Equal(g.CheckRequests, was.CheckRequests) {
@@ -76,7 +60,7 @@ func (e Recorded) apply(m *Machine, _ time.Duration) {
 }
 
 // Standing returns the group's state in the ledger.
-func (m *Machine) Standing() Standing { return m.ledger }
+func (m *Machine) Standing() dbstate.Standing { return m.ledger.Standing }
 
 // Primary returns the primary that the ledger names.
 func (m *Machine) Primary() dbstate.Peer {
@@ -140,7 +124,7 @@ func (g Standing) gists() (all string) {
 	return all
 }
 
-func (g Standing) expected() (e Expect) {
+func (g Standing) expected() (e dbstate.Expected) {
 	shutsOut := g.isPrimary() && g.knowsNominees()
 	for _, m := range g.Members {
 		if m.Node == g.Self {
@@ -152,7 +136,7 @@ func (g Standing) expected() (e Expect) {
 		}
 	}
 	if standby, _ := g.member(g.Data.Partner); g.isPrimary() {
-		e.Standby = standby.Peer
+		e.Partner = standby.Peer
 	}
 	e.Deposed = g.Data.Former == g.Self && !g.isPrimary() || g.Data.Fork(g.Self) != ""
 	if g.Data.Clean {

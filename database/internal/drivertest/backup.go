@@ -12,6 +12,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Server is one that has heartbeats and takes backups.
@@ -26,7 +27,7 @@ type Pair struct {
 	T          *testing.T
 	Ctx        func() context.Context
 	Writer, To Server
-	At         database.Peer // the writer's
+	At         dbstate.Peer // the writer's
 	beats      uint64
 }
 
@@ -34,7 +35,7 @@ type Pair struct {
 func (p *Pair) Beat() {
 	p.T.Helper()
 	p.beats++
-	if _, err := p.Writer.CommitHeartbeat(p.Ctx(), database.Heartbeat{Data: "D", Number: p.beats}); err != nil {
+	if _, err := p.Writer.CommitHeartbeat(p.Ctx(), dbstate.Heartbeat{Data: "D", Number: p.beats}); err != nil {
 		p.T.Fatal(err)
 	}
 }
@@ -49,8 +50,8 @@ func (p *Pair) Restore(script string, want error) {
 		Server: p.To, Clock: func() time.Duration { return time.Since(began) + time.Hour },
 		Agree: func(context.Context, arbiter.Command) error { trusted = true; return nil },
 	})
-	k.Tell(database.Standing{
-		Self: "self", Members: []database.Member{{Peer: p.At}}, KnowsCopies: true, Heartbeat: arbiter.Heartbeat{Data: "D", Number: p.beats},
+	k.Tell(dbstate.Standing{
+		Self: "self", Members: []dbstate.Member{{Peer: p.At}}, KnowsCopies: true, Heartbeat: arbiter.Heartbeat{Data: "D", Number: p.beats},
 		Data: arbiter.Data{Writer: p.At.Node, Copies: p.At.Node + "=id"},
 	})
 	err := k.Restore(p.Ctx(), database.RestoreCommand{Path: "/bin/sh", Args: []string{"-ec", script}}, func(ctx context.Context, _ string, into any) error {

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/internal/syncset"
@@ -15,7 +14,7 @@ import (
 
 // Driver is what [Upkeep] needs of a driver.
 type Driver interface {
-	Look(context.Context) database.State
+	Look(context.Context) dbstate.State
 	Upkeep(context.Context, dbstate.Task) error
 }
 
@@ -30,7 +29,7 @@ type Upkeep struct {
 var began = time.Now()
 
 // Look returns a check as the keeper reports it, and starts the tasks that are due.
-func (u *Upkeep) Look(ctx context.Context, d Driver, members ...database.Peer) database.State {
+func (u *Upkeep) Look(ctx context.Context, d Driver, members ...dbstate.Peer) dbstate.State {
 	s := u.check(ctx, d, members)
 	if s.Unsure == "" && slices.Contains(s.Due, dbstate.Confirm) { // the keeper sets a timer for this
 		time.Sleep(syncset.ConfirmGrace)
@@ -39,21 +38,11 @@ func (u *Upkeep) Look(ctx context.Context, d Driver, members ...database.Peer) d
 	return s
 }
 
-func (u *Upkeep) check(ctx context.Context, d Driver, members []database.Peer) database.State {
+func (u *Upkeep) check(ctx context.Context, d Driver, members []dbstate.Peer) dbstate.State {
 	s := d.Look(ctx)
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	var peers []dbstate.Peer
-	for _, m := range members {
-		peers = append(peers, dbstate.Peer(m))
-	}
-	judged := u.control.Observe(time.Since(began), dbstate.State{
-		Up: s.Up, Writable: s.Writable, Waits: s.Waits, Acks: s.Acks, Unsure: s.Unsure, Answering: s.Answering, Due: s.Due,
-	}, peers)
-	s.Unsure, s.Answering, s.Due = judged.Unsure, judged.Answering, judged.Due
-	for _, p := range judged.Problems {
-		s.Problems = append(s.Problems, database.Problem(p))
-	}
+	s = u.control.Observe(time.Since(began), s, members)
 	for _, task := range s.Due {
 		if !u.control.Begin(time.Since(began), task) {
 			continue

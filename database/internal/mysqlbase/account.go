@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -135,7 +136,7 @@ func (h *Host) postponed(ctx context.Context, c *Session) error {
 }
 
 // AccountCautions name what keeps a setup from replacing the password.
-func (h *Host) AccountCautions(ctx context.Context, p database.Plan) []database.Problem {
+func (h *Host) AccountCautions(ctx context.Context, p database.Plan) []dbstate.Problem {
 	c, err := h.Session(ctx)
 	if err != nil {
 		return nil
@@ -150,18 +151,18 @@ func (h *Host) AccountCautions(ctx context.Context, p database.Plan) []database.
 var hasPassword = regexp.MustCompile(`(?m)^\s*password[ \t]*=[ \t]*\S`)
 
 // maintenanceLogin finds the random password that some packages give debian-sys-maint on each machine.
-func maintenanceLogin(p database.Plan, path string) []database.Problem {
+func maintenanceLogin(p database.Plan, path string) []dbstate.Problem {
 	if text, _ := confine.ReadConfig(path); !p.Replaced || !hasPassword.Match(text) {
 		return nil
 	}
-	return []database.Problem{{
+	return []dbstate.Problem{{
 		Code: problem.LoginsRefused, Text: "the account debian-sys-maint gets the primary's password, so log rotation will fail here",
 		Remedy: "afterwards copy " + path + " from the primary to this node",
 	}}
 }
 
 // Remote is a connection to another node's server, with the account for replication.
-func (h *Host) Remote(ctx context.Context, c *Session, peer database.Peer, first ...string) (*Session, error) {
+func (h *Host) Remote(ctx context.Context, c *Session, peer dbstate.Peer, first ...string) (*Session, error) {
 	tabled, err := c.Password(ctx)
 	if err != nil {
 		return nil, err
@@ -170,7 +171,7 @@ func (h *Host) Remote(ctx context.Context, c *Session, peer database.Peer, first
 }
 
 // Dial is [Host.Remote], but holds no connection to this server while the login takes place.
-func (h *Host) Dial(ctx context.Context, member database.Peer) (*Session, error) {
+func (h *Host) Dial(ctx context.Context, member dbstate.Peer) (*Session, error) {
 	c, err := h.Session(ctx)
 	if err != nil {
 		return nil, err
@@ -187,7 +188,7 @@ type Login struct{ User, Password string }
 
 // LogIn connects to a member's server. If that refuses, its node is asked to admit this one. With a
 // table's password some other users are tried before [Account].
-func (h *Host) LogIn(ctx context.Context, tabled string, peer database.Peer, first ...string) (there *Session, err error) {
+func (h *Host) LogIn(ctx context.Context, tabled string, peer dbstate.Peer, first ...string) (there *Session, err error) {
 	err = h.accounts.LogIn(ctx, peer, tabled, Denied, func(password string) error {
 		users := []string{h.kind.Member}
 		if password == tabled {
@@ -226,7 +227,7 @@ func (h *Host) MustLogInAnew(ctx context.Context, c *Session, errno string) bool
 // the login and the files for TLS, under the names that begin with a prefix, and then a tail.
 // Unless the certificate must name the source's address, it turns that check off, or with asIs leaves it alone.
 func (h *Host) ChangeSource(
-	ctx context.Context, c *Session, source database.Peer, head, prefix string, l Login, asIs bool, tail string,
+	ctx context.Context, c *Session, source dbstate.Peer, head, prefix string, l Login, asIs bool, tail string,
 ) error {
 	t, err := h.receiverTLS(source.Address)
 	if err != nil {
@@ -247,7 +248,7 @@ func (h *Host) ChangeSource(
 }
 
 // Verifies reports whether a replica must check that a source's certificate names its address.
-func (h *Host) Verifies(source database.Peer) bool {
+func (h *Host) Verifies(source dbstate.Peer) bool {
 	want, _ := h.Trust.Receiver(source.Address)
 	return want.ChecksAddress || h.accounts.TLS().Mode == account.VerifyFull
 }
@@ -256,7 +257,7 @@ func (h *Host) Verifies(source database.Peer) bool {
 const errHostBlocked = 1129
 
 // RemoteAs is a connection to another node's server, with any account.
-func (h *Host) RemoteAs(ctx context.Context, user, password string, peer database.Peer) (*Session, error) {
+func (h *Host) RemoteAs(ctx context.Context, user, password string, peer dbstate.Peer) (*Session, error) {
 	config := mysql.NewConfig()
 	config.User, config.Passwd, config.Net, config.Addr, config.DBName = user, password, "tcp", peer.Address.String(), daemonSchema
 	tls, err := h.accounts.TLS().Config(peer.Address.Addr())

@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Each server has an account for each address of a member, its own among them, so that a copy
@@ -185,7 +185,7 @@ func (h *Host) Admit(ctx context.Context, node string, seen netip.Addr, m accoun
 }
 
 // AccountProblems are those that a look reports.
-func (h *Host) AccountProblems(ctx context.Context, s database.State) []database.Problem {
+func (h *Host) AccountProblems(ctx context.Context, s dbstate.State) []dbstate.Problem {
 	return h.accounts.Problems(func() (account.Standing, error) {
 		ctx, cancel := Soon(ctx, 200*time.Millisecond)
 		defer cancel()
@@ -217,7 +217,7 @@ func (h *Host) findSharedAddress(ctx context.Context, c *Session) (shared netip.
 			shared = all[0]
 		}
 	}
-	configured := func(m database.Peer) bool { return m.Address.Addr().Unmap() == shared }
+	configured := func(m dbstate.Peer) bool { return m.Address.Addr().Unmap() == shared }
 	if len(readers) > len(members) || slices.ContainsFunc(members, configured) {
 		return netip.Addr{}
 	}

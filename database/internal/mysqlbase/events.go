@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -153,7 +153,7 @@ func tableName(row map[string]string) string {
 }
 
 // Asleep finds scheduled events that ran on the former writer and don't run on this one.
-func (c *Session) Asleep(ctx context.Context) ([]database.Problem, error) {
+func (c *Session) Asleep(ctx context.Context) ([]dbstate.Problem, error) {
 	noted, err := c.noted(ctx)
 	if err != nil {
 		return nil, err
@@ -170,6 +170,6 @@ func (c *Session) Asleep(ctx context.Context) ([]database.Problem, error) {
 	if len(names) == 0 {
 		return nil, err
 	}
-	return []database.Problem{{Code: problem.EventsOff, Remedy: remedy,
+	return []dbstate.Problem{{Code: problem.EventsOff, Remedy: remedy,
 		Text: "scheduled events are disabled on the primary: " + Few(names)}}, err
 }

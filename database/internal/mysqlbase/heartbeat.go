@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 const (
@@ -33,7 +33,7 @@ var ErrClosed = errors.New("the database server is read-only")
 // WriteHeartbeat commits the heartbeat row, and creates its table where that is missing. It keeps the
 // server's binlog_format, because readers of the log may understand no other. The caller finds out
 // whether the commit was logged and confirmed.
-func (h *Host) WriteHeartbeat(ctx context.Context, c *Session, beat database.Heartbeat) (err error) {
+func (h *Host) WriteHeartbeat(ctx context.Context, c *Session, beat dbstate.Heartbeat) (err error) {
 	h.stalls.begin(c.link.id)
 	defer func() { h.stalls.end(err) }()
 	err = c.writeHeartbeat(ctx, beat)
@@ -46,7 +46,7 @@ func (h *Host) WriteHeartbeat(ctx context.Context, c *Session, beat database.Hea
 	return c.writeHeartbeat(ctx, beat)
 }
 
-func (c *Session) writeHeartbeat(ctx context.Context, h database.Heartbeat) error {
+func (c *Session) writeHeartbeat(ctx context.Context, h dbstate.Heartbeat) error {
 	// With binlog_format = STATEMENT, InnoDB refuses writes at a lower level.
 	if err := c.Exec(ctx, "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ"); err != nil {
 		return err
@@ -79,10 +79,10 @@ func (c *Session) isOpen(ctx context.Context) error {
 }
 
 // LastHeartbeat does the work of [database.Prover.LastHeartbeat].
-func (h *Host) LastHeartbeat(ctx context.Context) (database.Heartbeat, error) {
+func (h *Host) LastHeartbeat(ctx context.Context) (dbstate.Heartbeat, error) {
 	c, err := h.Watch(ctx)
 	if err != nil {
-		return database.Heartbeat{}, err
+		return dbstate.Heartbeat{}, err
 	}
 	defer c.Close()
 	row, err := c.Row(ctx, "SELECT data, number FROM "+HeartbeatTable+" WHERE id = 1")
@@ -90,15 +90,15 @@ func (h *Host) LastHeartbeat(ctx context.Context) (database.Heartbeat, error) {
 		h.stalls.end(err)
 	}
 	if Missing(err) {
-		return database.Heartbeat{}, nil
+		return dbstate.Heartbeat{}, nil
 	} else if row == nil {
-		return database.Heartbeat{}, err
+		return dbstate.Heartbeat{}, err
 	}
 	number, err := strconv.ParseUint(row["number"], 10, 64)
 	if err != nil {
-		return database.Heartbeat{}, fmt.Errorf("number of the heartbeat: %w", err)
+		return dbstate.Heartbeat{}, fmt.Errorf("number of the heartbeat: %w", err)
 	}
-	return database.Heartbeat{Data: row["data"], Number: number}, nil
+	return dbstate.Heartbeat{Data: row["data"], Number: number}, nil
 }
 
 // Missing reports whether a statement failed because its table or its schema doesn't exist.

@@ -36,7 +36,7 @@ func (h *Host) Keep() {
 
 // LoginProblems warns of what keeps clients from logging in. It takes the server's variables and
 // counters, as far as they are known.
-func (h *Host) LoginProblems(set, counts map[string]string, threads []map[string]string) (out []database.Problem) {
+func (h *Host) LoginProblems(set, counts map[string]string, threads []map[string]string) (out []dbstate.Problem) {
 	most, _ := strconv.Atoi(set["max_connections"])
 	now, _ := strconv.Atoi(counts["threads_connected"])
 	most = h.operatorsLimit(most)
@@ -50,7 +50,7 @@ func (h *Host) LoginProblems(set, counts map[string]string, threads []map[string
 	h.kept.mu.Unlock()
 	rejected, _ := h.login.rejection()
 	if l := h.LastLogin(); l.Code() != "" {
-		out = append(out, database.Problem(l.Problem()))
+		out = append(out, l.Problem())
 	}
 
 	h.mu.Lock()
@@ -65,7 +65,7 @@ func (h *Host) LoginProblems(set, counts map[string]string, threads []map[string
 		out = append(out, connectionsFull)
 	}
 	if time.Since(h.slowAt) < warningLasts {
-		out = append(out, database.Problem{
+		out = append(out, dbstate.Problem{
 			Code: problem.LoginsSlow, Text: "database logins take more than a second; existing sessions are not affected", Warns: true,
 			Remedy: "check the machine's load and DNS (skip_name_resolve avoids DNS lookups)",
 		})
@@ -73,7 +73,7 @@ func (h *Host) LoginProblems(set, counts map[string]string, threads []map[string
 	if rejected != nil {
 		out = append(out, rejected.Problem())
 	} else if Refused(failed) && !IsFull(failed) && !Rejected(failed) {
-		out = append(out, database.Problem{
+		out = append(out, dbstate.Problem{
 			Code: problem.LoginsRefused, Text: fmt.Sprintf("the server refuses new logins of solevip with error %d", number(failed)), Warns: true,
 			Remedy: "check the account " + h.o.User + ", and the keys username and password_file",
 		})
@@ -81,7 +81,7 @@ func (h *Host) LoginProblems(set, counts map[string]string, threads []map[string
 	return out
 }
 
-var connectionsFull = database.Problem{
+var connectionsFull = dbstate.Problem{
 	Code: problem.ConnectionsFull, Text: "the database server has reached max_connections, and refuses new clients", Warns: true,
 	Remedy: "raise max_connections on all members, or make the clients' pools smaller",
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/text/printable"
 )
@@ -25,9 +25,9 @@ const (
 )
 
 // Storage finds logs that are deleted too soon, and a disk that is nearly full.
-func (h *Host) Storage(set map[string]string) (out []database.Problem) {
+func (h *Host) Storage(set map[string]string) (out []dbstate.Problem) {
 	if left, known := LogsKept(set); known && left < leastLogs {
-		out = append(out, database.Problem{
+		out = append(out, dbstate.Problem{
 			Code:   problem.LogKeptBriefly,
 			Text:   fmt.Sprintf("binary logs expire after %v: a replica that is down for longer will need a rebuild", left),
 			Remedy: "SET GLOBAL binlog_expire_logs_seconds = 604800, and the same in the server's file",
@@ -71,20 +71,20 @@ var filters = []string{"replicate_do_db", "replicate_ignore_db", "replicate_do_t
 
 // ReplicaProblems finds errors and filters in a replica's status. Word is the server's term for a
 // replica in statements.
-func ReplicaProblems(r map[string]string, word string) []database.Problem {
-	var out []database.Problem
+func ReplicaProblems(r map[string]string, word string) []dbstate.Problem {
+	var out []dbstate.Problem
 	if text := r["last_sql_error"]; text != "" {
-		out = append(out, database.Problem{Code: problem.NotApplying, Text: "the replication SQL thread failed: " + text, Remedy: "run solevip db rebuild, or fix the cause and run START " + word + " SQL_THREAD", Private: ApplierMessage(r), Breaks: true})
+		out = append(out, dbstate.Problem{Code: problem.NotApplying, Text: "the replication SQL thread failed: " + text, Remedy: "run solevip db rebuild, or fix the cause and run START " + word + " SQL_THREAD", Private: ApplierMessage(r), Breaks: true})
 	}
 	if len(out) > 0 && r["last_sql_errno"] == errRowMissing {
 		out[0].Remedy += "; if that is a MEMORY table, first convert it to InnoDB on the primary, because a rebuild doesn't copy its rows"
 	}
 	if text := r["last_io_error"]; text != "" {
-		out = append(out, database.Problem{Code: problem.NotReceiving, Text: "the replication I/O thread failed: " + text})
+		out = append(out, dbstate.Problem{Code: problem.NotReceiving, Text: "the replication I/O thread failed: " + text})
 	}
 	for _, name := range filters {
 		if r[name] != "" {
-			out = append(out, database.Problem{Code: problem.WritesLeftOut, Text: "the replica filters out writes: " + name + " is " + r[name], Remedy: "remove " + name + " from the server's option file, then solevip db rebuild", Breaks: true, Gap: true})
+			out = append(out, dbstate.Problem{Code: problem.WritesLeftOut, Text: "the replica filters out writes: " + name + " is " + r[name], Remedy: "remove " + name + " from the server's option file, then solevip db rebuild", Breaks: true, Gap: true})
 		}
 	}
 	return out
@@ -92,11 +92,11 @@ func ReplicaProblems(r map[string]string, word string) []database.Problem {
 
 // LogFilters finds databases whose changes aren't logged, in the status of the log. On the writer
 // that is a gap.
-func LogFilters(status map[string]string, writer bool) []database.Problem {
-	var out []database.Problem
+func LogFilters(status map[string]string, writer bool) []dbstate.Problem {
+	var out []dbstate.Problem
 	for _, name := range []string{"binlog_do_db", "binlog_ignore_db"} {
 		if status[name] != "" {
-			out = append(out, database.Problem{Code: problem.WritesLeftOut, Text: "the binary log filters out writes: " + name + " is " + status[name], Remedy: "remove " + name + " from the server's option file, and restart the server", Breaks: true, Gap: writer})
+			out = append(out, dbstate.Problem{Code: problem.WritesLeftOut, Text: "the binary log filters out writes: " + name + " is " + status[name], Remedy: "remove " + name + " from the server's option file, and restart the server", Breaks: true, Gap: writer})
 		}
 	}
 	return out
@@ -104,7 +104,7 @@ func LogFilters(status map[string]string, writer bool) []database.Problem {
 
 // OtherEngines finds tables that aren't InnoDB. A crash can damage them, but the partner has their
 // writes like any others.
-func (c *Session) OtherEngines(ctx context.Context) ([]database.Problem, error) {
+func (c *Session) OtherEngines(ctx context.Context) ([]dbstate.Problem, error) {
 	rows, err := c.Rows(ctx, `SELECT table_schema AS place, table_name AS name, engine FROM information_schema.tables
 		WHERE table_type = 'BASE TABLE' AND engine NOT IN ('InnoDB', 'MEMORY', 'BLACKHOLE')
 		AND table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema') ORDER BY 1, 2 LIMIT 6`)
@@ -115,7 +115,7 @@ func (c *Session) OtherEngines(ctx context.Context) ([]database.Problem, error) 
 	for _, r := range rows {
 		names = append(names, tableName(r)+" ("+r["engine"]+")")
 	}
-	return []database.Problem{{
+	return []dbstate.Problem{{
 		Code:   problem.UnsafeTables,
 		Text:   "tables that aren't InnoDB can lose acknowledged writes: " + Few(names),
 		Remedy: "ALTER TABLE " + tableName(rows[0]) + " ENGINE = InnoDB",

@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/locate"
 	"github.com/solevip/solevip/internal/host/systemctl"
 	"github.com/solevip/solevip/internal/problem"
@@ -113,31 +114,31 @@ func (h *Host) end() (gone, exiting bool) {
 }
 
 // Ended is [Host.Down] if the server is gone or exiting.
-func (h *Host) Ended(why error) (_ database.State, ended bool) {
+func (h *Host) Ended(why error) (_ dbstate.State, ended bool) {
 	if gone, exiting := h.end(); gone || exiting {
 		return h.down(why, gone, exiting), true
 	}
-	return database.State{}, false
+	return dbstate.State{}, false
 }
 
 // Down is the state of a server that doesn't answer, for a reason.
-func (h *Host) Down(why error) database.State {
+func (h *Host) Down(why error) dbstate.State {
 	gone, exiting := h.end()
 	return h.down(why, gone, exiting)
 }
 
-func (h *Host) down(why error, gone, exiting bool) database.State {
-	state := database.State{Lag: -1, Process: database.ProcessRuns}
+func (h *Host) down(why error, gone, exiting bool) dbstate.State {
+	state := dbstate.State{Lag: -1, Process: dbstate.ProcessRuns}
 	if gone {
-		state.Process = database.ProcessGone
+		state.Process = dbstate.ProcessGone
 	} else if exiting {
 		state.Hangs, state.Exiting = true, true
 	} else if rejected, age := h.login.rejection(); rejected != nil && age < rejectionLasts && h.kept.isEmpty() {
 		return rejected.State()
 	} else if Refused(why) { // it is alive, and only keeps solevip out
-		state.Process = database.ProcessUnknown
+		state.Process = dbstate.ProcessUnknown
 	}
-	state.Problems = []database.Problem{{Code: problem.ServerDown, Text: h.kind.Name + " is not responding: " + why.Error(), Warns: true}}
+	state.Problems = []dbstate.Problem{{Code: problem.ServerDown, Text: h.kind.Name + " is not responding: " + why.Error(), Warns: true}}
 	if IsFull(why) {
 		state.Problems = append(state.Problems, connectionsFull)
 	}
@@ -270,13 +271,13 @@ func (h *Host) DisableSocket(ctx context.Context) []database.Step {
 }
 
 // UnitProblems reports what keeps solevip from deciding when the server runs.
-func (h *Host) UnitProblems() []database.Problem {
+func (h *Host) UnitProblems() []dbstate.Problem {
 	if h.o.Control != "" {
 		return nil
 	}
 	problems := h.Unit().Outdated(h.Unit().DropIn())
 	if unit.StartsAtBoot(h.socketUnit()) {
-		problems = append(problems, database.Problem{
+		problems = append(problems, dbstate.Problem{
 			Code:    problem.DatabaseUnit,
 			Text:    h.socketUnit() + " is enabled: any client starts the server, even when it must stay stopped",
 			Command: problem.Command("systemctl", "disable", "--now", h.socketUnit()),

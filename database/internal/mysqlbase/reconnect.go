@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // A change of a replica's settings starts a new incarnation, because it may discard the relay log. The
@@ -25,7 +25,7 @@ type reconnection struct {
 	mu        sync.Mutex
 	began     time.Time // zero unless one is under way
 	count     int       // of the beginnings and ends
-	last      database.State
+	last      dbstate.State
 	loaded    bool
 	life, was string // as in the note
 }
@@ -72,7 +72,7 @@ func (h *Host) Life(incarnation string) string {
 
 // Observe runs a check. If that overlaps [Host.Reconnect], and finds the same process, it returns the
 // last result instead of one with stopped threads.
-func (h *Host) Observe(check func() database.State) database.State {
+func (h *Host) Observe(check func() dbstate.State) dbstate.State {
 	r := &h.reconnection
 	r.mu.Lock()
 	count, began := r.count, r.began

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 func TestOnlyAChangeThatLosesNothingKeepsTheIncarnation(t *testing.T) {
@@ -13,8 +13,8 @@ func TestOnlyAChangeThatLosesNothingKeepsTheIncarnation(t *testing.T) {
 		o := &Options{Data: t.TempDir()}
 		h := &Host{o: o}
 		see := func(life, process string) string {
-			state := database.State{Up: true, Life: life, Started: process}
-			return h.Observe(func() database.State { return state }).Life
+			state := dbstate.State{Up: true, Life: life, Started: process}
+			return h.Observe(func() dbstate.State { return state }).Life
 		}
 		see("a", "1")
 		err := h.Reconnect("a", func() (string, error) {

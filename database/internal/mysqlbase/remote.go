@@ -10,8 +10,8 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/host/sleep"
 )
 
@@ -72,7 +72,7 @@ func (r *remotes) orphan(n int) bool {
 
 // reach connects to another node's server. A login that is slower than ctx allows goes on, and the
 // next call gets its connection.
-func (h *Host) reach(ctx context.Context, peer database.Peer, config *mysql.Config) (*Session, error) {
+func (h *Host) reach(ctx context.Context, peer dbstate.Peer, config *mysql.Config) (*Session, error) {
 	key := fmt.Sprint(config.Addr, " ", config.User, " ", config.Passwd)
 	keep := func(l *link) { h.remotes.park(key, l) }
 	if l := h.remotes.take(key); l != nil {
@@ -126,7 +126,7 @@ const (
 )
 
 // knock logs in, and asks the node of a full server for room while the caller waits.
-func (h *Host) knock(ctx, caller context.Context, peer database.Peer, config *mysql.Config) (l *link, hard bool, err error) {
+func (h *Host) knock(ctx, caller context.Context, peer dbstate.Peer, config *mysql.Config) (l *link, hard bool, err error) {
 	config.Timeout = dialTime
 	config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
 		return poll.Redial(ctx, func(ctx context.Context) (net.Conn, error) {

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/private"
 )
 
@@ -22,7 +22,7 @@ var slowDDL = regexp.MustCompile(`(?is)^(\s|/\*.*?\*/)*(ALTER|OPTIMIZE|REPAIR|CR
 
 // Replay says what a promotion would find on a replica, from its status and its process list.
 // Paused says that the SQL thread was stopped without an error, and can be started again.
-func Replay(status map[string]string, threads []map[string]string, paused bool) (r database.Replay) {
+func Replay(status map[string]string, threads []map[string]string, paused bool) (r dbstate.Replay) {
 	runsDDL := func(t map[string]string) bool { return t["user"] == "system user" && slowDDL.MatchString(t["info"]) }
 	if status == nil || slices.ContainsFunc(threads, runsDDL) {
 		return r

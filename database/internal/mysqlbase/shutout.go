@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/host/sleep"
@@ -31,19 +30,19 @@ const (
 	ledgerTime   = 10 * time.Second // how long the ledger may take to name a proved standby
 )
 
-func tagOf(m database.Peer) string {
+func tagOf(m dbstate.Peer) string {
 	return fmt.Sprint(LeastTag + crc32.ChecksumIEEE([]byte(m.Node))%LeastTag)
 }
 
 // roster knows which members may acknowledge.
 type roster struct {
-	expected atomic.Pointer[database.Expected]
-	nominee  atomic.Pointer[database.Peer] // from the start of its proof until the ledger names it
-	settled  atomic.Value                  // the server process and the rivals with which [Host.LetIn] last succeeded
+	expected atomic.Pointer[dbstate.Expected]
+	nominee  atomic.Pointer[dbstate.Peer] // from the start of its proof until the ledger names it
+	settled  atomic.Value                 // the server process and the rivals with which [Host.LetIn] last succeeded
 }
 
 // Expect takes what the ledger says.
-func (r *roster) Expect(e database.Expected) {
+func (r *roster) Expect(e dbstate.Expected) {
 	r.expected.Store(&e)
 	if nominee := r.nominee.Load(); nominee != nil && *nominee == e.Partner {
 		r.nominee.CompareAndSwap(nominee, nil)
@@ -51,8 +50,8 @@ func (r *roster) Expect(e database.Expected) {
 }
 
 // Expected returns that. The caller must not change it.
-func (r *roster) Expected() *database.Expected {
-	return cmp.Or(r.expected.Load(), new(database.Expected))
+func (r *roster) Expected() *dbstate.Expected {
+	return cmp.Or(r.expected.Load(), new(dbstate.Expected))
 }
 
 // Replacing reports whether several members may acknowledge, because the ledger names no standby.
@@ -62,13 +61,13 @@ func (r *roster) Replacing() bool {
 }
 
 // Rivals returns the standby or nominee, if there is one, and the others that may acknowledge beside it.
-func (r *roster) Rivals() (standby database.Peer, rivals []database.Peer) {
+func (r *roster) Rivals() (standby dbstate.Peer, rivals []dbstate.Peer) {
 	standby = *cmp.Or(r.nominee.Load(), &r.Expected().Partner)
-	return standby, slices.DeleteFunc(slices.Clone(r.Expected().MayAcknowledge), func(m database.Peer) bool { return m == standby || standby.Node == "" })
+	return standby, slices.DeleteFunc(slices.Clone(r.Expected().MayAcknowledge), func(m dbstate.Peer) bool { return m == standby || standby.Node == "" })
 }
 
 // Pair runs a nominee's proof, which must call [Host.ShutOut] if there are rivals.
-func (r *roster) Pair(nominee database.Peer, prove func() error) error {
+func (r *roster) Pair(nominee dbstate.Peer, prove func() error) error {
 	r.nominee.Store(&nominee)
 	if err := prove(); err != nil || nominee == r.Expected().Partner {
 		r.nominee.Store(nil)
@@ -84,7 +83,7 @@ func (r *roster) Pair(nominee database.Peer, prove func() error) error {
 // too would leave no member to be the standby.
 //
 // Call it once the proof has identified the nominee's connection. Seen is as in [Host.ShutOut].
-func (h *Host) RefuseSharedAddress(ctx context.Context, seen func(database.Peer) string) error {
+func (h *Host) RefuseSharedAddress(ctx context.Context, seen func(dbstate.Peer) string) error {
 	nominee, rivals := h.Rivals()
 	own := Resolve(ctx, seen(nominee))
 	if err := h.accounts.NoteSources(nominee.Node, own...); err != nil { // for a later daemon
@@ -107,7 +106,7 @@ func (h *Host) RefuseSharedAddress(ctx context.Context, seen func(database.Peer)
 }
 
 // responds reports whether a member's server and its daemon both answer.
-func (h *Host) responds(ctx context.Context, member database.Peer) bool {
+func (h *Host) responds(ctx context.Context, member dbstate.Peer) bool {
 	ctx, cancel := Soon(ctx, time.Second)
 	defer cancel()
 	there, err := h.Dial(ctx, member)
@@ -122,7 +121,7 @@ func (h *Host) responds(ctx context.Context, member database.Peer) bool {
 // ShutOut locks the rivals' accounts, except at an address that the standby uses too, and ends their
 // sessions that could still request the log. It returns those that read it: the caller ends the ones
 // that acknowledge. Seen returns the host from which a member last acknowledged, or "".
-func (h *Host) ShutOut(ctx context.Context, c *Session, seen func(database.Peer) string) (readers []string, err error) {
+func (h *Host) ShutOut(ctx context.Context, c *Session, seen func(dbstate.Peer) string) (readers []string, err error) {
 	return h.lockRivals(ctx, c, seen, true)
 }
 
@@ -132,9 +131,9 @@ const sharedPause = 2500 * time.Millisecond
 // PauseSharedAddress briefly shuts out the nominee together with a rival at its address. A rival keeps
 // acknowledging for as long as it stays connected, so otherwise neither could ever be proved alone.
 // It reports whether there was such a rival. Only a step may call it.
-func (h *Host) PauseSharedAddress(ctx context.Context, c *Session, seen func(database.Peer) string) (bool, error) {
+func (h *Host) PauseSharedAddress(ctx context.Context, c *Session, seen func(dbstate.Peer) string) (bool, error) {
 	nominee, rivals := h.Rivals()
-	shares := func(m database.Peer) bool { return seen(m) != "" && seen(m) == seen(nominee) }
+	shares := func(m dbstate.Peer) bool { return seen(m) != "" && seen(m) == seen(nominee) }
 	if !h.Replacing() || !slices.ContainsFunc(rivals, shares) {
 		return false, nil
 	}
@@ -149,7 +148,7 @@ func (h *Host) PauseSharedAddress(ctx context.Context, c *Session, seen func(dat
 }
 
 func (h *Host) lockRivals(
-	ctx context.Context, c *Session, seen func(database.Peer) string, spareStandby bool,
+	ctx context.Context, c *Session, seen func(dbstate.Peer) string, spareStandby bool,
 ) (readers []string, err error) {
 	h.accepting.Lock()
 	defer h.accepting.Unlock()
@@ -158,7 +157,7 @@ func (h *Host) lockRivals(
 	if err != nil {
 		return nil, err
 	}
-	addresses := func(m database.Peer) []netip.Addr { return append(h.accounts.AddressesOf(m), Resolve(ctx, seen(m))...) }
+	addresses := func(m dbstate.Peer) []netip.Addr { return append(h.accounts.AddressesOf(m), Resolve(ctx, seen(m))...) }
 	standby, rivals := h.Rivals()
 	var statements []string
 	locked, spared := map[netip.Addr]bool{}, addresses(standby)
@@ -188,7 +187,7 @@ func (h *Host) lockRivals(
 }
 
 // isLocked saves a statement that a backup's lock would block. After an error it reports false.
-func (c *Session) isLocked(ctx context.Context, account string, m database.Peer) bool {
+func (c *Session) isLocked(ctx context.Context, account string, m dbstate.Peer) bool {
 	row, _ := c.Row(ctx, "SHOW CREATE USER "+account)
 	return strings.Contains(fmt.Sprint(row), " ACCOUNT LOCK") && strings.Contains(fmt.Sprint(row), tagOf(m))
 }
@@ -235,7 +234,7 @@ func (h *Host) LetIn(ctx context.Context, c *Session, all bool) error {
 	var statements []string
 	for _, a := range locked {
 		switch name := who(a["user"], a["host"]); {
-		case !all && slices.ContainsFunc(rivals, func(m database.Peer) bool { return tagOf(m) == a["max_updates"] }):
+		case !all && slices.ContainsFunc(rivals, func(m dbstate.Peer) bool { return tagOf(m) == a["max_updates"] }):
 		case a["repl_slave_priv"] == "Y":
 			statements = append(statements, "ALTER USER "+name+" WITH MAX_UPDATES_PER_HOUR 0 ACCOUNT UNLOCK")
 		default:

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/runner"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 const (
@@ -22,19 +22,19 @@ const (
 )
 
 // obstacles are the errors of a heartbeat that say what it waited for.
-var obstacles = map[uint16]database.Obstacle{
-	ErrLockWait: database.OnLock,
-	1213:        database.OnLock,    // a deadlock
-	3:           database.OnStorage, // error writing a file
-	1021:        database.OnStorage, // the disk is full
-	1026:        database.OnStorage, // error writing the log
-	1114:        database.OnStorage, // the table is full
+var obstacles = map[uint16]dbstate.Obstacle{
+	ErrLockWait: dbstate.OnLock,
+	1213:        dbstate.OnLock,    // a deadlock
+	3:           dbstate.OnStorage, // error writing a file
+	1021:        dbstate.OnStorage, // the disk is full
+	1026:        dbstate.OnStorage, // error writing the log
+	1114:        dbstate.OnStorage, // the table is full
 }
 
 // Activity is what a look has read of an open server.
 type Activity struct {
 	Threads  []map[string]string // the list of processes
-	Commits  string              // see [database.State.Commits]
+	Commits  string              // see [dbstate.State.Commits]
 	LogIndex string              // the file that lists the binary logs
 	FullDisk string
 }
@@ -46,7 +46,7 @@ type stalls struct {
 
 	mu       sync.Mutex
 	session  string // of the heartbeat under way, or ""
-	failed   database.Obstacle
+	failed   dbstate.Obstacle
 	failedAt time.Time
 	holder   string // who holds the lock, or ""
 	commits  string
@@ -75,9 +75,9 @@ func (h *Host) sizeOfLog(index string) logSize {
 }
 
 // Stall says what the heartbeat waits for. Each look at an open server calls it.
-func (h *Host) Stall(a Activity) database.Stall {
+func (h *Host) Stall(a Activity) dbstate.Stall {
 	stall := h.stalls.judge(time.Now(), a, h.sizeOfLog(a.LogIndex))
-	if stall.On == database.OnLock {
+	if stall.On == dbstate.OnLock {
 		InBackground(h.o.Log, &h.stalls.lane, &h.stalls.holders, "lock-holder", time.Second,
 			func(ctx context.Context) (struct{}, error) { return struct{}{}, h.findHolder(ctx) })
 	}
@@ -96,39 +96,39 @@ func (s *stalls) end(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.session, s.failed, s.failedAt = "", obstacles[number(err)], time.Now()
-	if s.failed != database.OnLock {
+	if s.failed != dbstate.OnLock {
 		s.holder = ""
 	}
 }
 
-func (s *stalls) judge(now time.Time, a Activity, log logSize) database.Stall {
+func (s *stalls) judge(now time.Time, a Activity, log logSize) dbstate.Stall {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	large := s.noteLog(now, a.Commits, log)
 	stands := s.noteQueue(a)
 	failed := s.failed
 	if now.Sub(s.failedAt) > failureLasts {
-		failed = database.OnUnknown
+		failed = dbstate.OnUnknown
 	}
 	own := First(a.Threads, func(t map[string]string) bool { return t["id"] == s.session && t["command"] != "Sleep" })
 	inQueue := First(a.Threads, func(t map[string]string) bool { return t["info"] == HeartbeatCommit && lockIn(t["state"]) == "" }) != nil
 	// The queue comes before a lock: a backup's lock waits for the commits in it, and the heartbeat
 	// for that lock.
 	switch queues := inQueue || stands; {
-	case own == nil && !inQueue && failed == database.OnUnknown:
-		return database.Stall{}
+	case own == nil && !inQueue && failed == dbstate.OnUnknown:
+		return dbstate.Stall{}
 	case queues && First(a.Threads, AwaitsAck) != nil:
-		return database.Stall{On: database.OnPartner, Detail: "no acknowledgement from the synchronous standby"}
-	case a.FullDisk != "" && (queues || lockIn(own["state"]) == "" && failed != database.OnLock):
-		return database.Stall{On: database.OnStorage, Detail: "no free space on the disk of " + a.FullDisk}
+		return dbstate.Stall{On: dbstate.OnPartner, Detail: "no acknowledgement from the synchronous standby"}
+	case a.FullDisk != "" && (queues || lockIn(own["state"]) == "" && failed != dbstate.OnLock):
+		return dbstate.Stall{On: dbstate.OnStorage, Detail: "no free space on the disk of " + a.FullDisk}
 	case queues && large:
-		return database.Stall{On: database.OnQueue, Detail: "a large commit is ahead in the queue"}
-	case queues || failed == database.OnStorage:
-		return database.Stall{On: database.OnStorage, Detail: "a write to the binary log or the redo log has not finished"}
-	case lockIn(own["state"]) != "" || failed == database.OnLock:
-		return database.Stall{On: database.OnLock, Detail: "a lock is held by " + cmp.Or(s.holder, "another session, such as a backup")}
+		return dbstate.Stall{On: dbstate.OnQueue, Detail: "a large commit is ahead in the queue"}
+	case queues || failed == dbstate.OnStorage:
+		return dbstate.Stall{On: dbstate.OnStorage, Detail: "a write to the binary log or the redo log has not finished"}
+	case lockIn(own["state"]) != "" || failed == dbstate.OnLock:
+		return dbstate.Stall{On: dbstate.OnLock, Detail: "a lock is held by " + cmp.Or(s.holder, "another session, such as a backup")}
 	}
-	return database.Stall{On: database.OnServer, Detail: "no lock wait is visible in the server"}
+	return dbstate.Stall{On: dbstate.OnServer, Detail: "no lock wait is visible in the server"}
 }
 
 // noteLog reports whether the log grows, or has got more than a slow disk could sync since.

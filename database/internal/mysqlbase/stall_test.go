@@ -6,7 +6,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // The states are those of MariaDB 10.11 and MySQL 9.7. Session 1 is the heartbeat's.
@@ -24,23 +24,23 @@ func TestWhatAHeartbeatWaitsFor(t *testing.T) {
 		full    string
 		logged  int64 // bytes that the log got after the first look
 		after   time.Duration
-		want    database.Obstacle
+		want    dbstate.Obstacle
 	}{
-		{name: "no heartbeat is under way", threads: threads{in("2", "Commit", "")}, want: database.OnUnknown},
-		{name: "a backup's lock", threads: threads{in("1", "Waiting for global read lock", "")}, want: database.OnLock},
-		{name: "a backup blocks commits", threads: threads{in("1", "Waiting for backup lock", HeartbeatCommit)}, want: database.OnLock},
-		{name: "a backup's lock, and it fills the disk", threads: threads{in("1", "Waiting for commit lock", HeartbeatCommit)}, full: "/d", want: database.OnLock},
-		{name: "a lock on the row shows only in the error", threads: threads{in("1", "Update", "")}, failed: ErrLockWait, want: database.OnLock},
-		{name: "a lock that is long gone", threads: threads{in("1", "Update", "")}, failed: ErrLockWait, after: time.Minute, want: database.OnServer},
-		{name: "a lock waits for a commit that hangs", threads: threads{in("1", "Waiting for backup lock", ""), in("2", "Commit", "")}, want: database.OnStorage},
-		{name: "a lock waits for a commit that waits", threads: threads{in("1", "Waiting for backup lock", ""), in("2", ack, "")}, want: database.OnPartner},
-		{name: "the partner owes an answer", threads: threads{in("1", ack, HeartbeatCommit)}, full: "/d", want: database.OnPartner},
-		{name: "it owes one to a commit ahead", threads: threads{commits, in("2", ack, "")}, want: database.OnPartner},
-		{name: "a large commit is being synced", threads: threads{commits}, logged: 1 << 30, after: time.Minute, want: database.OnQueue},
-		{name: "that takes too long for any disk", threads: threads{commits}, logged: 1 << 30, after: time.Hour, want: database.OnStorage},
-		{name: "a large commit has filled the disk", threads: threads{commits}, logged: 1 << 30, full: "/d", want: database.OnStorage},
-		{name: "the disk hangs", threads: threads{in("1", "waiting for handler commit", HeartbeatCommit)}, logged: 500, after: time.Second, want: database.OnStorage},
-		{name: "a write is refused for lack of room", failed: 1114, want: database.OnStorage},
+		{name: "no heartbeat is under way", threads: threads{in("2", "Commit", "")}, want: dbstate.OnUnknown},
+		{name: "a backup's lock", threads: threads{in("1", "Waiting for global read lock", "")}, want: dbstate.OnLock},
+		{name: "a backup blocks commits", threads: threads{in("1", "Waiting for backup lock", HeartbeatCommit)}, want: dbstate.OnLock},
+		{name: "a backup's lock, and it fills the disk", threads: threads{in("1", "Waiting for commit lock", HeartbeatCommit)}, full: "/d", want: dbstate.OnLock},
+		{name: "a lock on the row shows only in the error", threads: threads{in("1", "Update", "")}, failed: ErrLockWait, want: dbstate.OnLock},
+		{name: "a lock that is long gone", threads: threads{in("1", "Update", "")}, failed: ErrLockWait, after: time.Minute, want: dbstate.OnServer},
+		{name: "a lock waits for a commit that hangs", threads: threads{in("1", "Waiting for backup lock", ""), in("2", "Commit", "")}, want: dbstate.OnStorage},
+		{name: "a lock waits for a commit that waits", threads: threads{in("1", "Waiting for backup lock", ""), in("2", ack, "")}, want: dbstate.OnPartner},
+		{name: "the partner owes an answer", threads: threads{in("1", ack, HeartbeatCommit)}, full: "/d", want: dbstate.OnPartner},
+		{name: "it owes one to a commit ahead", threads: threads{commits, in("2", ack, "")}, want: dbstate.OnPartner},
+		{name: "a large commit is being synced", threads: threads{commits}, logged: 1 << 30, after: time.Minute, want: dbstate.OnQueue},
+		{name: "that takes too long for any disk", threads: threads{commits}, logged: 1 << 30, after: time.Hour, want: dbstate.OnStorage},
+		{name: "a large commit has filled the disk", threads: threads{commits}, logged: 1 << 30, full: "/d", want: dbstate.OnStorage},
+		{name: "the disk hangs", threads: threads{in("1", "waiting for handler commit", HeartbeatCommit)}, logged: 500, after: time.Second, want: dbstate.OnStorage},
+		{name: "a write is refused for lack of room", failed: 1114, want: dbstate.OnStorage},
 	} {
 		var s stalls
 		if row.failed != 0 {

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/db/dbstate"
@@ -34,7 +33,7 @@ type tableCount struct {
 	busy    []string          // the sessions that may still be in the last DDL statement
 }
 
-// Tables returns [database.State.Tables], and counts again when that is due. Many tables are counted
+// Tables returns [dbstate.State.Tables], and counts again when that is due. Many tables are counted
 // less often. It looks for a loader among the threads.
 func (h *Host) Tables(lane *runner.Lane, process local.Process, threads []map[string]string) dbstate.Tables {
 	every := time.Second/2 + time.Duration(h.tables.Last().Count)*5*time.Millisecond
@@ -99,7 +98,7 @@ func (c *Session) number(ctx context.Context, query string) (uint64, error) {
 
 // SurveyEvery is how often tables and accounts are checked, given the last findings. A problem that
 // was fixed must soon leave the status, but the check may have to open every table.
-func (h *Host) SurveyEvery(found []database.Problem) time.Duration {
+func (h *Host) SurveyEvery(found []dbstate.Problem) time.Duration {
 	if len(found) == 0 {
 		return 10 * time.Minute
 	}

@@ -10,10 +10,10 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/trust"
 	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -34,7 +34,7 @@ func (h *Host) unblockHosts(ctx context.Context) error {
 }
 
 // reachVerified logs in at a member's server once that has shown its pinned certificate.
-func (h *Host) reachVerified(ctx context.Context, peer database.Peer, config *mysql.Config) (*Session, error) {
+func (h *Host) reachVerified(ctx context.Context, peer dbstate.Peer, config *mysql.Config) (*Session, error) {
 	config.AllowFallbackToPlaintext = h.Trust.Secure(h.kept.life, config.TLS, peer.Address)
 	there, err := h.reach(ctx, peer, config.Clone())
 	if Is(err, errHostBlocked) && h.Trust.HasFailed(ctx, peer.Address) &&
@@ -128,7 +128,7 @@ func (h *Host) receiverTLS(source netip.AddrPort) (t account.TLS, err error) {
 
 // TrustProblems say why a replica doesn't verify its source, if it is one. The daemon's checks also
 // keep the members' certificates up to date.
-func (h *Host) TrustProblems(status map[string]string) []database.Problem {
+func (h *Host) TrustProblems(status map[string]string) []dbstate.Problem {
 	if h.Trust.Active() && len(h.Expected().Members) > 0 {
 		h.Trust.Refresh(h.kept.life, h.kept.start)
 	}
@@ -143,7 +143,7 @@ func (h *Host) TrustProblems(status map[string]string) []database.Problem {
 	if !h.Trust.Wanted() || node == "" {
 		return nil
 	}
-	p := database.Problem{Code: problem.ReplicationUnprotected, Warns: true}
+	p := dbstate.Problem{Code: problem.ReplicationUnprotected, Warns: true}
 	p.Text = "this replica can't verify " + node + ": "
 	want, known := h.Trust.Receiver(source)
 	switch {
@@ -151,7 +151,7 @@ func (h *Host) TrustProblems(status map[string]string) []database.Problem {
 		p.Text += "without cluster.tls the members can't exchange their servers' certificates"
 		p.Remedy = "set cluster.tls, or choose a mode in database.replication_tls"
 	case !known && !h.Trust.WasSilent(node):
-		p = database.Problem{Code: problem.BeingMended, Text: "solevip is fetching the certificate of " + node}
+		p = dbstate.Problem{Code: problem.BeingMended, Text: "solevip is fetching the certificate of " + node}
 	case !known:
 		p.Text += "that node hasn't reported its server's certificate yet"
 		p.Remedy = "if this persists, let the members reach each other at cluster.copy_port"
@@ -160,10 +160,10 @@ func (h *Host) TrustProblems(status map[string]string) []database.Problem {
 			"; solevip reconnects it when it has no lag"
 		p.Remedy = "wait until the replica is connected and has caught up"
 		if column(status, "seconds_behind_source") == "0" || h.lacksCA(source, want) { // routine, as after an upgrade
-			p = database.Problem{Code: problem.BeingMended, Text: p.Text, Mendable: true}
+			p = dbstate.Problem{Code: problem.BeingMended, Text: p.Text, Mendable: true}
 		}
 	case h.lacksCA(source, want):
-		p = database.Problem{Code: problem.BeingMended, Mendable: true}
+		p = dbstate.Problem{Code: problem.BeingMended, Mendable: true}
 		p.Text = "the certificate of " + node + " has changed; solevip gives this replica the new one"
 	case want.Flaw == trust.NoFile:
 		p.Text += "that server runs without a certificate file"
@@ -180,5 +180,5 @@ func (h *Host) TrustProblems(status map[string]string) []database.Problem {
 	default:
 		return nil
 	}
-	return []database.Problem{p}
+	return []dbstate.Problem{p}
 }

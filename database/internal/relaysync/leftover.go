@@ -11,7 +11,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -26,13 +26,13 @@ type Leftover struct {
 
 // Problems reports db init's value as mendable, and any other running value of 1 as a note. It calls
 // stored until that has answered once.
-func (l *Leftover) Problems(running string, stored func() bool) []database.Problem {
+func (l *Leftover) Problems(running string, stored func() bool) []dbstate.Problem {
 	switch {
 	case l.due(stored):
-		return []database.Problem{{Code: problem.BeingMended, Mendable: true,
+		return []dbstate.Problem{{Code: problem.BeingMended, Mendable: true,
 			Text: "sync_relay_log = 1 from an earlier db init slows commits and isn't needed; solevip removes it"}}
 	case running == "1":
-		return []database.Problem{{Code: problem.SlowSetting,
+		return []dbstate.Problem{{Code: problem.SlowSetting,
 			Text:   "sync_relay_log is 1: as the synchronous standby, this server syncs several times for each commit, which solevip doesn't need",
 			Remedy: "SET GLOBAL sync_relay_log = DEFAULT, and remove it from the server's file; on MySQL, use SET PERSIST"}}
 	}

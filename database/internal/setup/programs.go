@@ -5,6 +5,7 @@ import (
 	"os/exec"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -17,10 +18,10 @@ type Program struct {
 }
 
 // Missing names the programs that aren't installed.
-func Missing(programs []Program) (out []database.Problem) {
+func Missing(programs []Program) (out []dbstate.Problem) {
 	for _, p := range programs {
 		if _, err := exec.LookPath(p.Path); err != nil {
-			out = append(out, database.Problem{Code: problem.DatabaseProgramMissing, Text: p.Path + " is missing: " + p.Without, Remedy: "install the package " + p.Packages})
+			out = append(out, dbstate.Problem{Code: problem.DatabaseProgramMissing, Text: p.Path + " is missing: " + p.Without, Remedy: "install the package " + p.Packages})
 		}
 	}
 	return out

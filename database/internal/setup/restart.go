@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/unit"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/failpoint"
 	"github.com/solevip/solevip/internal/host/sleep"
 )
@@ -27,7 +28,7 @@ type Restart struct {
 	Unit unit.Unit
 	// Start starts the server unless it runs, and leaves it as open as it was before the setup.
 	Start func(context.Context) error
-	Look  func(context.Context) database.State
+	Look  func(context.Context) dbstate.State
 	Runs  func() bool
 }
 

@@ -19,9 +19,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/logincheck"
 )
 
@@ -86,7 +86,7 @@ func (p *Peers) Addresses() (all []netip.Addr, own netip.Addr) {
 
 // NodeAt returns the member that has a server, or "".
 func (p *Peers) NodeAt(server netip.AddrPort) string {
-	if i := slices.IndexFunc(p.o.Members, func(m database.Peer) bool { return m.Address == server }); i >= 0 {
+	if i := slices.IndexFunc(p.o.Members, func(m dbstate.Peer) bool { return m.Address == server }); i >= 0 {
 		return p.o.Members[i].Node
 	}
 	return ""

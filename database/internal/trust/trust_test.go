@@ -15,8 +15,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/logincheck"
 	"github.com/solevip/solevip/test/kit/companyca"
 )
@@ -50,7 +50,7 @@ func newSite(t *testing.T, origin string) *site {
 
 func (s *site) restart() {
 	o := &account.Options{Self: "db1"}
-	o.Members = []database.Peer{{Node: "db1"}, {Node: "db2", Address: db2}, {Node: "db3", Address: db3}}
+	o.Members = []dbstate.Peer{{Node: "db1"}, {Node: "db2", Address: db2}, {Node: "db3", Address: db3}}
 	o.Logins = func(_ context.Context, node string) (logincheck.Facts, error) {
 		s.asked++
 		if facts, answers := s.reports[node]; answers {

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/host/systemctl"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -37,12 +37,12 @@ func (u Unit) stopped() string  { return filepath.Join(u.Notes, u.Name+".stopped
 func (u Unit) own() string { return filepath.Join(u.Notes, u.Name+".own") }
 
 // Stopped reads the notes.
-func (u Unit) Stopped() database.Stop {
+func (u Unit) Stopped() dbstate.Stop {
 	done := exists(u.stopped())
 	if !done && !exists(u.stopping()) || done && exists(u.own()) {
-		return database.Stop{}
+		return dbstate.Stop{}
 	}
-	return database.Stop{Ordered: true, Done: done, Undo: "systemctl start " + u.Name}
+	return dbstate.Stop{Ordered: true, Done: done, Undo: "systemctl start " + u.Name}
 }
 
 // MayStart refuses to undo an operator's stop. One may come at any time in a step that restarts the server.
@@ -68,25 +68,25 @@ func (u Unit) DropIn() string { return "/etc/systemd/system/" + u.Name + ".d/sol
 
 // Outdated reports a drop-in at a path that does not note stops, or lacks the server's data
 // directory where it needs that. A missing one is not reported.
-func (u Unit) Outdated(path string, data ...string) []database.Problem {
+func (u Unit) Outdated(path string, data ...string) []dbstate.Problem {
 	why := "names another data directory, so the server may start writable"
 	if text, err := os.ReadFile(path); err == nil && !strings.Contains(string(text), u.stopping()) {
 		why = "is from an older release: a stop of the server counts as a crash"
 	} else if err != nil || strings.Contains(string(text), filepath.Join(data...)) {
 		return nil
 	}
-	return []database.Problem{{
+	return []dbstate.Problem{{
 		Code: problem.DatabaseUnit, Text: "the drop-in of " + u.Name + " " + why,
 		Remedy: "to write the new one, without a restart", Verb: "init",
 	}}
 }
 
 // Missing reports that there is no drop-in at a path.
-func (u Unit) Missing(path string) []database.Problem {
+func (u Unit) Missing(path string) []dbstate.Problem {
 	if exists(path) {
 		return nil
 	}
-	return []database.Problem{{
+	return []dbstate.Problem{{
 		Code:   problem.DatabaseUnit,
 		Text:   u.Name + " is missing solevip's drop-in, so the server may start writable",
 		Remedy: "to write " + path, Verb: "init",

@@ -16,6 +16,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/keycopy"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/logincheck"
 )
 
@@ -27,7 +28,7 @@ import (
 // But commands such as db init and db leave run beside it, each with a driver of its own.
 //
 // Errors, problems and log lines must contain no password, and no row or statement of a client.
-// Such quotes belong in [database.Problem.Private] and [database.Extra.Rows].
+// Such quotes belong in [dbstate.Problem.Private] and [database.Extra.Rows].
 type Driver interface {
 	Probe
 	Process
@@ -45,22 +46,22 @@ type Probe interface {
 	// Look returns the server's role, replication state and problems within a second. For a server
 	// that hangs or is down it returns Up false, with a problem that says why. On a primary it
 	// also reports who acknowledges commits, and which tasks are due.
-	Look(ctx context.Context) database.State
+	Look(ctx context.Context) dbstate.State
 	// Progress reports cheaply whether commits wait for the synchronous standby. It is called
 	// several times a second on the primary, and never beside itself.
 	Progress(ctx context.Context) (database.Progress, error)
 	// Sessions lists the TCP connections that have logged in, each before its client can learn of
 	// that. It is called just before some calls of Progress.
-	Sessions(ctx context.Context) ([]database.Session, error)
+	Sessions(ctx context.Context) ([]dbstate.Session, error)
 	// Backlog lists the sessions that wait for the standby, and the members' replication
 	// connections. It is called just before Progress while the standby is behind.
-	Backlog(ctx context.Context) (database.Backlog, error)
+	Backlog(ctx context.Context) (dbstate.Backlog, error)
 	// AwaitExit returns nil when the running server process has ended. It fails if it sees none.
 	AwaitExit(ctx context.Context) error
 	// Stopped reports at once whether an operator stopped the service. Such a server stays down.
-	Stopped() database.Stop
+	Stopped() dbstate.Stop
 	// LastHeartbeat reads the heartbeat row. Without one it returns zero and no error.
-	LastHeartbeat(ctx context.Context) (database.Heartbeat, error)
+	LastHeartbeat(ctx context.Context) (dbstate.Heartbeat, error)
 	// HasReceived reports whether this replica has the log up to such a position, applied or not.
 	HasReceived(ctx context.Context, position string) (bool, error)
 	// Unfinished lists the clients' open write transactions and backups, never from a cache.
@@ -68,8 +69,8 @@ type Probe interface {
 	// Rehearse tries out what a promotion and then the clients will use, and returns what would fail.
 	// It changes no data and no setting, logs nothing for replicas, reads no table's rows, and gives
 	// up on a lock. It is called every few seconds in any role, and never beside itself, so it repeats
-	// costly parts only after a start or a change. Look sets [database.State.Started] for it.
-	Rehearse(ctx context.Context) ([]database.Finding, error)
+	// costly parts only after a start or a change. Look sets [dbstate.State.Started] for it.
+	Rehearse(ctx context.Context) ([]dbstate.Finding, error)
 }
 
 // Process starts and kills the server.
@@ -101,11 +102,11 @@ type Role interface {
 	// Afterwards the server is up and read-only, and the result is its state at that moment. It
 	// acknowledges nothing until the next Follow, even after a restart. A source that still writes,
 	// or hangs, must not keep it waiting.
-	Complete(ctx context.Context) (database.State, error)
+	Complete(ctx context.Context) (dbstate.State, error)
 	// Open promotes the server. With wait, a commit ends only when a replica has it.
 	Open(ctx context.Context, wait bool) error
 	// WatchPartner connects to the standby, so that the caller can wait until it has caught up.
-	WatchPartner(ctx context.Context, partner database.Peer) (database.PartnerWatch, error)
+	WatchPartner(ctx context.Context, partner dbstate.Peer) (database.PartnerWatch, error)
 	// Drain makes new transactions read-only, and waits for those that have written. It aborts
 	// none. A client may be able to override it, so only Close ends all writes.
 	// If ctx ends first, the error is that of [database.Work.Holds].
@@ -122,7 +123,7 @@ type Role interface {
 	// CommitHeartbeat commits the heartbeat row like a client's write, and returns its position in
 	// the log. It creates the table if needed, and writes nothing on a read-only server. It fails
 	// with [database.ErrNotLogged] or [database.ErrUnconfirmed] if the standby may lack the commit.
-	CommitHeartbeat(ctx context.Context, h database.Heartbeat) (position string, err error)
+	CommitHeartbeat(ctx context.Context, h dbstate.Heartbeat) (position string, err error)
 }
 
 // Replication connects the members, and controls who acknowledges commits.
@@ -130,24 +131,24 @@ type Replication interface {
 	// Expect passes on the members and the synchronous standby that the ledger names. The daemon
 	// calls it soon after its start and after each change, so a Look may come first. Commands never
 	// call it. It returns at once.
-	Expect(database.Expected)
+	Expect(dbstate.Expected)
 	// Follow makes the server a read-only replica of the primary. With partner it acknowledges what
 	// it receives. Follow first demotes a writable server. It may remove commits that the
 	// primary lacks only if they provably waited in vain for the standby, and must save them first.
 	// With any other errant transaction it keeps the data, and returns a [*database.Extra].
-	// Only if none is left, or all are saved, does it return [database.LogMissing].
+	// Only if none is left, or all are saved, does it return [dbstate.LogMissing].
 	// A crash of the server during Follow must not make it skip a commit that the primary has.
 	//
 	// Follow also compares a replica that is connected already, and leaves a healthy one as it is.
 	// With an Extra it stops the receiver, unless that is acknowledging to this primary and partner
 	// is set.
-	Follow(ctx context.Context, writer database.Peer, partner bool) error
+	Follow(ctx context.Context, writer dbstate.Peer, partner bool) error
 	// Pair makes replication to one standby synchronous, without a timeout. It returns when that
 	// standby has all earlier commits. While the standby is far behind, Pair fails and no commit
 	// waits. After any other error, commits may or may not wait. [database.ErrNotInForce] asks the
 	// keeper to leave the setting in place, and to try again. [database.ErrNotLogged] says that
 	// the test write is missing from the log, after which no replica is trusted.
-	Pair(ctx context.Context, partner database.Peer) error
+	Pair(ctx context.Context, partner dbstate.Peer) error
 	// Unpair makes replication asynchronous, which also releases the commits that wait now.
 	Unpair(ctx context.Context) error
 	// Admit lets another member log in to the replication account from the address seen. It may be
@@ -158,7 +159,7 @@ type Replication interface {
 	Mend(ctx context.Context) error
 	// Upkeep performs one task, beside other tasks, heartbeats and steps. It checks the task's
 	// condition again. The keeper ends all tasks before Complete and Close.
-	Upkeep(ctx context.Context, task database.Task) error
+	Upkeep(ctx context.Context, task dbstate.Task) error
 }
 
 // Seeder fills a replica, from the primary or from the operator's backup.
@@ -192,7 +193,7 @@ type Installer interface {
 	// Contents lists the users' databases by name.
 	Contents(ctx context.Context) ([]database.Content, error)
 	// Cautions lists what Setup can't correct, and what the server loses under solevip.
-	Cautions(ctx context.Context, p database.Plan) ([]database.Problem, error)
+	Cautions(ctx context.Context, p database.Plan) ([]dbstate.Problem, error)
 	// Setup lists what is still missing: settings, the replication account, the systemd drop-in.
 	Setup(ctx context.Context, p database.Plan) ([]database.Step, error)
 	// Settings returns the settings that the members should share. The daemon also calls it, at any

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/text/printable"
 )
@@ -106,7 +107,7 @@ func shown(set database.Setting) string {
 
 // Problems name the settings that differ or wait for a restart, without their values. They are
 // notes: none of them changes a verdict or sends a notification.
-func Problems(group string, here Server, peers []Server) []database.Problem {
+func Problems(group string, here Server, peers []Server) []dbstate.Problem {
 	out := pending(here)
 	for _, peer := range peers {
 		var names []string
@@ -116,7 +117,7 @@ func Problems(group string, here Server, peers []Server) []database.Problem {
 		remedy := "to see the values and copy the primary's, run on each replica: solevip db init " + group
 		if ours, theirs := here.Version(), peer.Version(); ours != theirs && ours != "" && theirs != "" {
 			remedy = "new defaults may be the cause, so compare the settings again after the upgrade"
-			out = append(out, database.Problem{
+			out = append(out, dbstate.Problem{
 				Code: problem.VersionsDiffer, Remedy: `finish the steps of "A major upgrade" in docs/database-operation.md`,
 				Text: printable.Line(fmt.Sprintf("%s runs version %s, and %s version %s", here.Node, ours, peer.Node, theirs)),
 			})
@@ -126,7 +127,7 @@ func Problems(group string, here Server, peers []Server) []database.Problem {
 	return out
 }
 
-func pending(s Server) []database.Problem {
+func pending(s Server) []dbstate.Problem {
 	var names []string
 	for _, set := range s.Settings {
 		if set.Pending {
@@ -136,9 +137,9 @@ func pending(s Server) []database.Problem {
 	return note(problem.RestartPending, "restart pending on "+s.Node, names, `see "Changing a setting" in docs/database-operation.md`)
 }
 
-func note(code problem.Code, text string, names []string, remedy string) []database.Problem {
+func note(code problem.Code, text string, names []string, remedy string) []dbstate.Problem {
 	if len(names) == 0 {
 		return nil
 	}
-	return []database.Problem{{Code: code, Text: text + ": " + printable.Line(strings.Join(names, ", ")), Remedy: remedy}}
+	return []dbstate.Problem{{Code: code, Text: text + ": " + printable.Line(strings.Join(names, ", ")), Remedy: remedy}}
 }

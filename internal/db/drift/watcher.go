@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/host/sleep"
 )
 
@@ -71,7 +72,7 @@ func (w *Watcher) refresh(ctx context.Context, node string) (answered bool) {
 }
 
 // Problems are the warnings that follow from the latest answers. It never waits for a server.
-func (w *Watcher) Problems() []database.Problem {
+func (w *Watcher) Problems() []dbstate.Problem {
 	var peers []Server
 	for _, node := range w.Peers {
 		peers = append(peers, w.latest(node))

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -61,16 +61,16 @@ func configuredPort(unit, properties string) uint16 {
 
 // Problem says what the cluster means for the group's server, if anything. That server is managed if
 // its unit has solevip's drop-in.
-func (o Other) Problem(own Place, up, managed bool) (_ database.Problem, matters bool) {
+func (o Other) Problem(own Place, up, managed bool) (_ dbstate.Problem, matters bool) {
 	major := func(unit string) uint16 { return number(match(`^postgresql[@-](\d+)`, unit), 10) }
 	newer, older, samePort := major(o.Unit) > major(own.Unit), major(o.Unit) < major(own.Unit), o.Port == own.Port
 	if o.Runs && !up && !managed && (newer || samePort && !older) {
-		return database.Problem{
+		return dbstate.Problem{
 			Code: problem.ServerNotFound, Text: fmt.Sprintf("%s runs in place of %s", o.Unit, own.Unit), Warns: true,
 			Remedy: "after an upgrade, name the new server in database.unit, then", Command: problem.Solevip("reload"),
 		}, true
 	}
-	p := database.Problem{
+	p := dbstate.Problem{
 		Code: problem.DatabaseUnit, Warns: true, Remedy: "give that server another port, or turn it off",
 		Text: fmt.Sprintf("%s also starts at boot, and may take port %d from %s", o.Unit, o.Port, own.Unit),
 	}

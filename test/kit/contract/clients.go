@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // rowLedger numbers the rows, and remembers which of them clients saw committed.
@@ -82,7 +82,7 @@ func (c *cluster) waitingWrites(count int) (rows []int, commits []*call) {
 	for i := range count {
 		rows = append(rows, c.ledger.next())
 		commits = append(commits, c.beginWrite(c.primary, rows[i]))
-		c.awaitState(c.primary, "reports the waiting commits", func(s database.State) bool {
+		c.awaitState(c.primary, "reports the waiting commits", func(s dbstate.State) bool {
 			return s.Waiting > i || commits[i].ended()
 		})
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 const (
@@ -127,7 +128,7 @@ func (c *cluster) await(what string, condition func() (holds bool, found any)) {
 }
 
 // awaitState returns the first state of a running server that meets a condition.
-func (c *cluster) awaitState(m *member, what string, meets func(database.State) bool) (s database.State) {
+func (c *cluster) awaitState(m *member, what string, meets func(dbstate.State) bool) (s dbstate.State) {
 	c.await(m.name+" "+what, func() (bool, any) {
 		s = m.Look(c.life)
 		return s.Up && meets(s), s
@@ -136,14 +137,14 @@ func (c *cluster) awaitState(m *member, what string, meets func(database.State) 
 }
 
 // look returns a state that the server had the time to report completely.
-func (c *cluster) look(m *member) database.State {
-	return c.awaitState(m, "answers", func(s database.State) bool { return s.Life != "" && s.Copy != "" })
+func (c *cluster) look(m *member) dbstate.State {
+	return c.awaitState(m, "answers", func(s dbstate.State) bool { return s.Life != "" && s.Copy != "" })
 }
 
-func (c *cluster) awaitGone(m *member) (s database.State) {
+func (c *cluster) awaitGone(m *member) (s dbstate.State) {
 	c.await(m.name+" is reported as gone", func() (bool, any) {
 		s = m.Look(c.life)
-		return !s.Up && s.Process == database.ProcessGone, s
+		return !s.Up && s.Process == dbstate.ProcessGone, s
 	})
 	return s
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -28,7 +29,7 @@ type Driver interface {
 // other methods act as clients, administrators and faults do.
 type Member interface {
 	Driver() Driver
-	Peer() database.Peer
+	Peer() dbstate.Peer
 	// Connect opens the session of an ordinary user.
 	Connect(ctx context.Context) (Session, error)
 	// Rows lists the rows that a client can read, in any order.
@@ -43,7 +44,7 @@ type Member interface {
 	// to do that which Follow doesn't undo, it uses that way.
 	BlockReplay(ctx context.Context) error
 	// Route returns the address at which this member reaches a source. SetLink affects all of those.
-	Route(source database.Peer) (database.Peer, error)
+	Route(source dbstate.Peer) (dbstate.Peer, error)
 	SetLink(LinkState)
 }
 
@@ -65,7 +66,7 @@ const (
 	CloseShutsDown Trait = "Close shuts the server down"
 	// CompleteKeepsSource means that the source stays set, and the applier runs, until Open.
 	CompleteKeepsSource Trait = "Complete keeps the source"
-	// SyncsReceivedLog means that [database.State.Life] stays through a restart.
+	// SyncsReceivedLog means that [dbstate.State.Life] stays through a restart.
 	SyncsReceivedLog Trait = "the received log is synced"
 	// PairEvicts means that Pair disconnects another replica that acknowledges, instead of refusing.
 	PairEvicts Trait = "Pair evicts other replicas"

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // reconnectTime is how long a receiver gets to connect by itself.
@@ -64,7 +65,7 @@ func (c *cluster) followsOrRefuses(m *member, row int, fork string) {
 		if renewer, can := m.Driver.(database.Renewer); can && !c.has(RenewsNothing) {
 			c.require(renewer.IsTail(*extra, fork), "%v is not recognized as a tail after %s", extra, fork)
 		}
-		c.awaitState(m, "is disconnected", func(s database.State) bool { return !s.Connected })
+		c.awaitState(m, "is disconnected", func(s dbstate.State) bool { return !s.Connected })
 		later := c.write(c.primary)
 		time.Sleep(brief)
 		c.require(!c.hasRow(m, later), "%s still replicates, although Follow has found errant transactions", m)

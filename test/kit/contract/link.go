@@ -5,7 +5,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // LinkState is the state of the network between a replica and its sources.
@@ -23,14 +23,14 @@ type Link struct {
 	t       *testing.T
 	changed *sync.Cond // its lock guards the rest
 	state   LinkState
-	routes  map[database.Peer]database.Peer
+	routes  map[dbstate.Peer]dbstate.Peer
 	open    map[net.Conn]bool
 }
 
 // NewLink returns a link that is up, until t ends.
 func NewLink(t *testing.T) *Link {
 	l := &Link{t: t, changed: sync.NewCond(new(sync.Mutex))}
-	l.routes, l.open = map[database.Peer]database.Peer{}, map[net.Conn]bool{}
+	l.routes, l.open = map[dbstate.Peer]dbstate.Peer{}, map[net.Conn]bool{}
 	t.Cleanup(func() { l.SetLink(LinkCut) })
 	return l
 }
@@ -49,7 +49,7 @@ func (l *Link) SetLink(state LinkState) {
 }
 
 // Route implements [Member].
-func (l *Link) Route(source database.Peer) (database.Peer, error) {
+func (l *Link) Route(source dbstate.Peer) (dbstate.Peer, error) {
 	l.changed.L.Lock()
 	defer l.changed.L.Unlock()
 	if route, known := l.routes[source]; known {
@@ -57,7 +57,7 @@ func (l *Link) Route(source database.Peer) (database.Peer, error) {
 	}
 	listener, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {
-		return database.Peer{}, err
+		return dbstate.Peer{}, err
 	}
 	l.t.Cleanup(func() { listener.Close() })
 	go func() {
@@ -65,11 +65,11 @@ func (l *Link) Route(source database.Peer) (database.Peer, error) {
 			go l.connect(in, source)
 		}
 	}()
-	l.routes[source] = database.Peer{Node: source.Node, Address: listener.Addr().(*net.TCPAddr).AddrPort()}
+	l.routes[source] = dbstate.Peer{Node: source.Node, Address: listener.Addr().(*net.TCPAddr).AddrPort()}
 	return l.routes[source], nil
 }
 
-func (l *Link) connect(in net.Conn, source database.Peer) {
+func (l *Link) connect(in net.Conn, source dbstate.Peer) {
 	defer in.Close()
 	if !l.admit(in) {
 		return

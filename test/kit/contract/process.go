@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -58,7 +59,7 @@ func frozenPrimary(c *cluster) {
 		began := time.Now()
 		s := m.Look(c.ctx())
 		c.require(time.Since(began) <= limit, "Look at a frozen server takes %v", time.Since(began))
-		c.require(!s.Up && s.Process == database.ProcessRuns && len(s.Problems) > 0,
+		c.require(!s.Up && s.Process == dbstate.ProcessRuns && len(s.Problems) > 0,
 			"Look reports a frozen server as %+v", s)
 	}
 	c.complete(c.standby)

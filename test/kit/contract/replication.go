@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // The promises about replication between running servers.
@@ -113,7 +114,7 @@ func unpairReleases(c *cluster) {
 
 func heartbeats(c *cluster) {
 	if c.heartbeats == 0 {
-		c.require(c.lastHeartbeat(c.primary) == database.Heartbeat{}, "there is a heartbeat before the first one")
+		c.require(c.lastHeartbeat(c.primary) == dbstate.Heartbeat{}, "there is a heartbeat before the first one")
 	}
 	first := c.nextHeartbeat()
 	for range 2 { // a number may be repeated
@@ -144,18 +145,18 @@ func heartbeats(c *cluster) {
 	c.require(!c.hasReceived(c.commitHeartbeat(c.nextHeartbeat())), "a disconnected standby reports a new heartbeat")
 }
 
-func (c *cluster) nextHeartbeat() database.Heartbeat {
+func (c *cluster) nextHeartbeat() dbstate.Heartbeat {
 	c.heartbeats++
-	return database.Heartbeat{Data: "shop", Number: c.heartbeats}
+	return dbstate.Heartbeat{Data: "shop", Number: c.heartbeats}
 }
 
-func (c *cluster) commitHeartbeat(h database.Heartbeat) (position string) {
+func (c *cluster) commitHeartbeat(h dbstate.Heartbeat) (position string) {
 	position, err := c.primary.CommitHeartbeat(c.ctx(), h)
 	c.must(c.primary, "CommitHeartbeat", err)
 	return position
 }
 
-func (c *cluster) lastHeartbeat(m *member) database.Heartbeat {
+func (c *cluster) lastHeartbeat(m *member) dbstate.Heartbeat {
 	h, err := m.LastHeartbeat(c.ctx())
 	c.must(m, "LastHeartbeat", err)
 	return h

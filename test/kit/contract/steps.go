@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // The keeper's procedures. Each checks what the contract promises of its steps.
@@ -28,7 +29,7 @@ func (c *cluster) restart(m *member, role database.Role) {
 	c.start(m, role)
 }
 
-func (c *cluster) complete(m *member) database.State {
+func (c *cluster) complete(m *member) dbstate.State {
 	s, err := m.Complete(c.ctx())
 	c.must(m, "Complete", err)
 	c.require(s.Up && !s.Writable && !s.Connected, "Complete on %s returns %+v", m, s)
@@ -39,7 +40,7 @@ func (c *cluster) complete(m *member) database.State {
 
 func (c *cluster) open(m *member, wait bool) {
 	c.must(m, "Open", m.Open(c.ctx(), wait))
-	c.awaitState(m, "is a primary", func(s database.State) bool {
+	c.awaitState(m, "is a primary", func(s dbstate.State) bool {
 		return s.Writable && s.Waits == wait && !s.Source.IsValid()
 	})
 }
@@ -51,7 +52,7 @@ func (c *cluster) promote(m *member, wait bool) {
 }
 
 // failOver promotes the standby. The former primary is the next standby.
-func (c *cluster) failOver() database.State {
+func (c *cluster) failOver() dbstate.State {
 	s := c.complete(c.standby)
 	c.open(c.standby, false)
 	c.swap(s.Position)
@@ -60,13 +61,13 @@ func (c *cluster) failOver() database.State {
 
 func (c *cluster) swap(fork string) {
 	c.primary, c.standby, c.fork = c.standby, c.primary, fork
-	c.expect(database.Peer{})
+	c.expect(dbstate.Peer{})
 }
 
 // expect passes on what the ledger would say.
-func (c *cluster) expect(standby database.Peer) {
+func (c *cluster) expect(standby dbstate.Peer) {
 	for _, m := range c.members {
-		e := database.Expected{Fork: c.fork}
+		e := dbstate.Expected{Fork: c.fork}
 		if m == c.primary {
 			e.Partner = standby
 		}
@@ -80,17 +81,17 @@ func (c *cluster) expect(standby database.Peer) {
 }
 
 // route is the primary as a member reaches it.
-func (c *cluster) route(m *member) database.Peer {
+func (c *cluster) route(m *member) dbstate.Peer {
 	source, err := m.Route(c.primary.Peer())
 	c.must(m, "a route to the primary", err)
 	return source
 }
 
-func (c *cluster) follow(m *member, acknowledges bool) database.State {
+func (c *cluster) follow(m *member, acknowledges bool) dbstate.State {
 	source := c.route(m)
 	c.must(m, "Follow", m.Follow(c.ctx(), source, acknowledges))
 	c.isReadOnly(m, "after Follow")
-	return c.awaitState(m, "replicates as Follow asked", func(s database.State) bool {
+	return c.awaitState(m, "replicates as Follow asked", func(s dbstate.State) bool {
 		return s.Source == source.Address && s.Connected && s.Applying && s.Acknowledges == acknowledges
 	})
 }
@@ -99,19 +100,19 @@ func (c *cluster) pair() {
 	c.must(c.primary, "Pair", c.primary.Pair(c.ctx(), c.standby.Peer()))
 	c.fork = ""
 	c.expect(c.standby.Peer())
-	c.awaitState(c.primary, "waits for its standby", func(s database.State) bool { return s.Waits })
+	c.awaitState(c.primary, "waits for its standby", func(s dbstate.State) bool { return s.Waits })
 }
 
 func (c *cluster) unpair() {
-	c.expect(database.Peer{})
+	c.expect(dbstate.Peer{})
 	c.must(c.primary, "Unpair", c.primary.Unpair(c.ctx()))
-	c.awaitState(c.primary, "waits for nobody", func(s database.State) bool { return !s.Waits })
+	c.awaitState(c.primary, "waits for nobody", func(s dbstate.State) bool { return !s.Waits })
 }
 
 // rejoin starts the standby if it is down, and makes replication to it synchronous.
 func (c *cluster) rejoin() {
 	c.standby.SetLink(LinkUp)
-	if c.standby.Look(c.life).Process == database.ProcessGone {
+	if c.standby.Look(c.life).Process == dbstate.ProcessGone {
 		c.start(c.standby, database.Replica)
 	}
 	c.follow(c.standby, true)
@@ -129,7 +130,7 @@ func (c *cluster) protect() {
 // cutStandby returns when the standby has lost its connection.
 func (c *cluster) cutStandby() {
 	c.standby.SetLink(LinkCut)
-	c.awaitState(c.standby, "is disconnected", func(s database.State) bool { return !s.Connected })
+	c.awaitState(c.standby, "is disconnected", func(s dbstate.State) bool { return !s.Connected })
 }
 
 // stopWrites is a Close with little time. After an error the server may run on, so it is repeated.

@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/dbkind"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -26,7 +27,7 @@ type Daemon interface {
 // Server is the database server on this node.
 type Server interface {
 	database.Inspector
-	Look(context.Context) database.State
+	Look(context.Context) dbstate.State
 	Setup(context.Context, database.Plan) ([]database.Step, error)
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/dbkind"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // node stands in for a daemon and its server. Each duration says from when on something is so.
@@ -86,16 +87,16 @@ func (n *node) Rebuild(ctx context.Context, _ api.RebuildRequest) (api.RebuildAn
 	return api.RebuildAnswer{}, nil
 }
 
-func (n *node) Look(context.Context) database.State {
+func (n *node) Look(context.Context) dbstate.State {
 	if n.missesLook {
 		n.missesLook = false
-		return database.State{Lag: -1}
+		return dbstate.State{Lag: -1}
 	}
 	return n.state()
 }
 
-func (n *node) state() database.State {
-	return database.State{Up: n.is(n.up), Version: n.serverVersion, Lag: -1, Writable: n.is(n.up) && (n.closed == 0 || !n.is(n.closed))}
+func (n *node) state() dbstate.State {
+	return dbstate.State{Up: n.is(n.up), Version: n.serverVersion, Lag: -1, Writable: n.is(n.up) && (n.closed == 0 || !n.is(n.closed))}
 }
 
 func (n *node) Setup(ctx context.Context, p database.Plan) ([]database.Step, error) {
@@ -116,8 +117,8 @@ func (n *node) Contents(context.Context) ([]database.Content, error) {
 	return []database.Content{{Name: "shop", Bytes: 3 << 20}, {Name: "wiki", Bytes: 5 << 30}}, nil
 }
 
-func (*node) Cautions(context.Context, database.Plan) ([]database.Problem, error) {
-	return []database.Problem{{Text: "pg_waldump is missing", Remedy: "install it"}}, nil
+func (*node) Cautions(context.Context, database.Plan) ([]dbstate.Problem, error) {
+	return []dbstate.Problem{{Text: "pg_waldump is missing", Remedy: "install it"}}, nil
 }
 
 func (*node) Received() uint64 { return 0 }

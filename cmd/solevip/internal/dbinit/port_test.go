@@ -7,11 +7,12 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 type runningServer struct{ Server }
 
-func (runningServer) Look(context.Context) database.State { return database.State{Up: true} }
+func (runningServer) Look(context.Context) dbstate.State { return dbstate.State{Up: true} }
 
 func TestOnlyTheFirstInitRefusesThePortOfAProxy(t *testing.T) {
 	i := Init{For: database.Plan{Node: "a"}, Server: runningServer{}, Port: 6033, BackendPort: 3306}

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -86,17 +86,17 @@ func Gap(data string) (first, last string) {
 }
 
 // Problems says what keeps files out of the archive.
-func (w *Watch) Problems(now time.Time, data string, a Archiver) (out []database.Problem) {
+func (w *Watch) Problems(now time.Time, data string, a Archiver) (out []dbstate.Problem) {
 	const remedy = "see the PostgreSQL log; correct archive_command or archive_library, or their storage"
 	switch {
 	case a.Failing != "" && a.Waited >= failsAfter:
-		out = append(out, database.Problem{Code: problem.ArchiverFails, Text: "the archiver fails on " + a.Failing + ", so the WAL archive falls behind", Remedy: remedy, Warns: true})
+		out = append(out, dbstate.Problem{Code: problem.ArchiverFails, Text: "the archiver fails on " + a.Failing + ", so the WAL archive falls behind", Remedy: remedy, Warns: true})
 	case a.Waited >= hangsAfter:
-		out = append(out, database.Problem{Code: problem.ArchiverFails, Text: "the archiver makes no progress, so the WAL archive falls behind", Remedy: remedy, Warns: true})
+		out = append(out, dbstate.Problem{Code: problem.ArchiverFails, Text: "the archiver makes no progress, so the WAL archive falls behind", Remedy: remedy, Warns: true})
 	}
 	kept := Kept(data)
 	if len(kept) > 0 {
-		out = append(out, database.Problem{
+		out = append(out, dbstate.Problem{
 			Code: problem.ArchiveGap, Warns: true,
 			Text:   fmt.Sprintf("the WAL archive may have a gap: archiving failed for the files in %s; solevip retries archive_command", filepath.Dir(kept[0])),
 			Remedy: "compare them with the archive and add them by hand, or take a new base backup; then delete that folder",
@@ -104,7 +104,7 @@ func (w *Watch) Problems(now time.Time, data string, a Archiver) (out []database
 	}
 	first, last := Gap(data)
 	if first != "" {
-		out = append(out, database.Problem{
+		out = append(out, dbstate.Problem{
 			Code: problem.ArchiveGap, Warns: true,
 			Text:    fmt.Sprintf("the WAL archive may have a gap from %s to %s: the previous primary had not archived them, and this server doesn't have them", first, last),
 			Remedy:  "bring the previous primary back, or take a new base backup; then",
@@ -117,7 +117,7 @@ func (w *Watch) Problems(now time.Time, data string, a Archiver) (out []database
 	case a.Failing == "" && len(kept) == 0 && first == "":
 		w.tries, w.next = 0, time.Time{}
 	case w.due(now):
-		out = append(out, database.Problem{Code: problem.BeingMended, Text: "some WAL files still wait to be archived, as after a change of role; solevip archives them, and warns if that fails", Mendable: true})
+		out = append(out, dbstate.Problem{Code: problem.BeingMended, Text: "some WAL files still wait to be archived, as after a change of role; solevip archives them, and warns if that fails", Mendable: true})
 	}
 	return out
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -31,7 +31,7 @@ func TestAnArchiverThatStandsIsReported(t *testing.T) {
 	} {
 		now := began.Add(look.second * time.Second)
 		all := w.Problems(now, data, Archiver{w.Waited(now, look.ready), look.failing})
-		if slices.ContainsFunc(all, func(p database.Problem) bool { return p.Code == problem.ArchiverFails && p.Warns }) != look.warns {
+		if slices.ContainsFunc(all, func(p dbstate.Problem) bool { return p.Code == problem.ArchiverFails && p.Warns }) != look.warns {
 			t.Errorf("%s: %+v", look.what, all)
 		}
 	}

@@ -14,12 +14,12 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/locate"
 	"github.com/solevip/solevip/proc"
 )
@@ -156,7 +156,7 @@ func (p *Programs) Needed() []setup.Program {
 }
 
 // Missing reports each of the needed programs that is not installed.
-func (p *Programs) Missing() []database.Problem { return setup.Missing(p.Needed()) }
+func (p *Programs) Missing() []dbstate.Problem { return setup.Missing(p.Needed()) }
 
 // copiedLine matches pg_rewind's progress report.
 var copiedLine = regexp.MustCompile(`(\d+)/(\d+) kB \(\d+%\) copied`)

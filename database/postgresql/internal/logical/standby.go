@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -64,20 +64,20 @@ func (s Standby) Changes() []string {
 
 // Problems name the slots that are missing, or left over. Overdue says that some have been missing
 // for [CopyTime].
-func (s Standby) Problems(overdue bool) (out []database.Problem) {
+func (s Standby) Problems(overdue bool) (out []dbstate.Problem) {
 	if missing := s.Missing(); len(missing) > 0 {
 		remedy, passes := s.whyMissing()
-		out = append(out, database.Problem{
+		out = append(out, dbstate.Problem{
 			Code: problem.SlotNotCopied, Text: "these logical replication slots are not synchronized to the standby, so a switchover or failover loses them: " + strings.Join(missing, ", "),
 			Remedy: remedy, Warns: overdue || !passes, LostByMove: true,
 		})
 	}
 	if len(s.Changes())+len(s.superseded()) > 0 {
-		out = append(out, database.Problem{Code: problem.SlotNotCopied, Text: "the standby isn't set up yet to synchronize the primary's logical replication slots", Mendable: true})
+		out = append(out, dbstate.Problem{Code: problem.SlotNotCopied, Text: "the standby isn't set up yet to synchronize the primary's logical replication slots", Mendable: true})
 	}
 	for _, name := range named(s.Slots, func(own Slot) bool { return !own.Synced && !own.Active }) {
 		if !slices.Contains(s.superseded(), name) {
-			out = append(out, database.Problem{
+			out = append(out, dbstate.Problem{
 				Code: problem.SlotKeepsLog, Text: "no consumer reads the logical replication slot " + name + ", which retains WAL and dead rows",
 				Remedy: "if the slot is left over from a switchover or failover, run there: SELECT pg_drop_replication_slot(" + pgsql.Quote(name) + ")",
 			})

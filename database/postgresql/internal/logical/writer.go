@@ -3,8 +3,8 @@ package logical
 import (
 	"strings"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -19,19 +19,19 @@ type Writer struct {
 }
 
 // Problems name the slots that no move keeps.
-func (w Writer) Problems() (out []database.Problem) {
+func (w Writer) Problems() (out []dbstate.Problem) {
 	if names := named(w.Slots, func(s Slot) bool { return !s.Failover }); len(names) > 0 {
 		remedy := "PostgreSQL 17 and later keep slots that have failover = true"
 		if w.copiesSlots() {
 			remedy = "give the subscription or the slot failover = true"
 		}
-		out = append(out, database.Problem{
+		out = append(out, dbstate.Problem{
 			Code: problem.SlotNotCopied, Remedy: remedy,
 			Text: "a switchover or a failover loses these logical replication slots: " + strings.Join(names, ", "),
 		})
 	}
 	if len(w.Changes()) > 0 {
-		out = append(out, database.Problem{Code: problem.SlotNotCopied, Text: gate + " doesn't name the synchronous standby's slot yet", Mendable: true})
+		out = append(out, dbstate.Problem{Code: problem.SlotNotCopied, Text: gate + " doesn't name the synchronous standby's slot yet", Mendable: true})
 	}
 	return out
 }

@@ -176,21 +176,21 @@ func (p *Probe) rejection() *database.LoginError {
 }
 
 // Problems are the warnings about a server that answers on the connections that it has.
-func (p *Probe) Problems(full bool) (out []database.Problem) {
+func (p *Probe) Problems(full bool) (out []dbstate.Problem) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.slowFor >= slowEnough || p.pending() && time.Since(p.began) >= slowEnough {
-		out = append(out, database.Problem{
+		out = append(out, dbstate.Problem{
 			Code: problem.LoginsSlow, Text: "logins take more than a second; existing sessions still work",
 			Remedy: "lower the load, or let clients keep their connections in a pool", Warns: true,
 		})
 	}
 	if l := p.current(); l.Code() != "" {
-		out = append(out, database.Problem(l.Problem()))
+		out = append(out, l.Problem())
 	} else if p.rejection() != nil {
 		out = append(out, p.rejected.Problem())
 	} else if p.refusals >= refusedEnough && p.result.Code() == "" {
-		out = append(out, database.Problem{
+		out = append(out, dbstate.Problem{
 			Code: problem.LoginsRefused, Text: "solevip can't log in any more, and has only its existing connections",
 			Remedy: "read the server's log, and check its socket and pg_hba.conf", Warns: true,
 		})
@@ -199,7 +199,7 @@ func (p *Probe) Problems(full bool) (out []database.Problem) {
 		p.fullAt = time.Now()
 	}
 	if time.Since(p.fullAt) < fullLasts {
-		out = append(out, database.Problem{
+		out = append(out, dbstate.Problem{
 			Code: problem.ConnectionsFull, Text: "all connections for clients are in use (max_connections); existing sessions still work",
 			Remedy: "make the clients' pools smaller, or raise max_connections", Warns: true,
 		})

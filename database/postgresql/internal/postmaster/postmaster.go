@@ -14,9 +14,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Of is the server that has this data directory.
@@ -71,14 +71,14 @@ func (data Of) Stopped() bool { return gauge.StatOf(data.First().ID).State == "T
 
 // Process says whether the server runs. The children of a dead postmaster don't count: they end at
 // their next wait. A process without a child's title may be a postmaster that has no pid file yet.
-func (data Of) Process() database.Process {
+func (data Of) Process() dbstate.Process {
 	if data.First().Runs() || slices.ContainsFunc(data.All(), untitled) {
-		return database.ProcessRuns
+		return dbstate.ProcessRuns
 	}
 	if _, _, err := data.pidFile(); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return database.ProcessUnknown
+		return dbstate.ProcessUnknown
 	}
-	return database.ProcessGone
+	return dbstate.ProcessGone
 }
 
 // Child is the server's process with a number, or zero. After a power cut, or in a container, the

@@ -6,12 +6,12 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 func TestAPidFileThatIsALinkIsNotRead(t *testing.T) {
 	data, other := t.TempDir(), filepath.Join(t.TempDir(), "other")
-	if got := Of(data).Process(); got != database.ProcessGone {
+	if got := Of(data).Process(); got != dbstate.ProcessGone {
 		t.Errorf("without a pid file the process is %d", got)
 	}
 	if err := errors.Join(os.WriteFile(other, []byte("4711\n"), 0o600), os.Symlink(other, filepath.Join(data, "postmaster.pid"))); err != nil {
@@ -20,7 +20,7 @@ func TestAPidFileThatIsALinkIsNotRead(t *testing.T) {
 	if id, _, err := Of(data).pidFile(); id != 0 || err == nil {
 		t.Errorf("it reads as %d, %v", id, err)
 	}
-	if got := Of(data).Process(); got != database.ProcessUnknown {
+	if got := Of(data).Process(); got != dbstate.ProcessUnknown {
 		t.Errorf("the process is %d", got)
 	}
 }

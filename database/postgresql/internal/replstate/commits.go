@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // CommitWatch finds out whether commits end on a primary, and what one waits for. It compares each
@@ -36,8 +36,8 @@ func (w *CommitWatch) Question(heartbeat uint32) string {
 	return fmt.Sprintf(question, w.snapshot, heartbeat)
 }
 
-// Read returns [database.State.Commits] and [database.State.Stall].
-func (w *CommitWatch) Read(answer map[string]string) (string, database.Stall) {
+// Read returns [dbstate.State.Commits] and [dbstate.State.Stall].
+func (w *CommitWatch) Read(answer map[string]string) (string, dbstate.Stall) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	advances := w.flushed != answer["flushed"]
@@ -49,26 +49,26 @@ func (w *CommitWatch) Read(answer map[string]string) (string, database.Stall) {
 }
 
 // stall sorts the heartbeat's wait event. The first case that fits counts.
-func stall(r map[string]string, advances bool) database.Stall {
+func stall(r map[string]string, advances bool) dbstate.Stall {
 	kind, event := r["kind"], r["event"]
 	forLog := kind == "LWLock" && strings.HasPrefix(event, "WAL") // its holder writes or syncs the log
 	switch {
 	case r["state"] == "" || r["state"] == "idle":
-		return database.Stall{}
+		return dbstate.Stall{}
 	case kind == "Lock" && r["blocker"] == "0":
-		return database.Stall{On: database.OnLock, Detail: "a prepared transaction holds a lock"}
+		return dbstate.Stall{On: dbstate.OnLock, Detail: "a prepared transaction holds a lock"}
 	case kind == "Lock" && r["blocker"] != "":
-		return database.Stall{On: database.OnLock, Detail: "the session with pid " + r["blocker"] + " holds a lock"}
+		return dbstate.Stall{On: dbstate.OnLock, Detail: "the session with pid " + r["blocker"] + " holds a lock"}
 	case kind == "Lock":
-		return database.Stall{On: database.OnLock}
+		return dbstate.Stall{On: dbstate.OnLock}
 	case event == "SyncRep":
-		return database.Stall{On: database.OnPartner}
+		return dbstate.Stall{On: dbstate.OnPartner}
 	case advances && (kind == "LWLock" || kind == "IPC" || kind == "Buffer"): // before 19, a page's lock is an LWLock
-		return database.Stall{On: database.OnQueue}
+		return dbstate.Stall{On: dbstate.OnQueue}
 	case kind == "IO" || forLog:
-		return database.Stall{On: database.OnStorage, Detail: "wait event " + event}
+		return dbstate.Stall{On: dbstate.OnStorage, Detail: "wait event " + event}
 	case event != "":
-		return database.Stall{On: database.OnServer, Detail: "wait event " + event}
+		return dbstate.Stall{On: dbstate.OnServer, Detail: "wait event " + event}
 	}
-	return database.Stall{On: database.OnServer}
+	return dbstate.Stall{On: dbstate.OnServer}
 }

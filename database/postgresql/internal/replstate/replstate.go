@@ -11,11 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/lag"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -85,8 +85,8 @@ func Read(ctx context.Context, c pgsql.Querier, dir datadir.Dir, torn *TornWatch
 }
 
 // State returns the part of the keeper's state that follows from the snapshot alone.
-func (f Facts) State() database.State {
-	out := database.State{
+func (f Facts) State() dbstate.State {
+	out := dbstate.State{
 		Up: true, Writable: !f.Standby(), Life: f.Note.Life, Position: f.Server["at"], Lag: -1,
 		Waits: f.Awaited() != nil && f.CommitsSync(), Version: f.Settings["server_version"], Log: f.logPosition(),
 	}
@@ -130,11 +130,11 @@ func (f Facts) Awaited() []string {
 }
 
 // WaitProblems reports commits that still wait although synchronous_standby_names is empty.
-func (f Facts) WaitProblems() []database.Problem {
+func (f Facts) WaitProblems() []dbstate.Problem {
 	if f.Settings["synchronous_standby_names"] != "" || f.Activity["waiting"] == "0" {
 		return nil
 	}
-	return []database.Problem{{Code: problem.BeingMended, Text: "commits are asynchronous now, but PostgreSQL applies that only after the running checkpoint, so solevip releases the waiting commits, which succeed", Mendable: true}}
+	return []dbstate.Problem{{Code: problem.BeingMended, Text: "commits are asynchronous now, but PostgreSQL applies that only after the running checkpoint, so solevip releases the waiting commits, which succeed", Mendable: true}}
 }
 
 // Rewindable reports whether pg_rewind can find the pages that changed.
@@ -212,15 +212,15 @@ func (f Facts) AwaitsDelay() bool {
 
 // obstacle says why a standby doesn't apply what it receives. A failover removes each of these
 // obstacles, so none of them can lose a write.
-func (f Facts) obstacle() (p database.Problem, is bool) {
+func (f Facts) obstacle() (p dbstate.Problem, is bool) {
 	const text = "the standby receives WAL but doesn't replay it: "
 	switch {
 	case f.Server["paused"] == "t" && f.Target() != "":
-		return database.Problem{Code: problem.NotApplying, Text: text + "replay has reached " + f.Target()}, true
+		return dbstate.Problem{Code: problem.NotApplying, Text: text + "replay has reached " + f.Target()}, true
 	case f.Server["paused"] == "t":
-		return database.Problem{Code: problem.NotApplying, Text: text + "replay was paused by pg_wal_replay_pause(), or a limit such as max_connections is lower than the primary's", Remedy: "SELECT pg_wal_replay_resume()"}, true
+		return dbstate.Problem{Code: problem.NotApplying, Text: text + "replay was paused by pg_wal_replay_pause(), or a limit such as max_connections is lower than the primary's", Remedy: "SELECT pg_wal_replay_resume()"}, true
 	case f.Activity["blocked"] == "t" && f.Settings["max_standby_streaming_delay"] == "-1":
-		return database.Problem{
+		return dbstate.Problem{
 			Code:   problem.NotApplying,
 			Text:   text + "a query blocks replay, and max_standby_streaming_delay is -1",
 			Remedy: "cancel the query, or run on that standby: ALTER SYSTEM SET max_standby_streaming_delay = '30s'; SELECT pg_reload_conf()", Warns: true,
@@ -247,7 +247,7 @@ func (f Facts) applierWaits() string {
 const smallBacklog = 256 << 20
 
 // replay says what a promotion would find. The caller must rule out a pause for a limit.
-func (f Facts) replay() (r database.Replay) {
+func (f Facts) replay() (r dbstate.Replay) {
 	switch {
 	case f.Activity["blocked"] == "t":
 		r.Blocked = f.applierWaits()
@@ -262,19 +262,19 @@ func (f Facts) replay() (r database.Replay) {
 }
 
 // StandbyProblems reports a standby that is paused, blocked, delayed, or has a recovery target.
-func (f Facts) StandbyProblems() (out []database.Problem) {
+func (f Facts) StandbyProblems() (out []dbstate.Problem) {
 	if p, is := f.obstacle(); is {
 		out = append(out, p)
 	}
 	if f.Delayed() {
-		out = append(out, database.Problem{
+		out = append(out, dbstate.Problem{
 			Code:   problem.Behind,
 			Text:   "recovery_min_apply_delay is " + f.Settings["recovery_min_apply_delay"] + " ms: a delayed standby can't be synchronous, and never takes over",
 			Remedy: "to allow failover, run on that standby: ALTER SYSTEM SET recovery_min_apply_delay = 0; SELECT pg_reload_conf()", Breaks: true,
 		})
 	}
 	if name := f.Target(); name != "" {
-		out = append(out, database.Problem{
+		out = append(out, dbstate.Problem{
 			Code:   problem.NotApplying,
 			Text:   name + " is set: the standby replays nothing beyond that",
 			Remedy: "for a point-in-time recovery, create recovery.signal; otherwise remove " + name + " from its settings; then restart the server", Breaks: true,

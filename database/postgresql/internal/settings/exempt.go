@@ -8,10 +8,10 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/role"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -31,8 +31,8 @@ type exemption struct {
 
 // problem describes the exemption. A role or a database has waived only its own durability, so the
 // standby stays. ALTER ROLE ALL waives everybody's, and counts like the server's setting.
-func (e exemption) problem(f replstate.Facts, text, remedy string) database.Problem {
-	p := database.Problem{Code: problem.DurabilityWaived, Text: text, Remedy: remedy, Warns: !f.Standby()}
+func (e exemption) problem(f replstate.Facts, text, remedy string) dbstate.Problem {
+	p := dbstate.Problem{Code: problem.DurabilityWaived, Text: text, Remedy: remedy, Warns: !f.Standby()}
 	if e.role == "0" && e.database == "0" {
 		p.Code, p.Breaks, p.Warns = problem.CommitsDontWait, !f.Standby(), true
 	} else {
@@ -86,7 +86,7 @@ func (e *Exemptions) forget(one exemption) {
 
 // Problems reports the roles, databases and sessions whose commits don't wait for the standby,
 // whatever the server's own setting is.
-func (e *Exemptions) Problems(ctx context.Context, c pgsql.Querier, f replstate.Facts) (out []database.Problem, err error) {
+func (e *Exemptions) Problems(ctx context.Context, c pgsql.Querier, f replstate.Facts) (out []dbstate.Problem, err error) {
 	all, err := c.All(ctx, exemptQuery)
 	if err != nil {
 		return nil, err

@@ -11,9 +11,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -61,14 +61,14 @@ func (r rule) remedy() string {
 }
 
 // Problems reports the settings that endanger a failover, or the return of a former primary.
-func Problems(f replstate.Facts) []database.Problem {
-	var out []database.Problem
+func Problems(f replstate.Facts) []dbstate.Problem {
+	var out []dbstate.Problem
 	add := func(code problem.Code, remedy, text string, args ...any) {
-		out = append(out, database.Problem{Code: code, Text: fmt.Sprintf(text, args...), Remedy: remedy})
+		out = append(out, dbstate.Problem{Code: code, Text: fmt.Sprintf(text, args...), Remedy: remedy})
 	}
 	for _, r := range rules {
 		if got, known := f.Settings[r.name]; known && !slices.Contains(r.fine, got) {
-			out = append(out, database.Problem{
+			out = append(out, dbstate.Problem{
 				Code: problem.UnsafeSetting,
 				Text: fmt.Sprintf("%s is %s: %s", r.name, got, r.why), Remedy: r.remedy(),
 				Breaks: r.effect == breaks || r.effect == breaksWriter && !f.Standby(), Warns: r.effect != noted, Mendable: r.mendable,
@@ -157,7 +157,7 @@ func CheckFiles(ctx context.Context, c pgsql.Querier) error {
 
 // FileProblems reports the first mistake in the files. A standby that ignores reloads can't stop
 // receiving, so it can't take over. A primary with a mistake keeps its partner, which still can.
-func FileProblems(ctx context.Context, c pgsql.Querier, f replstate.Facts) ([]database.Problem, error) {
+func FileProblems(ctx context.Context, c pgsql.Querier, f replstate.Facts) ([]dbstate.Problem, error) {
 	if r, err := c.Row(ctx, "SELECT error FROM pg_file_settings WHERE error IS NOT NULL"); err != nil || r == nil {
 		return nil, err // the usual case reads the files only once
 	}
@@ -166,7 +166,7 @@ func FileProblems(ctx context.Context, c pgsql.Querier, f replstate.Facts) ([]da
 		return nil, err
 	}
 	first := all[1][0]
-	p := database.Problem{Code: problem.BadServerFile, Text: first["place"] + ": " + first["error"] + "; the server would not start again", Remedy: "correct that line", Warns: true}
+	p := dbstate.Problem{Code: problem.BadServerFile, Text: first["place"] + ": " + first["error"] + "; the server would not start again", Remedy: "correct that line", Warns: true}
 	switch {
 	case first["blocks"] != "t":
 	case f.Standby():
@@ -174,5 +174,5 @@ func FileProblems(ctx context.Context, c pgsql.Querier, f replstate.Facts) ([]da
 	default:
 		p.Text += ", and can't drop or change its synchronous standby"
 	}
-	return []database.Problem{p}, nil
+	return []dbstate.Problem{p}, nil
 }

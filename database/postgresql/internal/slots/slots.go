@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
@@ -20,6 +19,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -139,16 +139,16 @@ func Limit(data datadir.Dir) uint64 {
 }
 
 // Problems reports slots that can fill the disk.
-func Problems(ctx context.Context, c pgsql.Querier, f replstate.Facts) ([]database.Problem, error) {
+func Problems(ctx context.Context, c pgsql.Querier, f replstate.Facts) ([]dbstate.Problem, error) {
 	slots, err := c.Rows(ctx, `SELECT slot_name AS name, slot_type = 'physical' AND NOT active AND restart_lsn IS NOT NULL AS idle
 		FROM pg_replication_slots WHERE NOT temporary ORDER BY 1`)
 	if err != nil {
 		return nil, err
 	}
-	var out []database.Problem
+	var out []dbstate.Problem
 	for _, r := range slots {
 		if r["idle"] == "t" && !strings.HasPrefix(r["name"], Prefix) {
-			out = append(out, database.Problem{
+			out = append(out, dbstate.Problem{
 				Code: problem.SlotKeepsLog, Text: "the inactive replication slot " + r["name"] + " retains WAL",
 				Remedy: "if nothing needs it: SELECT pg_drop_replication_slot(" + pgsql.Quote(r["name"]) + ")",
 			})
@@ -159,7 +159,7 @@ func Problems(ctx context.Context, c pgsql.Querier, f replstate.Facts) ([]databa
 		for _, r := range slots {
 			names = append(names, r["name"])
 		}
-		out = append(out, database.Problem{
+		out = append(out, dbstate.Problem{
 			Code:   problem.SlotKeepsLog,
 			Text:   "replication slots have no limit, so a standby that is away fills the disk: " + strings.Join(names, ", "),
 			Remedy: "ALTER SYSTEM SET max_slot_wal_keep_size = '10GB'; SELECT pg_reload_conf()",

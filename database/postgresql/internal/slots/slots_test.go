@@ -5,12 +5,12 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/sqltest"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 func TestWhichSlotAStandbyGets(t *testing.T) {
@@ -41,7 +41,7 @@ func TestAMemberThatIsAwayKeepsItsSlot(t *testing.T) {
 	f := replstate.Facts{Replicas: []pgsql.Row{standby}, Slots: []pgsql.Row{
 		{"name": Away}, {"name": NameFor("B")}, {"name": "barman"},
 	}}
-	connected := standbys.Census{}.Classify(standbys.Senders(f.Replicas), []string{standby["name"]}, database.Expected{})
+	connected := standbys.Census{}.Classify(standbys.Senders(f.Replicas), []string{standby["name"]}, dbstate.Expected{})
 	if got := Abandoned(f, connected, 2); got != nil {
 		t.Errorf("while B is away: %v", got)
 	}
@@ -54,7 +54,7 @@ func TestAMemberThatIsAwayKeepsItsSlot(t *testing.T) {
 func TestAPairDropsTheSlotOfARemovedMember(t *testing.T) {
 	standby := pgsql.Row{"name": standbys.PartnerPrefix + "A1", "state": "streaming", "address": "10.0.0.2"}
 	f := replstate.Facts{Replicas: []pgsql.Row{standby}, Slots: []pgsql.Row{{"name": NameFor("B")}, {"name": "barman"}}}
-	connected := standbys.Census{}.Classify(standbys.Senders(f.Replicas), []string{standby["name"]}, database.Expected{})
+	connected := standbys.Census{}.Classify(standbys.Senders(f.Replicas), []string{standby["name"]}, dbstate.Expected{})
 	if got := Abandoned(f, connected, 1); !slices.Equal(got, []string{NameFor("B")}) {
 		t.Errorf("got %v", got)
 	}

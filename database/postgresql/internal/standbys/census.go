@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Sender is a WAL sender of the primary whose standby has a partner's name.
@@ -101,7 +101,7 @@ func (c Census) Covers(all []Sender) bool {
 }
 
 // memberAt returns the member that is known to connect from an address, or an invalid address.
-func (c Census) memberAt(from netip.Addr, members []database.Peer) netip.Addr {
+func (c Census) memberAt(from netip.Addr, members []dbstate.Peer) netip.Addr {
 	for _, m := range members {
 		if at := m.Address.Addr().Unmap(); from.IsValid() && (at == from || c.routes[at] == from) {
 			return at
@@ -113,10 +113,10 @@ func (c Census) memberAt(from netip.Addr, members []database.Peer) netip.Addr {
 // Next returns the census after the members have answered. Each member gets at most one connection,
 // which has its name and claims no more WAL than the member has. The other connections belong to no
 // member, except that those from a member that didn't answer stay undecided.
-func (c Census) Next(all []Sender, members []database.Peer, heard []Receiver) Census {
+func (c Census) Next(all []Sender, members []dbstate.Peer, heard []Receiver) Census {
 	out := Census{at: time.Now(), origins: map[string]origin{}, routes: map[netip.Addr]netip.Addr{}}
 	maps.Copy(out.routes, c.routes)
-	var silent []database.Peer
+	var silent []dbstate.Peer
 	for i, m := range members {
 		at := m.Address.Addr().Unmap()
 		fits := func(one Sender) bool { return one.Name == heard[i].Name && one.flushed <= heard[i].Received }
@@ -145,7 +145,7 @@ func (c Census) Next(all []Sender, members []database.Peer, heard []Receiver) Ce
 }
 
 // Explains reports whether the answers so far give each new connection to the member at its address.
-func (c Census) Explains(all []Sender, members []database.Peer, heard []Receiver) bool {
+func (c Census) Explains(all []Sender, members []dbstate.Peer, heard []Receiver) bool {
 	next := c.Next(all, members, heard)
 	return !slices.ContainsFunc(all, func(one Sender) bool {
 		member := next.origins[one.id].member
@@ -154,7 +154,7 @@ func (c Census) Explains(all []Sender, members []database.Peer, heard []Receiver
 }
 
 // Classify sorts the connections by their origin, and by whether commits wait for them.
-func (c Census) Classify(all []Sender, awaited []string, e database.Expected) Connected {
+func (c Census) Classify(all []Sender, awaited []string, e dbstate.Expected) Connected {
 	out := Connected{awaited: awaited}
 	partner := e.Partner.Address.Addr().Unmap()
 	for _, one := range all {

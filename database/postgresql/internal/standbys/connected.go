@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
@@ -87,18 +86,18 @@ func (a Connected) ShouldAwait() []string {
 const outsiderRemedy = "stop that standby, or take application_name out of its primary_conninfo and reset its primary_slot_name"
 
 // Problems reports standbys that are no members, and a partner that needs a new name.
-func (a Connected) Problems() (out []database.Problem) {
+func (a Connected) Problems() (out []dbstate.Problem) {
 	for _, one := range a.Impostors {
-		out = append(out, database.Problem{
+		out = append(out, dbstate.Problem{
 			Code: problem.Stranger,
 			Text: fmt.Sprintf("%v acknowledges commits under the synchronous standby's name, but is not a member", one), Remedy: outsiderRemedy, Warns: true,
 		})
 	}
 	for _, one := range a.outsiders {
-		out = append(out, database.Problem{Code: problem.Stranger, Text: fmt.Sprintf("%v uses a synchronous standby's application_name, but is not a member; commits don't wait for it", one), Remedy: outsiderRemedy})
+		out = append(out, dbstate.Problem{Code: problem.Stranger, Text: fmt.Sprintf("%v uses a synchronous standby's application_name, but is not a member; commits don't wait for it", one), Remedy: outsiderRemedy})
 	}
 	if len(a.Impostors) == 0 && !slices.Equal(a.ShouldAwait(), a.awaited) {
-		out = append(out, database.Problem{Code: problem.BeingMended, Text: "changing the synchronous standby's application_name, so that a server restored from its backup can't acknowledge commits", Mendable: true})
+		out = append(out, dbstate.Problem{Code: problem.BeingMended, Text: "changing the synchronous standby's application_name, so that a server restored from its backup can't acknowledge commits", Mendable: true})
 	}
 	return out
 }

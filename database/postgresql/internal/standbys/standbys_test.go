@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 func TestWhoseAConnectionIs(t *testing.T) {
 	own, other := netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("10.1.0.2")
-	partner := database.Peer{Node: "b", Address: netip.AddrPortFrom(own, 5432)}
-	e := database.Expected{Partner: partner, Members: []database.Peer{partner}}
+	partner := dbstate.Peer{Node: "b", Address: netip.AddrPortFrom(own, 5432)}
+	e := dbstate.Expected{Partner: partner, Members: []dbstate.Peer{partner}}
 	const who = PartnerPrefix + "L"
 	for _, row := range []struct {
 		name  string
@@ -35,8 +35,8 @@ func TestWhoseAConnectionIs(t *testing.T) {
 }
 
 func TestAnEvictedCopyDoesNotPassForTheStandbyBeforeTheCensus(t *testing.T) {
-	standby := database.Peer{Node: "b", Address: netip.MustParseAddrPort("10.0.0.2:5432")}
-	e := database.Expected{Partner: standby, Members: []database.Peer{standby}}
+	standby := dbstate.Peer{Node: "b", Address: netip.MustParseAddrPort("10.0.0.2:5432")}
+	e := dbstate.Expected{Partner: standby, Members: []dbstate.Peer{standby}}
 	const old, current = PartnerPrefix + "L_old", PartnerPrefix + "L_new"
 	all := []Sender{{id: "1", Name: old, From: standby.Address.Addr(), streaming: true}}
 	for name, row := range map[string]struct {
@@ -77,7 +77,7 @@ func TestAnImpostorCostsThePartnerItsName(t *testing.T) {
 }
 
 func TestWhenACensusNeedsNoMoreAnswers(t *testing.T) {
-	members := []database.Peer{{Address: netip.MustParseAddrPort("10.0.0.2:5432")}, {Address: netip.MustParseAddrPort("10.0.0.3:5432")}}
+	members := []dbstate.Peer{{Address: netip.MustParseAddrPort("10.0.0.2:5432")}, {Address: netip.MustParseAddrPort("10.0.0.3:5432")}}
 	b := Sender{id: "1", Name: "b", From: members[0].Address.Addr()}
 	c := Sender{id: "2", Name: "c", From: members[1].Address.Addr()}
 	knowsC := Census{}.Next([]Sender{c}, members, []Receiver{{}, {Known: true, Name: "c"}})

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -71,11 +71,11 @@ func Lacking(swap local.Exchange, spaces []local.Space) error {
 }
 
 // Explain puts the cause before the problems of a server that is down.
-func (w *Watch) Explain(swap local.Exchange, problems []database.Problem) []database.Problem {
+func (w *Watch) Explain(swap local.Exchange, problems []dbstate.Problem) []dbstate.Problem {
 	p, found := errors.AsType[problem.Problem](w.Lacking(swap))
 	if !found {
 		return problems
 	}
 	text := "the standby can't replay the primary's CREATE TABLESPACE: " + p.What
-	return append([]database.Problem{{Code: p.Code, Text: text, Remedy: p.Remedy, Command: p.Command, Warns: true}}, problems...)
+	return append([]dbstate.Problem{{Code: p.Code, Text: text, Remedy: p.Remedy, Command: p.Command, Warns: true}}, problems...)
 }

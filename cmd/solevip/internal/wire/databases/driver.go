@@ -12,10 +12,10 @@ import (
 	"slices"
 
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/transfer"
 	"github.com/solevip/solevip/internal/db/dbdriver"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/locate"
 	"github.com/solevip/solevip/internal/db/logincheck"
 )
@@ -62,12 +62,12 @@ func Driver(g config.Group, at locate.Place, runDir string, log *slog.Logger, me
 }
 
 // serversOf are the servers of the group's members, highest priority first.
-func serversOf(g config.Group) []database.Peer {
-	var out []database.Peer
+func serversOf(g config.Group) []dbstate.Peer {
+	var out []dbstate.Peer
 	for _, m := range g.Members {
-		out = append(out, database.Peer{Node: m, Address: netip.AddrPortFrom(g.Database.Addresses[m], g.Database.Port)})
+		out = append(out, dbstate.Peer{Node: m, Address: netip.AddrPortFrom(g.Database.Addresses[m], g.Database.Port)})
 	}
-	slices.SortStableFunc(out, func(a, b database.Peer) int { return cmp.Compare(g.Priority[b.Node], g.Priority[a.Node]) })
+	slices.SortStableFunc(out, func(a, b dbstate.Peer) int { return cmp.Compare(g.Priority[b.Node], g.Priority[a.Node]) })
 	return out
 }
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 func TestPeersAreTheMembersByPriority(t *testing.T) {
@@ -29,7 +29,7 @@ groups:
 	}
 	at := netip.MustParseAddrPort
 	got := AccountOf(conf, "a", conf.Groups[0])
-	if want := []database.Peer{{Node: "b", Address: at("10.0.0.2:5432")}, {Node: "a", Address: at("10.0.0.1:5432")}}; !slices.Equal(got.Members, want) {
+	if want := []dbstate.Peer{{Node: "b", Address: at("10.0.0.2:5432")}, {Node: "a", Address: at("10.0.0.1:5432")}}; !slices.Equal(got.Members, want) {
 		t.Errorf("the servers are %v, want %v", got.Members, want)
 	}
 	if got.Exchange != nil {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/daemon"
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/dbdriver"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/logincheck"
 )
 
@@ -22,7 +22,7 @@ func (askedDriver) Logins(context.Context) (logincheck.Facts, error) {
 }
 
 func TestOnlyMembersOfTheGroupGetItsKeys(t *testing.T) {
-	options := &daemon.Database{Peers: []database.Peer{{Node: "db1"}, {Node: "db2"}}}
+	options := &daemon.Database{Peers: []dbstate.Peer{{Node: "db1"}, {Node: "db2"}}}
 	b := &Builder{env: &startup.Env{Node: "db1", Log: slog.New(slog.DiscardHandler)},
 		servers: map[string]server{"orders": {driver: askedDriver{}, options: options}}}
 	for node, want := range map[string]bool{"db2": true, "web1": false} {

@@ -19,6 +19,7 @@ import (
 	"github.com/solevip/solevip/database/transfer"
 	"github.com/solevip/solevip/internal/db/dbdriver"
 	"github.com/solevip/solevip/internal/db/dbkind"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/drift"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -107,7 +108,7 @@ func (b *Builder) sendKeys(ctx context.Context, group, node string) (any, error)
 	if s.driver == nil {
 		return nil, fmt.Errorf(noDatabase, b.env.Node, group)
 	}
-	if !slices.ContainsFunc(s.options.Peers, func(p database.Peer) bool { return p.Node == node }) {
+	if !slices.ContainsFunc(s.options.Peers, func(p dbstate.Peer) bool { return p.Node == node }) {
 		return nil, fmt.Errorf("%s is not a member of group %s", node, group)
 	}
 	b.env.Log.Info("sending the server's generated certificate and keys", "group", group, "to", node)

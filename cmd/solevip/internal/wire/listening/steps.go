@@ -13,6 +13,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/exposure"
 	"github.com/solevip/solevip/internal/host/portfilter"
 	"github.com/solevip/solevip/internal/host/systemctl"
@@ -22,7 +23,7 @@ import (
 // Installer is the part of a driver that db init uses.
 type Installer interface {
 	database.Inspector
-	Look(context.Context) database.State
+	Look(context.Context) dbstate.State
 	Setup(context.Context, database.Plan) ([]database.Step, error)
 }
 
@@ -40,7 +41,7 @@ func (in installer) Setup(ctx context.Context, p database.Plan) ([]database.Step
 	return append(first, others...), cmp.Or(err2, err1)
 }
 
-func (in installer) Cautions(ctx context.Context, p database.Plan) ([]database.Problem, error) {
+func (in installer) Cautions(ctx context.Context, p database.Plan) ([]dbstate.Problem, error) {
 	all, err1 := in.Installer.Cautions(ctx, p)
 	_, own, err2 := in.server.planInit(ctx, &p)
 	return append(all, own...), cmp.Or(err1, err2)
@@ -48,7 +49,7 @@ func (in installer) Cautions(ctx context.Context, p database.Plan) ([]database.P
 
 // planInit returns the steps that come before the driver's, and sets Widen in the driver's plan.
 // No step has an Undo: the filter is harmless on a server that keeps its old setting.
-func (s *Server) planInit(ctx context.Context, p *database.Plan) ([]database.Step, []database.Problem, error) {
+func (s *Server) planInit(ctx context.Context, p *database.Plan) ([]database.Step, []dbstate.Problem, error) {
 	f, l, err := s.readFacts(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -61,7 +62,7 @@ func (s *Server) planInit(ctx context.Context, p *database.Plan) ([]database.Ste
 	d := exposure.Decide(f)
 	switch {
 	case len(d.InTheWay) > 0:
-		return nil, []database.Problem{{
+		return nil, []dbstate.Problem{{
 			Code:   problem.DatabaseOpenEverywhere,
 			Text:   "the server stays open on every address, because clients are connected at " + d.InTheWay.String(),
 			Remedy: "move them, or add that to " + l.Name + " in your own file of the server; then run this again",
@@ -71,7 +72,7 @@ func (s *Server) planInit(ctx context.Context, p *database.Plan) ([]database.Ste
 	case d.Widen && l.Fixed && f.Bound.IsLoopback(): // the driver refuses it
 		return nil, nil, nil
 	case d.Widen && l.Fixed:
-		return nil, []database.Problem{{
+		return nil, []dbstate.Problem{{
 			Code: problem.DatabaseNotListening, Text: "the server doesn't listen on " + f.Missing().String(),
 			Remedy: "add that to its " + l.Name + ", and restart it",
 		}}, nil
@@ -82,12 +83,12 @@ func (s *Server) planInit(ctx context.Context, p *database.Plan) ([]database.Ste
 
 // socketCautions warns if the server is reachable at more addresses than its setting says. That is
 // the work of Debian's mariadb.socket, which db init disables.
-func (s *Server) socketCautions(l database.Listening, p exposure.Policy) []database.Problem {
+func (s *Server) socketCautions(l database.Listening, p exposure.Policy) []dbstate.Problem {
 	sockets, _ := portfilter.Listeners(s.port)
 	if slices.Contains(l.Running, "*") || p.Allowed().HasWildcard() || !boundBy(sockets).HasWildcard() {
 		return nil
 	}
-	return []database.Problem{{
+	return []dbstate.Problem{{
 		Code:   problem.DatabaseOpenEverywhere,
 		Text:   "a socket unit has made the server reachable at every address so far, despite its " + l.Name,
 		Remedy: "if clients use another address, add it to " + l.Name + " in your own file of the server",

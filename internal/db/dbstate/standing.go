@@ -1,4 +1,4 @@
-package database
+package dbstate
 
 import (
 	"net/netip"
@@ -26,8 +26,8 @@ type Standing struct {
 	Taken bool
 	// HandedOver says that the previous holder released the group on purpose.
 	HandedOver bool
-	// Aside says that maintenance is on: servers are only started or reconfigured to complete a move.
-	Aside bool
+	// Maintenance says that maintenance is on: servers are only started or reconfigured to complete a move.
+	Maintenance bool
 	// KnowsCopies says that the ledger keeps trusted copies and heartbeats. Heartbeat is the newest.
 	KnowsCopies bool
 	Heartbeat   arbiter.Heartbeat
@@ -43,12 +43,12 @@ type Member struct {
 	Peer
 	Life  string // its server's incarnation; "" while that is down
 	Alive bool
-	// Told is its report on its server. Fresh says that the report is recent.
-	Told  arbiter.Served
-	Fresh bool
+	// Report is what it last said of its server. Fresh says that the report is recent.
+	Report arbiter.Served
+	Fresh  bool
 	// Unfit says why it would not take the group, whatever its data, or is "".
 	Unfit string
-	// Outdated says that Told may be from before an outage of the ledger, on its side or on this one.
+	// Outdated says that Report may be from before an outage of the ledger, on its side or on this one.
 	// Promised says that it still asks this node for promises, so its daemon runs.
 	Outdated, Promised bool
 	// OutOfService says that an operator is the cause of Unfit.
@@ -81,10 +81,10 @@ type Expected struct {
 	Promotions []string
 	// Deposed says that this is a former primary. It lets no member in before it becomes a replica.
 	Deposed bool
-	// Unfenced is [Options.Unfenced].
+	// Unfenced says that the standby may take over while the primary still has power.
 	Unfenced bool
-	// AloneAfter is [Options.AloneAfter], or 0 for never. If commits don't wait yet after that long,
-	// [Server.Open] leaves the server read-only, and returns [ErrNotInForce].
+	// AloneAfter is the group's alone_after, or 0 for never. If commits don't wait yet after that
+	// long, the driver's Open leaves the server read-only, and returns database.ErrNotInForce.
 	AloneAfter time.Duration
 }
 

@@ -1,0 +1,59 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/solevip/solevip/database/internal/control"
+	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/private"
+)
+
+// Extra describes errant transactions: this server has committed them, and the primary lacks them.
+type Extra struct {
+	Positions string // in the server's notation
+	Detail    string // how many, and in which tables; everybody may read it
+	// Rows are the first of their rows or statements.
+	Rows private.Text
+	// Unacknowledged says that the former primary sent them all, and that its standby never confirmed one.
+	// The keeper sets it for a server that can be rebuilt automatically.
+	Unacknowledged bool
+}
+
+func (e *Extra) Error() string {
+	return fmt.Sprintf("the server has errant transactions (%s): %s", e.Positions, e.Detail)
+}
+
+// outcome classifies an error for the machine.
+func outcome(err error) control.Outcome {
+	out := control.Outcome{Err: err}
+	errant := errantIn(err)
+	_, logMissing := errors.AsType[dbstate.LogMissing](err)
+	switch _, refused := errors.AsType[*LoginError](err); {
+	case errant != nil && errant.Unacknowledged:
+		out.Cause = control.UnacknowledgedTail
+	case errant != nil:
+		out.Cause = control.Errant
+	case logMissing:
+		out.Cause = control.LogMissing
+	case errors.Is(err, ErrNotInForce): // the wait is set, even if the step was then cancelled
+		out.Cause = control.NotInForce
+	case errors.Is(err, context.Canceled):
+		out.Cause = control.Cancelled
+	case errors.Is(err, ErrUnconfirmed):
+		out.Cause = control.Unconfirmed
+	case errors.Is(err, ErrNotLogged):
+		out.Cause = control.NotLogged
+	case errors.Is(err, ErrNotSetUp):
+		out.Cause = control.NotSetUp
+	case refused:
+		out.Cause = control.LoginRefused
+	}
+	return out
+}
+
+func errantIn(err error) *Extra {
+	errant, _ := errors.AsType[*Extra](err)
+	return errant
+}
