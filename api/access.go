@@ -58,8 +58,9 @@ func checkTexts(request any) error {
 	}
 	for field, value := range v.Fields() {
 		if value.Kind() == reflect.String && value.Len() > maxText {
+			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 			return &Error{
-				What: fmt.Sprintf("the %s is too long: %d bytes, and the limit is %d", strings.ToLower(field.Name), value.Len(), maxText),
+				What: fmt.Sprintf("the %s is too long: %d bytes, and the limit is %d", name, value.Len(), maxText),
 				Hint: "nothing was changed; shorten it and run the command again",
 			}
 		}

@@ -23,25 +23,30 @@ const (
 // Change says that groups came up on a node under a new epoch. Groups that moved together for the
 // same reason share one change, with the epoch and the times of the slowest.
 type Change struct {
-	At     int64    // when they were up, by the wall clock of To, in Unix milliseconds
-	Groups []string // the names, as far as they fit
-	Count  int64    // how many groups there were
-	Epoch  uint64
+	// At is when they were up, by the wall clock of To, in Unix milliseconds.
+	At     int64    `json:"At"`
+	Groups []string `json:"Groups"` // the names, as far as they fit
+	Count  int64    `json:"Count"`  // how many groups there were
+	Epoch  uint64   `json:"Epoch"`
 
-	From, To string // From is "" for a group's first holder
-	Kind     string // see api.ChangeKind
-	Why      string
-	Evidence Evidence
+	From     string   `json:"From"` // From is "" for a group's first holder
+	To       string   `json:"To"`
+	Kind     string   `json:"Kind"` // see api.ChangeKind
+	Why      string   `json:"Why"`
+	Evidence Evidence `json:"Evidence"`
 	// Failures counts the failed fences, and the holders in between that never brought it up. Failure
 	// is the last one's reason.
-	Failures int64
-	Failure  string
+	Failures int64  `json:"Failures"`
+	Failure  string `json:"Failure"`
 
 	// The stages in milliseconds: from the request of a planned move to the release; from there, or
 	// from the last beat, to the take; from there to the evidence; from there until it was up.
-	DemoteMS, WaitMS, FenceMS, PromoteMS int64
+	DemoteMS  int64 `json:"DemoteMS"`
+	WaitMS    int64 `json:"WaitMS"`
+	FenceMS   int64 `json:"FenceMS"`
+	PromoteMS int64 `json:"PromoteMS"`
 	// Partial says that To did not see the outage begin, so WaitMS is a lower bound.
-	Partial bool
+	Partial bool `json:"Partial"`
 }
 
 // DownMS is for how long no node is known to have had the addresses up.

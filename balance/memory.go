@@ -9,21 +9,22 @@ import (
 // Memory is what the next process of the same boot needs, so that a reload or a crash changes
 // nothing in the table by itself.
 type Memory struct {
-	Owned    []Owned
-	Drains   map[string]time.Duration
-	Services map[string]ServiceMemory // by key, because a virtual server may be renamed
+	Owned  []Owned                  `json:"Owned"`
+	Drains map[string]time.Duration `json:"Drains"`
+	// Services is by key, because a virtual server may be renamed.
+	Services map[string]ServiceMemory `json:"Services"`
 }
 
 // ServiceMemory is the state of a service's virtual server.
 type ServiceMemory struct {
-	Quorate bool
-	Servers map[string]ServerMemory // by address in the service
+	Quorate bool                    `json:"Quorate"`
+	Servers map[string]ServerMemory `json:"Servers"` // by address in the service
 }
 
 // ServerMemory is the state of a real server.
 type ServerMemory struct {
-	Up     bool
-	Checks []Check
+	Up     bool    `json:"Up"`
+	Checks []Check `json:"Checks"`
 }
 
 // NewPlanner continues from a memory, which may be empty. The events are those that a changed

@@ -16,8 +16,8 @@ type Planner struct {
 
 // Owned is a service that this node put into the kernel.
 type Owned struct {
-	Key   Key
-	Drain time.Duration
+	Key   Key           `json:"Key"`
+	Drain time.Duration `json:"Drain"`
 }
 
 func (p *Planner) owned() (all []Owned) {

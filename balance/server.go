@@ -35,11 +35,11 @@ type RealServer struct {
 // Check is the state of one health check. The caller writes it, and then calls
 // [VirtualServer.Evaluate].
 type Check struct {
-	Name     string
-	Answered bool // false: Good is only what the check starts with
-	Good     bool
-	Delta    int    // is added to the server's weight
-	Said     string // the last answer if it was bad, even when it did not change Good
+	Name     string `json:"Name"`
+	Answered bool   `json:"Answered"` // false: Good is only what the check starts with
+	Good     bool   `json:"Good"`
+	Delta    int    `json:"Delta"` // is added to the server's weight
+	Said     string `json:"Said"`  // the last answer if it was bad, even when it did not change Good
 }
 
 // Name is the server's address, with its port if it has its own.

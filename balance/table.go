@@ -15,10 +15,10 @@ import (
 
 // Key identifies a service in the kernel: by protocol and address, or by firewall mark.
 type Key struct {
-	Protocol string         // tcp, udp or sctp; empty with a mark
-	Address  netip.AddrPort // port 0 means every port
-	Mark     uint32
-	IPv6     bool
+	Protocol string         `json:"Protocol"` // tcp, udp or sctp; empty with a mark
+	Address  netip.AddrPort `json:"Address"`  // port 0 means every port
+	Mark     uint32         `json:"Mark"`
+	IPv6     bool           `json:"IPv6"`
 }
 
 func (k Key) String() string {

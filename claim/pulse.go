@@ -26,14 +26,15 @@ func TakeoverFrom(n arbiter.Node, ttl, margin time.Duration) time.Duration {
 
 // Pulse is a node as the ledger has it, and what this node saw of its beats, on its own clock.
 type Pulse struct {
-	Node  arbiter.Node
-	At    time.Duration // when its beat changed last
-	Began time.Duration // when its boot was seen first
+	Node  arbiter.Node  `json:"Node"`
+	At    time.Duration `json:"At"`    // when its beat changed last
+	Began time.Duration `json:"Began"` // when its boot was seen first
 	// PromisedAt is when this node gave it a promise last, or 0.
-	PromisedAt time.Duration
-	PromisedUp int // how many groups it had up then; only the status reads it
+	PromisedAt time.Duration `json:"PromisedAt"`
+	// PromisedUp is how many groups it had up then; only the status reads it.
+	PromisedUp int `json:"PromisedUp"`
 	// FencedAt is when its boot was first seen to be fenced; only the status reads it.
-	FencedAt time.Duration
+	FencedAt time.Duration `json:"FencedAt"`
 }
 
 // Observe takes the node as a newer record has it. Only a beat restarts the watch: nothing else

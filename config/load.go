@@ -98,8 +98,8 @@ type Machine struct {
 // Texts holds the contents of the files and variables that a configuration names. Most of them are
 // secrets.
 type Texts struct {
-	Files     map[string][]byte // by path
-	Variables map[string]string
+	Files     map[string][]byte `json:"Files"` // by path
+	Variables map[string]string `json:"Variables"`
 }
 
 // Format hides the contents from every verb of fmt.

@@ -37,12 +37,15 @@ func patroniRefusal(res *http.Response) error {
 		return nil
 	}
 	var member struct {
-		Patroni        struct{ Version string }
-		State, Role    string
-		Pause          bool
-		Unlocked       bool `json:"cluster_unlocked"`
-		WatchdogFailed bool `json:"watchdog_failed"`
-		Tags           map[string]any
+		Patroni struct {
+			Version string `json:"version"`
+		} `json:"patroni"`
+		State          string         `json:"state"`
+		Role           string         `json:"role"`
+		Pause          bool           `json:"pause"`
+		Unlocked       bool           `json:"cluster_unlocked"`
+		WatchdogFailed bool           `json:"watchdog_failed"`
+		Tags           map[string]any `json:"tags"`
 	}
 	if json.NewDecoder(io.LimitReader(res.Body, bodyLimit)).Decode(&member) != nil || member.Patroni.Version == "" {
 		return nil

@@ -20,9 +20,9 @@ import (
 
 // Hook is a program to run at a stage.
 type Hook struct {
-	Path    string // absolute
-	Args    []string
-	Timeout time.Duration // zero: only ctx limits it
+	Path    string        `json:"Path"` // absolute
+	Args    []string      `json:"Args"`
+	Timeout time.Duration `json:"Timeout"` // zero: only ctx limits it
 }
 
 // Check refuses a hook that can't be run, or that everybody may change.

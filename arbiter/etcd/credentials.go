@@ -14,8 +14,11 @@ import (
 // credentials are what a connection needs besides its URL. They hold the files' contents, so they
 // keep working after the files have changed. CA is empty for http.
 type credentials struct {
-	User, Password string
-	CA, Cert, Key  string // in PEM form
+	User     string `json:"User"`
+	Password string `json:"Password"`
+	CA       string `json:"CA"` // in PEM form
+	Cert     string `json:"Cert"`
+	Key      string `json:"Key"`
 }
 
 // read returns the contents of the files as they are now. A nil TLS has none.

@@ -58,7 +58,10 @@ func peek(ctx context.Context, opt Options, check func(context.Context, *Ledger,
 // Remembered is the cluster and the prefix of the ledger that a state directory remembers. Both are
 // "" when it remembers none, or that can't be read.
 func Remembered(dir string) (cluster, prefix string) {
-	var m struct{ Cluster, Prefix string }
+	var m struct {
+		Cluster string `json:"cluster"`
+		Prefix  string `json:"prefix"`
+	}
 	if b, err := os.ReadFile(filepath.Join(dir, memoryFile)); err != nil || json.Unmarshal(b, &m) != nil {
 		return "", ""
 	}

@@ -31,7 +31,9 @@ func (l *Ledger) unreadable(cause error) error {
 func (l *Ledger) after(v *view, kvs []*mvccpb.KeyValue, rev int64) (*view, error) {
 	changes := changesOf(l.prefix, kvs)
 	for _, c := range changes {
-		var now struct{ Version int }
+		var now struct {
+			Version int `json:"version"`
+		}
 		if c.key == metaKey && json.Unmarshal(c.kv.Value, &now) == nil {
 			if err := (arbiter.Record{Version: now.Version}).KnownTo(l.opt.Self, l.opt.knows); err != nil {
 				return nil, &unreadableError{fmt.Errorf("ledger at %s: %w", l.prefix, err)}

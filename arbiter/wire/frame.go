@@ -191,10 +191,10 @@ type Beacon struct {
 
 // Error is a reply's error as the asker sees it.
 type Error struct {
-	Code Code
-	Text string
+	Code Code   `json:"Code"`
+	Text string `json:"Text"`
 	// Pause comes with [Later]: a guest without a running lease stays away for up to so long.
-	Pause time.Duration
+	Pause time.Duration `json:"Pause"`
 }
 
 func (e *Error) Error() string { return e.Text }

@@ -13,9 +13,9 @@ import (
 
 // state is what one process leaves to the next.
 type state struct {
-	Boot  string
-	Held  map[string]bool
-	Syncs bool // the sync threads are ours
+	Boot  string          `json:"Boot"`
+	Held  map[string]bool `json:"Held"`
+	Syncs bool            `json:"Syncs"` // the sync threads are ours
 	balance.Memory
 }
 

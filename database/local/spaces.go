@@ -17,10 +17,10 @@ import (
 
 // Space is a further directory of the data, such as a tablespace. Its path is the same on every node.
 type Space struct {
-	ID    string // the name of its link in [Exchange.Spaces]
-	Name  string // as people know it
-	Dir   string // a relative one begins in the data directory
-	Bytes uint64 // about how large it is
+	ID    string `json:"ID"`    // the name of its link in [Exchange.Spaces]
+	Name  string `json:"Name"`  // as people know it
+	Dir   string `json:"Dir"`   // a relative one begins in the data directory
+	Bytes uint64 `json:"Bytes"` // about how large it is
 }
 
 // Layout is what new data need.

@@ -83,8 +83,8 @@ func (d *dataDir) indexes() (paths []string) {
 // origin is the GTID state of a base backup, which has no binary log to show it. A file in the data
 // directory keeps it until the server first responds.
 type origin struct {
-	State string // by server, as in gtid_binlog_state
-	At    string // by domain, as in gtid_slave_pos
+	State string `json:"State"` // by server, as in gtid_binlog_state
+	At    string `json:"At"`    // by domain, as in gtid_slave_pos
 }
 
 const originFile = "solevip-origin.json"

@@ -44,10 +44,11 @@ const (
 
 // refetch is what any process needs to finish a fetch.
 type refetch struct {
-	OwnID, BorrowedID uint32
-	LastSession       uint64 // later sessions write under the borrowed id
-	Until             string // the last transactions to fetch
-	Source            netip.AddrPort
+	OwnID       uint32         `json:"OwnID"`
+	BorrowedID  uint32         `json:"BorrowedID"`
+	LastSession uint64         `json:"LastSession"` // later sessions write under the borrowed id
+	Until       string         `json:"Until"`       // the last transactions to fetch
+	Source      netip.AddrPort `json:"Source"`
 }
 
 // notedRefetch returns the fetch that was begun last, or nil.

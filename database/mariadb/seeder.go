@@ -41,13 +41,14 @@ type seeder struct {
 
 // header precedes a base backup.
 type header struct {
-	Version string // of the server that sends
-	State   string // its gtid_binlog_state: what its data hold, by server
-	Before  string // its gtid_binlog_pos before the backup began; older releases send none
-	Bytes   uint64 // about how large the data are
-	HasKeys bool   // a key management plugin is loaded
+	Version string `json:"Version"` // of the server that sends
+	State   string `json:"State"`   // its gtid_binlog_state: what its data hold, by server
+	// Before is its gtid_binlog_pos before the backup began; older releases send none.
+	Before  string `json:"Before"`
+	Bytes   uint64 `json:"Bytes"`   // about how large the data are
+	HasKeys bool   `json:"HasKeys"` // a key management plugin is loaded
 
-	Upgraded map[string]string // see upgradeNotes
+	Upgraded map[string]string `json:"Upgraded"` // see upgradeNotes
 }
 
 func (se *seeder) send(ctx context.Context, to io.Writer) error {

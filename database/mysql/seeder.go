@@ -223,9 +223,9 @@ func (s *seeder) renew(ctx context.Context, server database.Server, from io.Read
 
 // header comes before the copy, which is a tar archive.
 type header struct {
-	Bytes   uint64 // about how large the data are
-	Version string // of the server that sends; older releases send none
-	HasKeys bool   // its keyring isn't empty
+	Bytes   uint64 `json:"Bytes"`   // about how large the data are
+	Version string `json:"Version"` // of the server that sends; older releases send none
+	HasKeys bool   `json:"HasKeys"` // its keyring isn't empty
 }
 
 // pack writes a directory as a stream.

@@ -24,14 +24,15 @@ import (
 // lineage is what a backup must fit, as the primary describes it.
 type lineage struct {
 	basebackup.Header
-	System   uint64
-	Timeline wal.Timeline
-	History  string
-	Segment  wal.LSN // the size of a WAL segment
-	Oldest   string  // from the file with this number on, the primary has all; older ones may linger
+	System   uint64       `json:"System"`
+	Timeline wal.Timeline `json:"Timeline"`
+	History  string       `json:"History"`
+	Segment  wal.LSN      `json:"Segment"` // the size of a WAL segment
+	// Oldest: from the file with this number on, the primary has all; older ones may linger.
+	Oldest string `json:"Oldest"`
 	// Password lets a backup stream before it is consistent. Only members can ask for it, and they
 	// may take base backups anyway.
-	Password string
+	Password string `json:"Password"`
 }
 
 func (s *seeder) describe(ctx context.Context) (any, error) {

@@ -15,9 +15,9 @@ import (
 type chassis struct {
 	path string
 
-	PowerState  string
-	ChassisType string
-	Links       links
+	PowerState  string `json:"PowerState"`
+	ChassisType string `json:"ChassisType"`
+	Links       links  `json:"Links"`
 }
 
 // wide are the types of chassis that hold several machines, and stay on for the others.
@@ -77,7 +77,11 @@ var ErrStarting = problem.Mark(problem.FenceStarting, errors.New("the BMC report
 // out. A BMC that doesn't show its state is one that has none to show.
 func (e *errand) started(s system) error {
 	for _, path := range s.Links.of("ManagedBy") {
-		var manager struct{ Status struct{ State string } }
+		var manager struct {
+			Status struct {
+				State string `json:"State"`
+			} `json:"Status"`
+		}
 		err := e.get(path, &manager)
 		if _, lost := errors.AsType[*lost](err); lost {
 			return err

@@ -169,7 +169,7 @@ func said(body []byte) string {
 		Error struct {
 			Message string `json:"message"`
 			Info    []struct {
-				Message string
+				Message string `json:"Message"`
 			} `json:"@Message.ExtendedInfo"`
 		} `json:"error"`
 	}

@@ -17,16 +17,18 @@ type system struct {
 	path string // where it was read
 
 	ID         string `json:"Id"`
-	UUID       string
-	PowerState string
-	Status     struct{ State string }
-	Links      links
-	Actions    struct {
+	UUID       string `json:"UUID"`
+	PowerState string `json:"PowerState"`
+	Status     struct {
+		State string `json:"State"`
+	} `json:"Status"`
+	Links   links `json:"Links"`
+	Actions struct {
 		Reset struct {
 			Target    string   `json:"target"`
 			Allowable []string `json:"ResetType@Redfish.AllowableValues"`
 		} `json:"#ComputerSystem.Reset"`
-	}
+	} `json:"Actions"`
 }
 
 // on are the states of power that aren't off. One that is neither here nor Off is unknown. HPE's iLO has Reset, too.
@@ -164,7 +166,7 @@ func (e *errand) list() ([]string, error) {
 		var page struct {
 			Members []struct {
 				Path string `json:"@odata.id"`
-			}
+			} `json:"Members"`
 			Next string `json:"Members@odata.nextLink"`
 		}
 		if err := e.get(next, &page); err != nil {

@@ -11,7 +11,10 @@ import (
 
 // leaving is why this node began to give a group up. The first cause counts, because a fault may
 // pass during the demotion, and a planned demotion makes health checks fail.
-type leaving struct{ Began, Fault bool }
+type leaving struct {
+	Began bool `json:"Began"`
+	Fault bool `json:"Fault"`
+}
 
 // Leaves notes that this node is giving the group up, and returns whether a fault is the cause. A
 // node that never brought the group up passes the outage's own cause on.
@@ -31,8 +34,8 @@ func (w *Stopwatch) Keeps() { w.leaving = leaving{} }
 // stall is since when a database takes no writes, although its addresses are up. It is zero while
 // it does. Late says that it may have begun much earlier.
 type stall struct {
-	At   time.Duration
-	Late bool
+	At   time.Duration `json:"At"`
+	Late bool          `json:"Late"`
 }
 
 // Stalls notes whether the holder reports that its database takes no writes. hangs says that the
@@ -70,15 +73,15 @@ func (p *Publisher) Restarted(cl *snapshot.Cluster, w *Stopwatch, group string, 
 
 // Saved is the ongoing outages by group, for the next process. Its times are valid in one boot.
 type Saved struct {
-	Boot   arbiter.Boot
-	Groups map[string]savedOutage
+	Boot   arbiter.Boot           `json:"Boot"`
+	Groups map[string]savedOutage `json:"Groups"`
 }
 
 type savedOutage struct {
-	Outage  outage
-	Leaving leaving
-	Entry   arbiter.Group
-	Pulse   claim.Pulse
+	Outage  outage        `json:"Outage"`
+	Leaving leaving       `json:"Leaving"`
+	Entry   arbiter.Group `json:"Entry"`
+	Pulse   claim.Pulse   `json:"Pulse"`
 }
 
 // NewSaved returns a set without outages.

@@ -73,15 +73,17 @@ func (w *Stopwatch) Outage() snapshot.Outage {
 // outage is a change of holder in progress. Its fields are exported for [Saved].
 type outage struct {
 	arbiter.Change
-	Began, Taken, Cleared time.Duration
-	Claimed               bool   // a take was seen
-	Since                 int64  // Began by the wall clock, in Unix milliseconds
-	FailedWith            string // Failure without its node
-	Stall                 stall  // of the database, before the addresses went down
-	Reset                 bool   // a restore or an import of the ledger caused it
+	Began      time.Duration `json:"Began"`
+	Taken      time.Duration `json:"Taken"`
+	Cleared    time.Duration `json:"Cleared"`
+	Claimed    bool          `json:"Claimed"`    // a take was seen
+	Since      int64         `json:"Since"`      // Began by the wall clock, in Unix milliseconds
+	FailedWith string        `json:"FailedWith"` // Failure without its node
+	Stall      stall         `json:"Stall"`      // of the database, before the addresses went down
+	Reset      bool          `json:"Reset"`      // a restore or an import of the ledger caused it
 	// OldFences counts the failed fences of the lost holder that are older than the outage, or are
 	// in Failures already.
-	OldFences int
+	OldFences int `json:"OldFences"`
 }
 
 // see notes a sighting. It returns a change when the group has just come up under a new epoch.

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"reflect"
 	"sync/atomic"
 	"time"
 
@@ -16,7 +15,6 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/internal/host/sleep"
-	"github.com/solevip/solevip/internal/text/printable"
 )
 
 // Backend is the part of daemon.Arbiter that a client calls.
@@ -169,20 +167,4 @@ func Explain(err error) error {
 		What: fmt.Sprintf("the ledger did not respond, so the outcome is unknown: %v", err),
 		Hint: "solevip status shows the result; without a quorum nothing can be changed",
 	}
-}
-
-const maxDetail = 4096 // bytes
-
-// Stamp sets a command's field At, if it has one, to the wall clock. That time is only for people.
-// Stamp also shortens a fence device's output, because an oversized command would never be agreed.
-func Stamp(c arbiter.Command) arbiter.Command {
-	v := reflect.New(reflect.TypeOf(c)).Elem()
-	v.Set(reflect.ValueOf(c))
-	if at := v.FieldByName("At"); at.IsValid() {
-		at.SetInt(time.Now().UnixMilli())
-	}
-	if detail := v.FieldByName("Detail"); detail.IsValid() {
-		detail.SetString(printable.Shorten(detail.String(), maxDetail))
-	}
-	return v.Interface().(arbiter.Command)
 }

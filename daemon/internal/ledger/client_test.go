@@ -54,8 +54,6 @@ func TestAnOutcomeIsProposedUntilThereIsAnAnswer(t *testing.T) {
 	})
 }
 
-// TestCommandsThatTellWhenAreStamped takes one of every kind: a new one that has a time gets it,
-// too.
 func TestCommandsThatTellWhenAreStamped(t *testing.T) {
 	for _, c := range []arbiter.Command{
 		arbiter.Intent{}, arbiter.Clear{}, arbiter.Report{}, arbiter.Attest{}, arbiter.Identify{}, arbiter.Order{}, arbiter.Maintain{}, arbiter.Unfence{}, arbiter.Revive{},

@@ -63,7 +63,9 @@ func (rb *Rebuilder) addKeyrings(set map[string]string) {
 	data := rb.host.o.Data
 	for i, dir := range []string{data, cmp.Or(set["plugin_dir"], data), "/usr/lib/mysql/plugin", "/usr/lib64/mysql/plugin"} {
 		if file, err := local.OwnerOf(data).Open(filepath.Join(dir, "component_keyring_file.cnf")); err == nil {
-			var config struct{ Path string }
+			var config struct {
+				Path string `json:"path"`
+			}
 			_ = json.NewDecoder(io.LimitReader(file, 1<<16)).Decode(&config) // the server would refuse it, too
 			file.Close()
 			set[fmt.Sprintf("keyring_%d_file_data", i)] = config.Path

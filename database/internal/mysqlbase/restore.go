@@ -20,16 +20,17 @@ import (
 
 // Origin is what a backup must fit, as the writer describes it.
 type Origin struct {
-	Bytes uint64 // about how large the data are
+	Bytes uint64 `json:"Bytes"` // about how large the data are
 	// Has is what the writer's data hold, and Purged what its logs no longer have, in its words.
-	Has, Purged string
-	Gap         Gap
+	Has    string `json:"Has"`
+	Purged string `json:"Purged"`
+	Gap    Gap    `json:"Gap"`
 }
 
 // Gap is the last one in the log that a server's data know of; zero if there was none.
 type Gap struct {
-	Name  string
-	Until uint64 // the last heartbeat that may be from within it
+	Name  string `json:"Name"`
+	Until uint64 `json:"Until"` // the last heartbeat that may be from within it
 }
 
 // gapTable has one row. It is never logged, so only copies and backups bring it.

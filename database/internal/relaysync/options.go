@@ -91,8 +91,10 @@ func PersistedByInit(file []byte, closing []string) bool {
 }
 
 type persisted struct {
-	Value    string
-	Metadata struct{ Timestamp int64 }
+	Value    string `json:"Value"`
+	Metadata struct {
+		Timestamp int64 `json:"Timestamp"`
+	} `json:"Metadata"`
 }
 
 func (p persisted) at() time.Time { return time.UnixMicro(p.Metadata.Timestamp) }

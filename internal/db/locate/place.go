@@ -11,8 +11,10 @@ import (
 
 // Place is where a server is. For PostgreSQL, Socket is a directory.
 type Place struct {
-	Unit, Data, Socket string
-	Port               uint16
+	Unit   string `json:"Unit"`
+	Data   string `json:"Data"`
+	Socket string `json:"Socket"`
+	Port   uint16 `json:"Port"`
 }
 
 // or fills the empty fields from q.
@@ -36,7 +38,8 @@ func compareKey[T comparable](key string, want, is T) error {
 // Found is the result of a search, and as JSON the record for later ones.
 type Found struct {
 	Place
-	Configured  Place  // what the server's own configuration said
+	Configured Place `json:"Configured"` // what the server's own configuration said
+
 	PID         int    `json:"-"` // 0 unless the server was seen listening
 	BackendPort uint16 `json:"-"` // the server's own port, if it doesn't listen on that of the key
 }

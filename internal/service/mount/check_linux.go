@@ -107,7 +107,11 @@ func checkEmpty(v view) []service.Finding {
 
 func checkFstab(ctx context.Context, m service.Mount, v view) []service.Finding {
 	var fstab struct {
-		Filesystems []struct{ Source, Target, Options string }
+		Filesystems []struct {
+			Source  string `json:"source"`
+			Target  string `json:"target"`
+			Options string `json:"options"`
+		} `json:"filesystems"`
 	}
 	out, err := run(ctx, "findmnt", []string{"--fstab", "--evaluate", "--json", "--output", "SOURCE,TARGET,OPTIONS"})
 	if err != nil || json.Unmarshal([]byte(out), &fstab) != nil {

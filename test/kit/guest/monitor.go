@@ -17,9 +17,12 @@ type Monitor struct {
 }
 
 type message struct {
-	Return    json.RawMessage
-	Event     string
-	Timestamp struct{ Seconds, Microseconds int64 }
+	Return    json.RawMessage `json:"return"`
+	Event     string          `json:"event"`
+	Timestamp struct {
+		Seconds      int64 `json:"seconds"`
+		Microseconds int64 `json:"microseconds"`
+	} `json:"timestamp"`
 }
 
 // Monitor connects to a running guest's emulator. It receives all events after it has returned.

@@ -63,15 +63,16 @@ var powerScript []byte
 
 // Lab is a set of machines on one switch. It outlives the process that made it, until [Lab.Down].
 type Lab struct {
-	Dir      string `json:"-"`
-	Database Database
-	Extras   []Database // further systems that every machine has, such as [Ansible]
+	Dir      string     `json:"-"`
+	Database Database   `json:"Database"`
+	Extras   []Database `json:"Extras"` // further systems that every machine has, such as [Ansible]
 	// ID begins the names of the lab's namespaces. It is random, so nobody else has such a name.
-	ID     string
-	Cgroup string // the directory of the cgroup that has all machines; its name is the ID
+	ID string `json:"ID"`
+	// Cgroup is the directory of the cgroup that has all machines; its name is the ID.
+	Cgroup string `json:"Cgroup"`
 
-	ThreeMembers bool // db3 takes the place of arb
-	Spare        bool // db3 is there beside arb
+	ThreeMembers bool `json:"ThreeMembers"` // db3 takes the place of arb
+	Spare        bool `json:"Spare"`        // db3 is there beside arb
 }
 
 // Available says why machines with that database can't run here, or nil.

@@ -14,8 +14,8 @@ import (
 
 // provenAccess is a configuration whose access has reached the ledger, with its files' contents.
 type provenAccess struct {
-	Text  string
-	Texts config.Texts
+	Text  string       `json:"Text"`
+	Texts config.Texts `json:"Texts"`
 }
 
 // Next is the configuration that a reload would put into force.

@@ -54,8 +54,8 @@ type Source struct {
 
 // execMessage is passed to the next process, as JSON in the environment.
 type execMessage struct {
-	Refused []string // the file's mistakes; if set, roll back
-	Stopped bool     // SIGTERM came during the reload: hand over and exit
+	Refused []string `json:"Refused"` // the file's mistakes; if set, roll back
+	Stopped bool     `json:"Stopped"` // SIGTERM came during the reload: hand over and exit
 }
 
 const messageEnv = "SOLEVIP_REPLACES"
@@ -67,9 +67,9 @@ func textsBeside(copy string) string { return strings.TrimSuffix(copy, ".yaml") 
 
 // savedTexts is the format of that file. Older releases don't write it.
 type savedTexts struct {
-	Of string // the copy's text
+	Of string `json:"Of"` // the copy's text
 	config.Texts
-	Access *provenAccess `json:",omitempty"`
+	Access *provenAccess `json:"Access,omitempty"`
 }
 
 func readTexts(copy string, text []byte) (*config.Texts, *provenAccess) {

@@ -24,9 +24,9 @@ import (
 // Header comes before the copy.
 type Header struct {
 	// Version is that of the server that sends, without what comes after the first dot.
-	Version string
-	Bytes   uint64        // about how large the data are
-	Spaces  []local.Space `json:",omitempty"`
+	Version string        `json:"Version"`
+	Bytes   uint64        `json:"Bytes"` // about how large the data are
+	Spaces  []local.Space `json:"Spaces,omitempty"`
 }
 
 // withSpaces ends the version in a stream with tablespaces. An earlier release then refuses it.

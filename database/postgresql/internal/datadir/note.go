@@ -19,23 +19,23 @@ import (
 type Note struct {
 	// Life is the incarnation ID of the data. They contain all that the standby acknowledged, so
 	// the ID lasts as long as they do.
-	Life string
+	Life string `json:"Life"`
 	// Born is when the control file was created. It differs in a note that was copied with another
 	// server's data, and such a note is ignored.
-	Born string
+	Born string `json:"Born"`
 	// With is the incarnation ID of the standby for which all commits after Since have waited. It
 	// is empty if commits don't wait, or if some didn't.
-	With  string  `json:",omitempty"`
-	Since wal.LSN `json:",omitempty"`
+	With  string  `json:"With,omitempty"`
+	Since wal.LSN `json:"Since,omitempty"`
 	// Doubt is the position up to which a standby that is no member may have acknowledged commits.
-	Doubt wal.LSN `json:",omitempty"`
+	Doubt wal.LSN `json:"Doubt,omitempty"`
 	// Archives is the position from which this server has archived the WAL since its promotion.
-	Archives backlog.Mark `json:",omitempty"`
+	Archives backlog.Mark `json:"Archives,omitempty"`
 	// Inherits says that the end of the WAL came from another primary, whose unarchived files the
 	// next promotion takes over. A primary that only restarts knows its own.
-	Inherits bool `json:",omitempty"`
+	Inherits bool `json:"Inherits,omitempty"`
 	// Alias is the suffix of the name under which this standby connects; see package standbys.
-	Alias string `json:",omitempty"`
+	Alias string `json:"Alias,omitempty"`
 }
 
 // Unpaired returns the note for a server whose commits may end without a synchronous standby.
