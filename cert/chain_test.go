@@ -126,9 +126,6 @@ func TestWhatACompanyDeliversWorks(t *testing.T) {
 		"everything twice":            {issuing.pem() + root.pem(), db1.pem() + issuing.pem() + root.pem(), db1.pkcs8()},
 		"the root first":              {root.pem(), root.pem() + issuing.pem() + db1.pem(), db1.pkcs8()},
 		"two intermediates, shuffled": {root.pem(), issuing.pem() + deep.pem() + lower.pem(), deep.pkcs8()},
-		"no newline between files":    {root.pem(), strings.TrimSpace(db1.pem()) + issuing.pem(), db1.pkcs8()},
-		"pasted with an indentation":  {root.pem(), strings.ReplaceAll("\n"+db1.pem()+issuing.pem(), "\n", "\n\t "), db1.pkcs8()},
-		"appended by PowerShell":      {root.pem(), db1.pem() + "\xff\xfe" + strings.Join(strings.Split(issuing.pem(), ""), "\x00") + "\x00", db1.pkcs8()},
 		"exported on Windows":         {windows(root.pem()), windows(db1.pem()) + windows(issuing.pem()), windows(db1.pkcs8())},
 		"key and chain in one file":   {root.pem(), db1.pkcs8() + db1.pem() + issuing.pem(), db1.pem() + db1.pkcs8()},
 		"RSA in PKCS 8":               {root.pem(), withRSA.pem() + issuing.pem(), withRSA.pkcs8()},
@@ -173,6 +170,7 @@ func TestACompanysCertificateIsRefusedWithItsCause(t *testing.T) {
 		"convert DER or PKCS #12":           {root.pem(), db1.pem(), "\x30\x82\x01"},
 		"convert DER, PKCS #7":              {string(root.Raw), db1.pem(), db1.pkcs8()},
 		"openssl pkcs7":                     {root.pem(), block("CERTIFICATE"), db1.pkcs8()},
+		"without indentation":               {root.pem(), db1.pem() + " " + issuing.pem(), db1.pkcs8()},
 		"does not match":                    {root.pem(), db1.pem() + issuing.pem(), orphan.pkcs8()},
 	} {
 		if _, err := loadSaved(t, files[0], files[1], files[2]); err == nil || !strings.Contains(err.Error(), want) {

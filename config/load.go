@@ -1,16 +1,18 @@
 package config
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"regexp"
+	"slices"
 	"time"
+	"unicode/utf8"
 
 	"github.com/solevip/solevip/config/internal/report"
 	"github.com/solevip/solevip/config/internal/schema"
-	"github.com/solevip/solevip/config/internal/textlint"
 	"github.com/solevip/solevip/internal/host/input"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/service"
@@ -131,7 +133,10 @@ func Read(path string) ([]byte, error) {
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrUnread, err)
 	}
-	return input.Decoded(b), nil
+	if text, err := input.Decode(b); err == nil {
+		return text, nil
+	}
+	return b, nil // Parse refuses it.
 }
 
 // Parse reads a file from memory; the name is for the messages. With SkipFiles it reads nothing
@@ -184,9 +189,12 @@ func textOf(rep *report.Report, name string, b []byte) ([]byte, bool) {
 		rep.Error("", fmt.Sprintf("the file is larger than the limit of %d MiB", MaxBytes>>20), "is this the right file?")
 		return nil, false
 	}
-	b = input.Decoded(b)
-	if at, found := textlint.NotUTF8(b); found {
-		rep.ErrorAt(at, "", "the file is not UTF-8 text", "save it as UTF-8")
+	b, err := input.Decode(b)
+	bad := slices.IndexFunc(bytes.Split(b, []byte("\n")), func(line []byte) bool {
+		return !utf8.Valid(line) || slices.Contains(line, 0)
+	})
+	if err != nil || bad >= 0 {
+		rep.ErrorAt(report.Position{Line: max(bad, 0) + 1}, "", "the file is not UTF-8 text", "save it as UTF-8")
 		return nil, false
 	}
 	if keepalivedBlock.Match(b) {

@@ -1,15 +1,15 @@
 package keepalived
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/solevip/solevip/internal/host/input"
 )
 
 var (
@@ -17,39 +17,13 @@ var (
 	errOnlyCR  = errors.New("the lines end with CR alone, so keepalived reads them as one; save it with LF as the line end")
 )
 
-// decoded is a file as text. An editor may have put a byte-order mark before it, or saved it as UTF-16.
-func decoded(b []byte) (string, error) {
-	var order binary.ByteOrder = binary.LittleEndian
-	switch {
-	case bytes.HasPrefix(b, []byte("\xfe\xff")):
-		order = binary.BigEndian
-	case !bytes.HasPrefix(b, []byte("\xff\xfe")):
-		b = bytes.TrimPrefix(b, []byte("\xef\xbb\xbf"))
-		if bytes.IndexByte(b, 0) >= 0 {
-			return "", errNotText
-		}
-		return strings.ToValidUTF8(string(b), string(utf8.RuneError)), nil
-	}
-	if len(b)%2 != 0 {
-		return "", errNotText
-	}
-	var units []uint16
-	for b = b[2:]; len(b) > 0; b = b[2:] {
-		units = append(units, order.Uint16(b))
-	}
-	text := string(utf16.Decode(units))
-	if strings.Contains(text, "\x00") {
-		return "", errNotText
-	}
-	return text, nil
-}
-
 // linesOf cuts a file into lines, which end with LF or CR LF.
 func linesOf(b []byte) ([]string, error) {
-	text, err := decoded(b)
-	if err != nil {
-		return nil, err
+	b, err := input.Decode(b)
+	if err != nil || slices.Contains(b, 0) {
+		return nil, errNotText
 	}
+	text := strings.ToValidUTF8(string(b), string(utf8.RuneError))
 	if body := strings.TrimSpace(text); strings.Contains(body, "\r") && !strings.Contains(body, "\n") {
 		return nil, errOnlyCR
 	}

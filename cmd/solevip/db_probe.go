@@ -102,10 +102,13 @@ func (f probeFlags) target(url string) (*dbprobe.Target, error) {
 		return target, err
 	}
 	content, err := input.Read(f.passwordFile, 1<<20)
+	if err == nil {
+		content, err = input.Decode(content)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("--password-file: %w", err)
 	}
-	password := strings.TrimRight(string(input.Decoded(content)), "\r\n")
+	password := strings.TrimRight(string(content), "\r\n")
 	if password == "" || strings.Contains(password, "\n") {
 		return nil, fmt.Errorf("--password-file: %s must hold only the password, on one line", f.passwordFile)
 	}

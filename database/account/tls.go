@@ -78,7 +78,8 @@ func (t TLS) keyPair() (tls.Certificate, error) {
 // not every TLS library skips one.
 func unmarked(paths ...string) error {
 	for _, path := range paths {
-		if text, err := confine.ReadConfig(path); err == nil && !bytes.Equal(input.DecodedPEM(text), text) {
+		saved, _ := confine.ReadConfig(path) // the callers report a file that can't be read
+		if text, _ := input.Decode(saved); !bytes.Equal(text, saved) || bytes.Contains(text, []byte("\ufeff-----")) {
 			return fmt.Errorf("TLS for replication: %s has a byte-order mark; save it as plain ASCII", path)
 		}
 	}

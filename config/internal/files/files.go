@@ -15,7 +15,6 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/config/internal/report"
-	"github.com/solevip/solevip/config/internal/textlint"
 	"github.com/solevip/solevip/internal/host/input"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -75,10 +74,9 @@ func (r *Reader) Variable(path, env string) (string, bool) {
 	return v, true
 }
 
-// ValidateSecret requires one line of at most longest bytes, and warns of characters that were
-// probably pasted by accident. Messages call the secret by name, such as "the password".
+// ValidateSecret requires one line of at most longest bytes, and warns of a blank at either end.
+// Messages call the secret by name, such as "the password".
 func (r *Reader) ValidateSecret(path, name, text string, longest int) {
-	seen, odd := textlint.Invisible(text)
 	switch {
 	case text == "":
 		r.unusable(path, name+" is empty", "write it there")
@@ -86,12 +84,8 @@ func (r *Reader) ValidateSecret(path, name, text string, longest int) {
 		r.unusable(path, name+" has several lines", "leave only "+name+" there")
 	case len(text) > longest:
 		r.unusable(path, fmt.Sprintf("%s has more than %d bytes", name, longest), "shorten it there and on the device")
-	case odd:
-		r.rep.Warn(path, name+" has "+seen+" in it", "retype it, unless that is intended")
 	case strings.Trim(text, " \t") != text:
 		r.rep.Warn(path, name+" begins or ends with a blank", "remove it, unless it is meant")
-	case textlint.Quoted(text):
-		r.rep.Warn(path, name+" stands in quotes, which are part of it", "remove them, unless they are meant")
 	}
 }
 
@@ -164,7 +158,11 @@ func (r *Reader) read(path, file string) ([]byte, fs.FileMode, bool) {
 		r.unusable(path, Cause(err), "see the file")
 		return nil, 0, false
 	}
-	b = slices.Clip(input.Decoded(b))
+	if b, err = input.Decode(b); err != nil {
+		r.unusable(path, "the file is damaged UTF-16 text", "save it as UTF-8")
+		return nil, 0, false
+	}
+	b = slices.Clip(b)
 	if r.o.Protected != nil {
 		r.rep.Add(r.o.Severity, path, problem.PathExposed, r.o.Protected(file))
 	}

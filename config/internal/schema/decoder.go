@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
+	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/solevip/solevip/config/internal/report"
-	"github.com/solevip/solevip/config/internal/textlint"
 )
 
 // decoder walks the YAML and the schema together. It marks where each value is, reports wrong
@@ -65,9 +66,6 @@ func (d *decoder) expect(kind yaml.Kind, n *yaml.Node, f field, path string) boo
 		return true
 	}
 	hint := cmp.Or(f.hint, "see "+d.hints.Reference)
-	if strings.ContainsRune(n.Value, textlint.NoBreakSpace) {
-		hint = "a no-break space stands in it, where YAML needs an ordinary one"
-	}
 	d.rep.Error(path, "is "+kindOf(n)+", but "+kindOf(&yaml.Node{Kind: kind})+" is wanted", hint)
 	return false
 }
@@ -232,13 +230,15 @@ func (d *decoder) pairs(n *yaml.Node, path string) []pair {
 	first := map[string]*yaml.Node{}
 	var ps []pair
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		k, v := d.visibleKey(n.Content[i], path), n.Content[i+1]
+		k, v := n.Content[i], n.Content[i+1]
 		before, again := first[k.Value]
 		switch {
 		case k.Tag == "!!merge":
 			d.rep.ErrorAt(positionOf(k), path, "a merge (<<) is not supported", "write the keys out")
 		case k.Kind != yaml.ScalarNode || k.Value == "":
 			d.rep.ErrorAt(positionOf(k), path, "has a key that is not a name", "write a plain word before the colon")
+		case strings.ContainsFunc(k.Value, func(r rune) bool { return r >= utf8.RuneSelf && !strconv.IsPrint(r) }):
+			d.rep.ErrorAt(positionOf(k), path, fmt.Sprintf("has the key %q, which is not a name", k.Value), "retype it")
 		case again:
 			d.rep.ErrorAt(positionOf(k), report.Join(path, k.Value), fmt.Sprintf("is here twice, first on line %d", before.Line), "remove one of them")
 		default:
@@ -251,19 +251,6 @@ func (d *decoder) pairs(n *yaml.Node, path string) []pair {
 		}
 	}
 	return ps
-}
-
-// visibleKey reports a key that has an invisible character. It returns the key without that
-// character, so that the intended key is not also reported as missing.
-func (d *decoder) visibleKey(k *yaml.Node, path string) *yaml.Node {
-	what, has := textlint.Invisible(k.Value)
-	if !has {
-		return k
-	}
-	seen := *k
-	seen.Value = strings.TrimSpace(textlint.Visible(k.Value))
-	d.rep.ErrorAt(positionOf(k), report.Join(path, seen.Value), "the key has "+what+" in it", "retype it")
-	return &seen
 }
 
 // kindOf names the type of a YAML node for a message.

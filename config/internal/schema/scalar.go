@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
-
-	"github.com/solevip/solevip/config/internal/textlint"
 )
 
 // scalar reads a value that is written as one scalar. A wrong value with a clear meaning is
@@ -24,7 +22,6 @@ func (d *decoder) scalar(n *yaml.Node, f field, path string) (any, bool) {
 		d.rep.Error(path, "is "+kindOf(n)+", but "+wantedType(f)+" is wanted", cmp.Or(f.hint, "write one plain value"))
 		return nil, false
 	}
-	d.warnOfPasted(n, path)
 	switch f.kind {
 	case durationType:
 		return d.duration(n, f, path)
@@ -40,16 +37,6 @@ func (d *decoder) scalar(n *yaml.Node, f field, path string) (any, bool) {
 		return d.text(n, f, path)
 	}
 	return d.number(n, f, path)
-}
-
-// warnOfPasted warns of characters in a value that were probably pasted by accident.
-func (d *decoder) warnOfPasted(n *yaml.Node, path string) {
-	if what, ok := textlint.Invisible(n.Value); ok {
-		d.rep.Warn(path, "has "+what+" in it", "retype it, unless that is intended")
-	}
-	if n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) == 0 && textlint.BeginsWithTypographicQuote(n.Value) {
-		d.rep.Warn(path, "begins with a typographic quote, which is part of the value", `write " or ', or no quotes`)
-	}
 }
 
 // wantedType names the type of a field for a message.
@@ -190,7 +177,6 @@ func (d *decoder) verbatim(n *yaml.Node, path string) (any, bool) {
 	case n.Style&yaml.TaggedStyle != 0 && n.Tag != "!!str", n.Anchor != "":
 		d.rep.Error(path, "begins with ! or &, which YAML does not read as text", "put it in quotes")
 	default:
-		d.warnOfPasted(n, path)
 		return n.Value, true
 	}
 	return nil, false

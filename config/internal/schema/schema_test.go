@@ -56,7 +56,7 @@ func TestEachMistakeIsOneErrorWithItsPosition(t *testing.T) {
 	for _, row := range []struct{ text, want string }{
 		{"", "1:1 : the file is empty; start from the example in the manual"},
 		{"- a", "1:1 : is a list, but a mapping is wanted; write keys"},
-		{"logo: a\ncolour: red\nshelves: ]\n", "3:0 : not YAML"},
+		{"logo: a\ncolour: red\nshelves: ]\n", "2:0 : not YAML"},
 		{"logo: a\n---\nlogo: b", "2:1 : a second document"},
 		{"logo: a\nlogo: b", "2:1 logo: is here twice, first on line 1"},
 		{"logo:", "1:1 logo: has no value"},

@@ -79,5 +79,8 @@ func PEM(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return mendPEM(DecodedPEM(b)), nil
+	if b, err = DecodePEM(b); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return b, nil
 }

@@ -6,21 +6,10 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/solevip/solevip/internal/problem"
 )
-
-var indentation = regexp.MustCompile(`(?m)^[ \t]+`)
-
-// mendPEM restores the blocks that package pem would silently skip: those that were appended in
-// UTF-16 or to a file without a last newline, and those that were pasted with an indentation.
-func mendPEM(b []byte) []byte {
-	text := strings.NewReplacer("\x00", "", "\xff\xfe", "").Replace(string(b))
-	return indentation.ReplaceAll([]byte(strings.ReplaceAll(text, "----------BEGIN", "-----\n-----BEGIN")), nil)
-}
 
 func unusable(remedy, format string, args ...any) error {
 	return problem.Remedied(fmt.Errorf(format, args...), problem.PathUnusable, remedy)

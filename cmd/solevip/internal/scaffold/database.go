@@ -57,7 +57,10 @@ func (s *setup) parseDatabasePassword(path string) error {
 		return errors.New("needs --database")
 	}
 	content, err := s.sources.read(path)
-	if s.databasePassword = input.Decoded(content); err == nil && len(s.databasePassword) == 0 {
+	if err != nil {
+		return err
+	}
+	if s.databasePassword, err = input.Decode(content); err == nil && len(s.databasePassword) == 0 {
 		return errors.New(path + " is empty")
 	}
 	return err

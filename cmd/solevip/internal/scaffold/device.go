@@ -102,7 +102,11 @@ func (d *device) copyFile(st setting, path string, from sources) error {
 
 // addFile installs a file. Only a program and the files that it opens itself keep their names.
 func (d *device) addFile(st setting, name string, content []byte) error {
-	f := nodeFile{name, input.Decoded(content), 0o600}
+	text, err := input.Decode(content)
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	f := nodeFile{name, text, 0o600}
 	switch st.form {
 	case formPassword:
 		f.name = d.stem + ".pass"

@@ -49,7 +49,7 @@ func readFolders(dir string) (f folders, err error) {
 		if err != nil {
 			return f, err
 		}
-		texts[path] = strings.TrimSpace(strings.ReplaceAll(string(input.Decoded(b)), "\r\n", "\n"))
+		texts[path] = strings.TrimSpace(strings.ReplaceAll(string(b), "\r\n", "\n"))
 		for _, name := range config.NodeNames(b) {
 			listed[name] = listed[name] || name != nodeOf(path)
 		}

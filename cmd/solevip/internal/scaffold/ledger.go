@@ -142,10 +142,13 @@ func (l *ledger) addFiles(files map[string][]byte, user sources, cluster, node s
 			continue
 		}
 		content, err := user.read(f.path)
+		if err == nil {
+			content, err = input.Decode(content)
+		}
 		if err != nil {
 			return fmt.Errorf("credentials for the ledger: %w", err)
 		}
-		files[strings.ReplaceAll(f.name, "{node}", node)] = input.Decoded(content)
+		files[strings.ReplaceAll(f.name, "{node}", node)] = content
 	}
 	return nil
 }

@@ -132,7 +132,11 @@ func Validator(node string) func(section string, files config.TLS) error {
 // Authority returns the PEM text of a CA file, or nil if none is named. A file without a
 // certificate is an error, because an empty text would select the system's authorities.
 func Authority(file string, text []byte) ([]byte, error) {
-	if text = input.DecodedPEM(text); file != "" && !x509.NewCertPool().AppendCertsFromPEM(text) {
+	text, err := input.DecodePEM(text)
+	if err != nil {
+		return nil, config.KeyError{Key: "ca_file", Err: fmt.Errorf("%s: %w", file, err)}
+	}
+	if file != "" && !x509.NewCertPool().AppendCertsFromPEM(text) {
 		return nil, config.KeyError{Key: "ca_file", Err: problem.Mistake("no certificate is in "+file, "put the authority's there, in PEM form")}
 	}
 	return text, nil

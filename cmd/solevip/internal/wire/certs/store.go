@@ -96,8 +96,9 @@ func (s *Store) Files(section string, t config.TLS) config.TLS {
 // why the reload has failed. The ledger on etcd keeps working credentials by itself.
 func authorityChanged(section string, t config.TLS, saved *config.Texts) bool {
 	was, kept := saved.Files[t.CA]
+	was, _ = input.DecodePEM(was) // a damaged one differs from any good one
 	is, err := input.PEM(t.CA)
-	return (section == Cluster || section == Ledger) && kept && err == nil && !bytes.Equal(is, input.DecodedPEM(was))
+	return (section == Cluster || section == Ledger) && kept && err == nil && !bytes.Equal(is, was)
 }
 
 // usable returns an error if no connection can be made with a section's files.
