@@ -5,6 +5,10 @@ import (
 	"log/slog"
 	"net/netip"
 	"time"
+
+	"github.com/mdlayher/netlink"
+
+	"github.com/solevip/solevip/internal/network/linkwatch"
 )
 
 // Watch calls changed whenever an interface or an address of this machine may have changed, one
@@ -18,7 +22,7 @@ func Watch(ctx context.Context, log *slog.Logger, virtual func(netip.Addr) bool,
 		default:
 		}
 	}
-	reports, err := openReports()
+	watcher, err := linkwatch.Open(linkwatch.LinksAndAddresses)
 	if err != nil {
 		log.Warn("can't subscribe to interface changes; polling instead", "error", err)
 	}
@@ -27,7 +31,10 @@ func Watch(ctx context.Context, log *slog.Logger, virtual func(netip.Addr) bool,
 	go func() {
 		defer close(ended)
 		if err == nil {
-			reports.hear(ctx, virtual, poke)
+			defer watcher.Close()
+			watcher.Follow(ctx, func(event netlink.Message) bool {
+				return !linkwatch.IsAboutAddress(event) || !virtual(linkwatch.ParseAddress(event.Data).IP)
+			}, poke)
 		}
 	}()
 	defer func() { <-ended }()

@@ -1,13 +1,14 @@
 package links
 
 import (
-	"errors"
 	"log/slog"
 	"net/netip"
 	"sync"
-	"syscall"
 
+	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/internal/network/linkwatch"
 )
 
 // Follower answers as [Kernel] does, from one subscription to the kernel's events. It asks the
@@ -17,20 +18,20 @@ import (
 // however long the process was held up. The zero value is ready; its socket ends with the process.
 type Follower struct {
 	mu     sync.Mutex
-	events *socket // nil: there is no subscription, and nothing below is valid
-	groups uint32  // of events
-	warned bool    // that there is none
+	events *linkwatch.Watcher // nil: there is no subscription, and nothing below is valid
+	topics linkwatch.Topics   // of events
+	warned bool               // that there is none
 
-	links     map[string]Link  // those that were asked for, also if they don't exist
-	addresses map[address]bool // likewise
-	ports     map[int]bool     // whether a bridge has any
+	links     map[string]Link            // those that were asked for, also if they don't exist
+	addresses map[linkwatch.Address]bool // likewise
+	ports     map[int]bool               // whether a bridge has any
 }
 
 // Link is the link that has a name now.
 func (f *Follower) Link(name string) (Link, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.catchUp(unix.RTMGRP_LINK)
+	f.catchUp(linkwatch.Links)
 	return recall(f.links, name, func() (Link, error) { return Kernel{}.Link(name) })
 }
 
@@ -38,15 +39,16 @@ func (f *Follower) Link(name string) (Link, error) {
 func (f *Follower) HasAddress(l Link, a netip.Addr) (bool, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.catchUp(unix.RTMGRP_LINK | unix.RTMGRP_IPV4_IFADDR | unix.RTMGRP_IPV6_IFADDR)
-	return recall(f.addresses, address{l.Index, a}, func() (bool, error) { return Kernel{}.HasAddress(l, a) })
+	f.catchUp(linkwatch.LinksAndAddresses)
+	key := linkwatch.Address{Index: l.Index, IP: a}
+	return recall(f.addresses, key, func() (bool, error) { return Kernel{}.HasAddress(l, a) })
 }
 
 // HasPorts reports whether a bridge has a port.
 func (f *Follower) HasPorts(bridge Link) (bool, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.catchUp(unix.RTMGRP_LINK)
+	f.catchUp(linkwatch.Links)
 	return recall(f.ports, bridge.Index, func() (bool, error) { return Kernel{}.HasPorts(bridge) })
 }
 
@@ -65,45 +67,33 @@ func recall[K comparable, V any](known map[K]V, key K, ask func() (V, error)) (V
 
 // catchUp applies the events that have come. If some may be missing, it forgets everything and
 // subscribes anew: the events that are left in the old socket are older than the lost ones.
-func (f *Follower) catchUp(groups uint32) {
+func (f *Follower) catchUp(topics linkwatch.Topics) {
 	if f.events != nil {
-		if f.groups&groups == groups && f.readEvents() {
+		if f.topics >= topics && f.events.Drain(f.apply) {
 			return
 		}
-		f.events.close()
+		f.events.Close()
 	}
-	f.links, f.addresses, f.ports = map[string]Link{}, map[address]bool{}, map[int]bool{}
-	f.groups |= groups
+	f.links, f.addresses, f.ports = map[string]Link{}, map[linkwatch.Address]bool{}, map[int]bool{}
+	f.topics = max(f.topics, topics)
 	var err error
-	if f.events, err = subscribe(f.groups); err != nil && !f.warned {
+	if f.events, err = subscribe(f.topics); err != nil && !f.warned {
 		slog.Warn("subscription to link events failed; link checks poll the kernel until it succeeds", "error", err)
 	}
 	f.warned = err != nil
 }
 
-var subscribe = open // tests make it fail
+var subscribe = linkwatch.Open // tests make it fail
 
-// readEvents reports whether it has read all events, and none was lost (ENOBUFS).
-func (f *Follower) readEvents() bool {
-	const most = 1000 // in a storm that never ends, asking is quicker
-	for range most {
-		messages, err := f.events.receive()
-		if err != nil {
-			return errors.Is(err, unix.EAGAIN)
+func (f *Follower) apply(m netlink.Message) {
+	if !linkwatch.IsAboutAddress(m) {
+		deleted := m.Header.Type == unix.RTM_DELLINK
+		if l, is := readLink(m.Data); is && (deleted || m.Header.Type == unix.RTM_NEWLINK) {
+			f.applyLink(l, deleted)
 		}
-		for _, m := range messages {
-			f.apply(m)
-		}
-	}
-	return false
-}
-
-func (f *Follower) apply(m syscall.NetlinkMessage) {
-	if l, is := readLink(m); is {
-		f.applyLink(l, m.Header.Type == unix.RTM_DELLINK)
 		return
 	}
-	a := readAddress(m)
+	a := linkwatch.ParseAddress(m.Data)
 	switch _, wanted := f.addresses[a]; {
 	case wanted && m.Header.Type == unix.RTM_NEWADDR:
 		f.addresses[a] = true
@@ -123,7 +113,7 @@ func (f *Follower) applyLink(l Link, deleted bool) {
 		}
 	}
 	for a := range f.addresses {
-		if deleted && a.index == l.Index {
+		if deleted && a.Index == l.Index {
 			delete(f.addresses, a)
 		}
 	}

@@ -9,12 +9,14 @@ import (
 	"runtime"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
+	"github.com/mdlayher/netlink"
+	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
+	"github.com/solevip/solevip/internal/network/linkwatch"
 	"github.com/solevip/solevip/test/kit/need"
 	"github.com/solevip/solevip/test/kit/tier"
 )
@@ -34,7 +36,7 @@ func newMachine(t *testing.T) machine {
 	m := machine{&Follower{}, t}
 	t.Cleanup(func() {
 		if m.events != nil {
-			m.events.close()
+			m.events.Close()
 		}
 	})
 	m.ip("link add here up type veth peer name there", "link set there up")
@@ -180,17 +182,11 @@ func TestAPortThatLeavesItsBridgeIsStillThere(t *testing.T) {
 	m.ip("link set there nomaster", "link set here master other")
 	m.is("here", "running")
 	m.ip("link del other")
-	for { // a question may come between any two events
-		messages, err := m.events.receive()
-		if err != nil {
-			break
+	m.events.Drain(func(event netlink.Message) { // a question may come between any two events
+		if m.apply(event); !m.links["here"].Exists() {
+			t.Fatalf("it is missing after an event of type %d and family %d", event.Header.Type, event.Data[0])
 		}
-		for _, event := range messages {
-			if m.apply(event); !m.links["here"].Exists() {
-				t.Fatalf("it is missing after an event of type %d and family %d", event.Header.Type, event.Data[0])
-			}
-		}
-	}
+	})
 	m.is("here", "running")
 }
 
@@ -219,7 +215,7 @@ func TestAnAddressIsFollowed(t *testing.T) {
 
 func TestLostEventsAreMadeUpFor(t *testing.T) {
 	m := newMachine(t)
-	if err := unix.SetsockoptInt(m.events.fd, unix.SOL_SOCKET, unix.SO_RCVBUF, 16<<10); err != nil {
+	if err := m.events.SetBuffer(16 << 10); err != nil {
 		t.Fatal(err)
 	}
 	var storm []string
@@ -238,9 +234,9 @@ func TestLostEventsAreMadeUpFor(t *testing.T) {
 
 func TestWithoutASubscriptionTheKernelIsAsked(t *testing.T) {
 	m := newMachine(t)
-	defer func() { subscribe = open }()
-	subscribe = func(uint32) (*socket, error) { return nil, unix.ENOMEM }
-	m.events.buffer = make([]byte, 1) // the next event can't be read
+	defer func() { subscribe = linkwatch.Open }()
+	subscribe = func(linkwatch.Topics) (*linkwatch.Watcher, error) { return nil, unix.ENOMEM }
+	m.events.Close() // the next event can't be read
 	m.ip("link set here down")
 	m.becomes("here", "down")
 	m.ip("link set here up")
@@ -250,7 +246,7 @@ func TestWithoutASubscriptionTheKernelIsAsked(t *testing.T) {
 			t.Errorf("without events and questions it is %s: %v", word(l), err)
 		}
 	})
-	subscribe = open
+	subscribe = linkwatch.Open
 	m.becomes("here", "running")
 	m.ip("link set here down")
 	m.is("here", "down")
@@ -279,9 +275,10 @@ func TestTheKernelReportsAnInterruptedDump(t *testing.T) {
 		add = append(add, fmt.Sprintf("address add 10.0.%d.%d/32 dev here", i/250, i%250))
 	}
 	m.ip(add...)
-	body := append([]byte{unix.AF_INET}, make([]byte, unix.SizeofIfAddrmsg-1)...)
 	change := sync.OnceFunc(func() { m.ip("address del 10.0.0.0/32 dev here") })
-	if interrupted, err := request(unix.RTM_GETADDR, unix.NLM_F_DUMP, body, func(syscall.NetlinkMessage) { change() }); !interrupted || err != nil {
+	interrupted, err := request(unix.RTM_GETADDR, unix.NLM_F_DUMP, func([]byte) { change() },
+		nl.NewIfAddrmsg(unix.AF_INET))
+	if !interrupted || err != nil {
 		t.Errorf("interrupted: %v, %v", interrupted, err)
 	}
 }

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
-	"syscall"
 
+	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/internal/network/linkwatch"
 )
 
 // Link asks for one link by its name, or by an alternative one.
@@ -15,11 +17,11 @@ func (Kernel) Link(name string) (found Link, err error) {
 	if name == "" || len(name) >= unix.IFNAMSIZ || strings.ContainsRune(name, 0) {
 		return Link{}, nil
 	}
-	_, err = request(unix.RTM_GETLINK, unix.NLM_F_ACK, linkRequest(unix.IFLA_IFNAME, append([]byte(name), 0)), func(m syscall.NetlinkMessage) {
-		if l, is := readLink(m); is && l.HasName(name) {
+	_, err = request(unix.RTM_GETLINK, unix.NLM_F_ACK, func(body []byte) {
+		if l, is := readLink(body); is && l.HasName(name) {
 			found = l
 		}
-	})
+	}, nl.NewIfInfomsg(unix.AF_UNSPEC), nl.NewRtAttr(unix.IFLA_IFNAME, nl.ZeroTerminated(name)))
 	if err != nil && !errors.Is(err, unix.ENODEV) {
 		return Link{}, fmt.Errorf("state of interface %s: %w", name, err)
 	}
@@ -28,16 +30,16 @@ func (Kernel) Link(name string) (found Link, err error) {
 
 // HasAddress reports whether a link has an address.
 func (Kernel) HasAddress(l Link, a netip.Addr) (bool, error) {
-	body := make([]byte, unix.SizeofIfAddrmsg)
-	if body[0] = unix.AF_INET6; a.Is4() {
-		body[0] = unix.AF_INET
+	family := unix.AF_INET6
+	if a.Is4() {
+		family = unix.AF_INET
 	}
 	has, err := search(func(found func()) (bool, error) {
-		return request(unix.RTM_GETADDR, unix.NLM_F_DUMP, body, func(m syscall.NetlinkMessage) {
-			if readAddress(m) == (address{l.Index, a}) {
+		return request(unix.RTM_GETADDR, unix.NLM_F_DUMP, func(body []byte) {
+			if linkwatch.ParseAddress(body) == (linkwatch.Address{Index: l.Index, IP: a}) {
 				found()
 			}
-		})
+		}, nl.NewIfAddrmsg(family))
 	})
 	if err != nil {
 		return false, fmt.Errorf("addresses of %s: %w", l.Name, err)
@@ -47,13 +49,12 @@ func (Kernel) HasAddress(l Link, a netip.Addr) (bool, error) {
 
 // HasPorts reports whether a bridge has a port. The kernel lists only the links of that bridge.
 func (Kernel) HasPorts(bridge Link) (bool, error) {
-	body := linkRequest(unix.IFLA_MASTER, order.AppendUint32(nil, uint32(bridge.Index)))
 	has, err := search(func(found func()) (bool, error) {
-		return request(unix.RTM_GETLINK, unix.NLM_F_DUMP, body, func(m syscall.NetlinkMessage) {
-			if l, is := readLink(m); is && l.master == bridge.Index {
+		return request(unix.RTM_GETLINK, unix.NLM_F_DUMP, func(body []byte) {
+			if l, is := readLink(body); is && l.master == bridge.Index {
 				found()
 			}
-		})
+		}, nl.NewIfInfomsg(unix.AF_UNSPEC), nl.NewRtAttr(unix.IFLA_MASTER, nl.Uint32Attr(uint32(bridge.Index))))
 	})
 	if err != nil {
 		return false, fmt.Errorf("ports of %s: %w", bridge.Name, err)

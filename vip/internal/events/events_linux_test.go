@@ -9,19 +9,19 @@ import (
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/solevip/solevip/internal/network/linkwatch"
 	"github.com/solevip/solevip/test/kit/nstest"
-	"github.com/solevip/solevip/vip/internal/address"
 )
 
 // Events that overrun the socket's buffer are lost. The watcher signals that, and keeps working.
 func TestWatchSurvivesAnOverrun(t *testing.T) {
 	nstest.Enter(t)
 	w := nstest.Open(t, func() (*Watcher, error) { return Dial(slog.New(slog.DiscardHandler)) })
-	nstest.Check(t, w.routes.SetReadBuffer(4096))
+	nstest.Check(t, w.routes.SetBuffer(4096))
 	var stall sync.Mutex
 	var sawDeletion atomic.Bool
 	stall.Lock()
-	changed := w.Watch(t.Context(), Filter{Address: func(_ address.Found, deleted bool) bool {
+	changed := w.Watch(t.Context(), Filter{Address: func(_ linkwatch.Address, deleted bool) bool {
 		stall.Lock()
 		defer stall.Unlock()
 		sawDeletion.CompareAndSwap(false, deleted)
@@ -46,7 +46,7 @@ func TestWatchSurvivesAnOverrun(t *testing.T) {
 }
 
 func TestOnlyOwnAddressEventsAreIgnored(t *testing.T) {
-	f := Filter{AddressPort: 7, Address: func(address.Found, bool) bool { return true }}
+	f := Filter{AddressPort: 7, Address: func(linkwatch.Address, bool) bool { return true }}
 	for h, want := range map[netlink.Header]bool{
 		{Type: unix.RTM_NEWADDR, PID: 7}: false,
 		{Type: unix.RTM_DELADDR, PID: 7}: false,
