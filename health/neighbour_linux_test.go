@@ -37,6 +37,10 @@ func TestNeighbourAnswers(t *testing.T) {
 		ip("-n", ns, "address", "add", "2001:db8::"+host+"/64", "dev", "eth0", "nodad")
 		ip("-n", ns, "link", "set", "eth0", "up")
 	}
+	ip("-n", name, "link", "add", "bare", "up", "type", "veth", "peer", "name", "bare", "netns", other)
+	ip("-n", other, "address", "add", "203.0.113.2/24", "dev", "bare")
+	ip("-n", other, "link", "set", "bare", "up")
+	ip("-n", name, "link", "add", "off", "type", "veth", "peer", "name", "off2")
 	at := netip.MustParseAddr
 	for _, r := range []struct {
 		name  string
@@ -48,6 +52,8 @@ func TestNeighbourAnswers(t *testing.T) {
 		{"ping nobody", Ping{Address: at("192.0.2.3")}, "192.0.2.3"},
 		{"ping without a way", Ping{Address: at("198.51.100.1")}, "ping 198.51.100.1"},
 		{"ARP", ARP{at("192.0.2.2"), "eth0"}, ""},
+		{"ARP without an own address", ARP{at("203.0.113.2"), "bare"}, ""},
+		{"ARP on a link that is down", ARP{at("192.0.2.2"), "off"}, "interface off: network is down"},
 		{"ARP of nobody", ARP{at("192.0.2.3"), "eth0"}, "192.0.2.3 is not responding to ARP on eth0"},
 		{"ARP on no interface", ARP{at("192.0.2.2"), "eth7"}, "interface eth7"},
 	} {
