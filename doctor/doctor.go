@@ -54,6 +54,8 @@ type Machine struct {
 	// Daemon says that the node's daemon answers.
 	Daemon bool
 	Tried  Tried
+	// LacksRealTime reports whether a process surely has no real-time priority. It may be nil.
+	LacksRealTime func(pid int) bool
 }
 
 // Link is a network interface.

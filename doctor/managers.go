@@ -44,7 +44,7 @@ func (m Machine) Managers(n Node) []Finding {
 		out = append(out, passed("programs", "no other VIP manager is running"))
 	}
 	for _, p := range running {
-		if m.Daemon && p.daemon() && m.ordinary(p.pid) {
+		if m.Daemon && p.daemon() && m.LacksRealTime != nil && m.LacksRealTime(p.pid) {
 			out = append(out, fault(Warning, problem.UnitSetting, "priority", "the daemon has no real-time priority: on a busy machine it may renew its lease too late",
 				"give the daemon CAP_SYS_NICE or LimitRTPRIO=10; where a container or the kernel refuses real time all the same, a higher CPUWeight"))
 		}
@@ -106,14 +106,6 @@ func (m Machine) processes() []process {
 		}
 	}
 	return out
-}
-
-// ordinary reports whether a program runs without a real-time priority, as far as that can be seen.
-func (m Machine) ordinary(pid int) bool {
-	const policy = 41 - 3 // proc(5), from the state on: it is behind the name, which may hold anything
-	stat := m.read(path.Join("proc", strconv.Itoa(pid), "stat"))
-	f := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
-	return len(f) > policy && f[policy] == "0"
 }
 
 // configured says which of the two that run configures an interface, and whether it takes away what others put there. What they

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/prometheus/procfs"
 )
 
 // File is a number in a file, which an operator or a program writes: without a weight, 0 is good and anything else
@@ -75,17 +78,17 @@ type Process struct {
 }
 
 func (p Process) Probe(context.Context) error {
-	dir := p.Proc
-	if dir == "" {
-		dir = "/proc"
+	fsys, err := procfs.NewFS(cmp.Or(p.Proc, procfs.DefaultMountPoint))
+	if err != nil {
+		return err
 	}
-	entries, err := os.ReadDir(dir)
+	all, err := fsys.AllProcs()
 	if err != nil {
 		return err
 	}
 	found := 0
-	for _, e := range entries {
-		if _, err := strconv.Atoi(e.Name()); err == nil && p.runs(filepath.Join(dir, e.Name())) {
+	for _, candidate := range all {
+		if p.runs(candidate) {
 			found++
 		}
 	}
@@ -103,34 +106,24 @@ func (p Process) Probe(context.Context) error {
 }
 
 // runs looks at one process, which may end meanwhile. A zombie has no executable and no command line, and doesn't count.
-func (p Process) runs(dir string) bool {
+func (p Process) runs(candidate procfs.Proc) bool {
 	if len(p.Command) > 0 {
-		return p.commanded(dir)
+		return p.commanded(candidate)
 	}
-	stat, err := os.ReadFile(filepath.Join(dir, "stat"))
-	if err != nil {
+	stat, err := candidate.Stat()
+	if err != nil || stat.State == "Z" {
 		return false
 	}
-	// proc(5): pid (comm) state ...; comm may hold anything, so the last parenthesis ends it.
-	text := string(stat)
-	open, end := strings.IndexByte(text, '('), strings.LastIndexByte(text, ')')
-	if open < 0 || end < open || strings.HasPrefix(strings.TrimSpace(text[end+1:]), "Z") {
-		return false
-	}
-	if text[open+1:end] == p.Name {
+	if stat.Comm == p.Name {
 		return true
 	}
-	exe, err := os.Readlink(filepath.Join(dir, "exe"))
-	return err == nil && filepath.Base(strings.TrimSuffix(exe, " (deleted)")) == p.Name
+	exe, _ := candidate.Executable()
+	return exe != "" && filepath.Base(strings.TrimSuffix(exe, " (deleted)")) == p.Name
 }
 
 // commanded compares a process's command line.
-func (p Process) commanded(dir string) bool {
-	line, err := os.ReadFile(filepath.Join(dir, "cmdline"))
-	if err != nil || len(line) == 0 {
-		return false
-	}
-	words := strings.Split(strings.TrimSuffix(string(line), "\x00"), "\x00")
+func (p Process) commanded(candidate procfs.Proc) bool {
+	words, _ := candidate.CmdLine()
 	if len(words) < len(p.Command) || p.Whole && len(words) > len(p.Command) {
 		return false
 	}

@@ -162,7 +162,7 @@ func TestProcess(t *testing.T) {
 		if err := os.Mkdir(d, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(filepath.Join(d, "stat"), []byte(stat), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(d, "stat"), []byte(stat+strings.Repeat(" 0", 48)), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -100,10 +100,10 @@ func checkOwner(path string, info fs.FileInfo, as User) error {
 
 // checkStranger refuses what belongs to another user, unless nobody in this container can be that user.
 func checkStranger(path string, uid uint32) error {
-	switch surely, perhaps := outside(uid); {
-	case surely:
+	switch outside, surely, perhaps := OutsideUser(); {
+	case uid == outside && surely:
 		return nil
-	case perhaps:
+	case uid == outside && perhaps:
 		return exposed(path, giveToRoot.Or("copy it into the container"),
 			"%s belongs to user %s, or to one outside of this container, who could change what the daemon runs", path, userName(uid))
 	}

@@ -23,7 +23,7 @@ func noteDetached(pid int) (forget func()) {
 		return func() {}
 	}
 	name := fmt.Sprintf(detachedName, p.pid, p.start)
-	writeNote(name, bootID(), nil)
+	writeNote(name, BootID(), nil)
 	return func() { removeNote(name) }
 }
 

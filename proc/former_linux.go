@@ -1,23 +1,23 @@
 package proc
 
 import (
-	"bytes"
+	"fmt"
 	"os"
-	"path/filepath"
-	"strconv"
+	"slices"
+
+	"github.com/prometheus/procfs"
 )
 
 // Runs reports whether any other process in this network namespace has this in its environment, as
 // NAME=VALUE.
 func Runs(with string) bool {
 	here, _ := os.Readlink("/proc/self/ns/net")
-	for _, p := range processes() {
-		of := filepath.Join("/proc", strconv.Itoa(p.pid))
-		if there, err := os.Readlink(filepath.Join(of, "ns", "net")); err == nil && there != here {
+	all, _ := procfs.AllProcs()
+	for _, p := range all {
+		if there, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/net", p.PID)); err == nil && there != here {
 			continue
 		}
-		environ, err := os.ReadFile(filepath.Join(of, "environ"))
-		if err == nil && p.pid != os.Getpid() && bytes.Contains(append([]byte{0}, environ...), []byte("\x00"+with+"\x00")) {
+		if environ, _ := p.Environ(); p.PID != os.Getpid() && slices.Contains(environ, with) {
 			return true
 		}
 	}

@@ -61,7 +61,7 @@ func endLeftover(name string) (killed []process, subjects []string, err error) {
 		return nil, nil, err
 	}
 	lines := strings.Split(string(text), "\n")
-	if !strings.HasSuffix(lines[0], bootID()) || lines[0] == "" {
+	if !strings.HasSuffix(lines[0], BootID()) || lines[0] == "" {
 		return nil, nil, os.Remove(path)
 	}
 	place, subjects := lines[0], lines[1:]
@@ -123,7 +123,7 @@ func forget(group int) { removeNote(strconv.Itoa(group)) }
 // noteKilled writes down a killed process. It may outlive its group, which then can't find it.
 func noteKilled(p process, subjects []string) {
 	if len(subjects) > 0 && noteDir != "" {
-		writeNote(fmt.Sprintf(killedName, p.pid, p.start), bootID(), subjects)
+		writeNote(fmt.Sprintf(killedName, p.pid, p.start), BootID(), subjects)
 	}
 }
 
@@ -142,9 +142,4 @@ func removeNote(name string) {
 	}
 }
 
-func sessionName(session int) string { return strconv.Itoa(session) + " " + bootID() }
-
-func bootID() string {
-	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	return strings.TrimSpace(string(boot))
-}
+func sessionName(session int) string { return strconv.Itoa(session) + " " + BootID() }

@@ -1,29 +1,27 @@
 package proc
 
 import (
-	"bufio"
 	"fmt"
 	"math"
 	"os"
 	"path/filepath"
-	"strconv"
+	"slices"
 	"strings"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 )
 
-// outside reports whether a user exists only outside of this user namespace: its files show as nobody's in here, and no process can be their
-// owner. Where nobody is a user in here as well, the two can't be told apart: perhaps.
-func outside(uid uint32) (surely, perhaps bool) {
-	text, err := os.ReadFile("/proc/sys/kernel/overflowuid")
-	if err != nil || strings.TrimSpace(string(text)) != fmt.Sprint(uid) {
-		return false, false
-	}
+// OutsideUser returns the number that stands for all users outside of this user namespace. A file
+// with that owner surely comes from outside if no user inside has the number, and perhaps
+// otherwise. Without a user namespace, both are false.
+func OutsideUser() (uid uint32, surely, perhaps bool) {
+	text, _ := os.ReadFile("/proc/sys/kernel/overflowuid")
 	users, err := os.ReadFile("/proc/self/uid_map")
-	if err != nil {
-		return false, false
+	if _, unknown := fmt.Sscan(string(text), &uid); err != nil || unknown != nil {
+		return 0, false, false
 	}
-	return !mapped(string(users), uid), !mapped(string(users), math.MaxUint32-1)
+	return uid, !mapped(string(users), uid), !mapped(string(users), math.MaxUint32-1)
 }
 
 // mapped looks for a user in a table of lines "first, first outside, how many" (user_namespaces(7)).
@@ -52,56 +50,27 @@ func frozen(path string) bool {
 	if err != nil {
 		return false
 	}
-	mounts, err := os.ReadFile("/proc/self/mountinfo")
-	return err == nil && readOnlyEverywhere(string(mounts), real)
-}
-
-// mount is a line of /proc/PID/mountinfo (proc_pid_mountinfo(5)).
-type mount struct {
-	device, root, at string
-	readOnly         bool
-}
-
-func mountsOf(table string) (all []mount) {
-	for s := bufio.NewScanner(strings.NewReader(table)); s.Scan(); {
-		if f := strings.Fields(s.Text()); len(f) > 5 {
-			all = append(all, mount{f[2], unescape(f[3]), unescape(f[4]), strings.HasPrefix(f[5]+",", "ro,")})
-		}
-	}
-	return all
-}
-
-// unescape reads the octal digits that stand for blanks and the like.
-func unescape(s string) string {
-	if text, err := strconv.Unquote(`"` + strings.ReplaceAll(s, `"`, `\"`) + `"`); err == nil {
-		return text
-	}
-	return s
+	mounts, err := mountinfo.GetMounts(nil)
+	return err == nil && readOnlyEverywhere(mounts, real)
 }
 
 // readOnlyEverywhere reports whether no other mount shows the same place of the same disk for writing.
-func readOnlyEverywhere(table, path string) bool {
-	var on mount
-	all := mountsOf(table)
+func readOnlyEverywhere(all []*mountinfo.Info, path string) bool {
+	isReadOnly := func(m *mountinfo.Info) bool { return strings.HasPrefix(m.Options+",", "ro,") }
+	on := &mountinfo.Info{}
 	for _, m := range all { // of several at one place the last is on top
-		if within(path, m.at) && len(m.at) >= len(on.at) {
+		if within(path, m.Mountpoint) && len(m.Mountpoint) >= len(on.Mountpoint) {
 			on = m
 		}
 	}
-	if !on.readOnly {
+	rest, err := filepath.Rel(on.Mountpoint, path)
+	if err != nil || !isReadOnly(on) {
 		return false
 	}
-	rest, err := filepath.Rel(on.at, path)
-	if err != nil {
-		return false
-	}
-	place := filepath.Join(on.root, rest)
-	for _, m := range all {
-		if m.device == on.device && !m.readOnly && within(place, m.root) {
-			return false
-		}
-	}
-	return true
+	place := filepath.Join(on.Root, rest)
+	return !slices.ContainsFunc(all, func(m *mountinfo.Info) bool {
+		return m.Major == on.Major && m.Minor == on.Minor && !isReadOnly(m) && within(place, m.Root)
+	})
 }
 
 func within(path, dir string) bool {

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/moby/sys/mountinfo"
+
 	"github.com/solevip/solevip/test/kit/need"
 )
 
@@ -28,7 +30,11 @@ func TestWhatIsReadOnlyForAllIsNobodysToWriteTo(t *testing.T) {
 		{"no mount", "0 0 8:1 / / rw - ext4 /dev/sda1 rw", false},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			if got := readOnlyEverywhere(row.mounts, volume); got != row.frozen {
+			mounts, err := mountinfo.GetMountsFromReader(strings.NewReader(row.mounts), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := readOnlyEverywhere(mounts, volume); got != row.frozen {
 				t.Errorf("read-only for all: %v, want %v", got, row.frozen)
 			}
 		})

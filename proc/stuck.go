@@ -103,10 +103,10 @@ func dropEnded() {
 type process struct {
 	pid, parent, group, session int
 
-	start uint64 // in clock ticks since the kernel's boot
-	name  string
-	ended bool // only its exit status is left
-	dying bool // somebody has killed it
+	start   uint64 // in clock ticks since the kernel's boot
+	name    string
+	ended   bool // only its exit status is left
+	exiting bool // it runs none of its code any more
 }
 
 func (p process) is(other process) bool { return p.pid == other.pid && p.start == other.start }

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/procfs"
+
 	"github.com/solevip/solevip/test/kit/deaddisk"
 )
 
@@ -111,7 +113,7 @@ func TestAProcessWithTheNumberOfAKilledOneIsNotWaitedFor(t *testing.T) {
 	}
 	notes := t.TempDir()
 	for name, text := range map[string]string{
-		fmt.Sprintf(killedName, self.pid, self.start-1): bootID() + "\nan earlier process",
+		fmt.Sprintf(killedName, self.pid, self.start-1): BootID() + "\nan earlier process",
 		fmt.Sprintf(killedName, self.pid, self.start):   "another-boot\nan earlier kernel",
 	} {
 		if err := os.WriteFile(filepath.Join(notes, name), []byte(text), 0o600); err != nil {
@@ -135,9 +137,9 @@ func TestAProcessWithTheNumberOfAKilledOneIsNotWaitedFor(t *testing.T) {
 
 func TestAProcessHasEndedWithItsLastThread(t *testing.T) {
 	for threads, ended := range map[int]bool{1: true, 2: false} {
-		stat := fmt.Sprintf("7 (a) b) Z 1 7 7 0 -1 0 0 0 0 0 0 0 0 0 20 0 %d 0 4711 0 0 0 0 0 0 0 0 0 0", threads)
-		if p, err := parseProcess(7, stat); err != nil || p.ended != ended || p.start != 4711 || p.name != "a) b" {
-			t.Errorf("with %d threads: %+v, %v", threads, p, err)
+		p := processOf(procfs.ProcStat{PID: 7, Comm: "a) b", State: "Z", NumThreads: threads, Starttime: 4711})
+		if p.ended != ended || p.start != 4711 || p.name != "a) b" {
+			t.Errorf("with %d threads: %+v", threads, p)
 		}
 	}
 }

@@ -2,7 +2,6 @@ package proc
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -10,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
@@ -36,7 +36,19 @@ func dyingIn(groups []int) []process {
 	if !slices.ContainsFunc(groups, groupExists) { // the usual case, and reading all processes is slow
 		return nil
 	}
-	return slices.DeleteFunc(processes(), func(p process) bool { return !slices.Contains(groups, p.group) || !p.dying })
+	return slices.DeleteFunc(processes(), func(p process) bool {
+		return !slices.Contains(groups, p.group) || !p.isDying()
+	})
+}
+
+// isDying reports whether somebody has killed the process. A process takes the signal before it
+// begins to exit, so the two are read in that order.
+func (p process) isDying() bool {
+	if p.exiting || IsPending(p.pid, unix.SIGKILL) {
+		return true
+	}
+	now, err := readProcess(p.pid)
+	return err == nil && now.is(p) && now.exiting
 }
 
 // groupsBelow lists the groups of a process's descendants in our session, but never our own group.
@@ -91,12 +103,10 @@ func tree(all []process, group int, session string) (found []int) {
 
 // processes lists those of this machine.
 func processes() (all []process) {
-	entries, _ := os.ReadDir("/proc")
-	for _, e := range entries {
-		if pid, err := strconv.Atoi(e.Name()); err == nil {
-			if p, err := readProcess(pid); err == nil {
-				all = append(all, p)
-			}
+	listed, _ := procfs.AllProcs()
+	for _, p := range listed {
+		if stat, err := p.Stat(); err == nil {
+			all = append(all, processOf(stat))
 		}
 	}
 	return all
@@ -113,30 +123,15 @@ func (p process) exists() bool {
 }
 
 func readProcess(pid int) (process, error) {
-	stat, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "stat"))
-	if err != nil {
-		return process{}, err
-	}
-	return parseProcess(pid, string(stat))
+	stat, err := Read(pid, procfs.Proc.Stat)
+	return processOf(stat), err
 }
 
-// parseProcess reads "pid (comm) state ppid ...", with the numbers that proc_pid_stat(5) gives the
-// fields. The name may hold anything, so the last parenthesis ends it.
-func parseProcess(pid int, stat string) (process, error) {
-	open, closed := strings.IndexByte(stat, '('), strings.LastIndexByte(stat, ')')
-	fields := strings.Fields(stat[closed+1:])
-	if open < 0 || closed < open || len(fields) < 29 {
-		return process{}, fmt.Errorf("status of process %d: %q can't be read", pid, stat)
-	}
-	field := func(n int) uint64 {
-		value, _ := strconv.ParseUint(fields[n-3], 10, 64)
-		return value
-	}
+func processOf(s procfs.ProcStat) process {
 	const exiting = 0x4 // PF_EXITING
-	state, flags, threads, pending := fields[0], field(9), field(20), field(31)
 	return process{
-		pid: pid, parent: int(field(4)), group: int(field(5)), session: int(field(6)), start: field(22), name: stat[open+1 : closed],
-		ended: (state == "Z" || state == "X") && threads <= 1, // the state is that of the first thread alone
-		dying: flags&exiting != 0 || pending&(1<<(unix.SIGKILL-1)) != 0,
-	}, nil
+		pid: s.PID, parent: s.PPID, group: s.PGRP, session: s.Session, start: s.Starttime, name: s.Comm,
+		ended:   (s.State == "Z" || s.State == "X") && s.NumThreads <= 1, // the state is the first thread's
+		exiting: s.Flags&exiting != 0,
+	}
 }

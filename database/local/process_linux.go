@@ -7,18 +7,19 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/host/sockdiag"
+	"github.com/solevip/solevip/proc"
 )
 
 // Process is one life of a process. A number alone may be somebody else's later. The zero Process
@@ -189,12 +190,8 @@ func (p Process) Disconnect(to netip.AddrPort) error {
 }
 
 func (p Process) hasSocket(inode uint32) bool {
-	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", p.ID))
-	socket := fmt.Sprintf("socket:[%d]", inode)
-	return slices.ContainsFunc(files, func(file string) bool {
-		target, _ := os.Readlink(file)
-		return target == socket
-	})
+	targets, _ := proc.Read(p.ID, procfs.Proc.FileDescriptorTargets)
+	return slices.Contains(targets, fmt.Sprintf("socket:[%d]", inode))
 }
 
 // KillCommand does the work of [database.Killable] for a server's process.

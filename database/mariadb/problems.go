@@ -1,19 +1,20 @@
 package mariadb
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
+
+	"github.com/prometheus/procfs"
 
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/proc"
 )
 
 // weight says whether a wrong setting disqualifies the synchronous standby.
@@ -235,15 +236,15 @@ func dropsOptions(unitName string) dbstate.Problem {
 // lostOptions reports whether a process has solevip's options in its environment, and not on its
 // command line. They are in the environment only if the drop-in was in force at its start.
 func lostOptions(pid int) bool {
-	role := []byte("--init-rpl-role=")
-	command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-	if len(command) == 0 || bytes.Contains(command, role) {
+	hasRole := func(text string) bool { return strings.Contains(text, "--init-rpl-role=") }
+	command, _ := proc.Read(pid, procfs.Proc.CmdLine)
+	if len(command) == 0 || slices.ContainsFunc(command, hasRole) {
 		return false
 	}
-	environment, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
-	for variable := range bytes.SplitSeq(environment, []byte{0}) {
-		if bytes.HasPrefix(variable, []byte("MYSQLD_OPTS=")) {
-			return bytes.Contains(variable, role)
+	environment, _ := proc.Read(pid, procfs.Proc.Environ)
+	for _, variable := range environment {
+		if strings.HasPrefix(variable, "MYSQLD_OPTS=") {
+			return hasRole(variable)
 		}
 	}
 	return false

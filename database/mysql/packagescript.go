@@ -2,16 +2,17 @@ package mysql
 
 import (
 	"context"
-	"fmt"
-	"os"
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/prometheus/procfs"
 
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/proc"
 )
 
 // Each upgrade of Debian's and Ubuntu's package runs a temporary server, whose init file alters an
@@ -33,8 +34,8 @@ var upgradeWaits = dbstate.Problem{
 // server greets clients only after recovery, the upgrade of its data and its init file have ended.
 func (d dataDir) missedShutdown() (local.Process, bool) {
 	p, options := d.host.Find(), map[string]string{}
-	line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", p.ID))
-	for option := range strings.SplitSeq(string(line), "\x00") {
+	command, _ := proc.Read(p.ID, procfs.Proc.CmdLine)
+	for _, option := range command {
 		name, value, _ := strings.Cut(option, "=")
 		options[name] = value
 	}

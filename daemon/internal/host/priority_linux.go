@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"os"
 	"strconv"
-	"strings"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/proc"
 )
 
 // realTimePriority is above all ordinary processes, and below the kernel's own threads, such as
@@ -39,15 +41,12 @@ func TakeRealTime() error {
 // raiseThreads raises the ordinary threads and returns them. It includes a thread that has ended
 // meanwhile, because that thread may have started another one first.
 func raiseThreads() (raised []int, err error) {
-	threads, err := os.ReadDir("/proc/self/task")
+	threads, err := procfs.AllThreads(os.Getpid())
 	if err != nil {
 		return nil, err
 	}
 	for _, t := range threads {
-		id, err := strconv.Atoi(t.Name())
-		if err != nil {
-			return raised, err
-		}
+		id := t.PID
 		now, err := unix.SchedGetAttr(id, 0)
 		if err == nil && now.Policy != unix.SCHED_NORMAL {
 			continue
@@ -78,22 +77,10 @@ func awaitClones(threads []int) {
 	}
 	deadline := time.Now().Add(cloneWithin)
 	for _, id := range threads {
-		for isPending(id, unix.SIGURG) && time.Now().Before(deadline) {
+		for proc.IsPending(id, unix.SIGURG) && time.Now().Before(deadline) {
 			time.Sleep(time.Millisecond)
 		}
 	}
-}
-
-// isPending reports whether a thread has yet to take a signal that was sent to it.
-func isPending(thread int, signal unix.Signal) bool {
-	status, _ := os.ReadFile("/proc/self/task/" + strconv.Itoa(thread) + "/status") // empty if it has ended
-	for line := range strings.Lines(string(status)) {
-		if mask, found := strings.CutPrefix(line, "SigPnd:"); found {
-			bits, err := strconv.ParseUint(strings.TrimSpace(mask), 16, 64)
-			return err == nil && bits&(1<<(signal-1)) != 0
-		}
-	}
-	return false
 }
 
 // whyRefused returns the likely reason why the kernel refuses real time, with a remedy.

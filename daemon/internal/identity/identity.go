@@ -13,16 +13,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/rundir"
 	"github.com/solevip/solevip/durable"
 	"github.com/solevip/solevip/internal/host/room"
 )
-
-// bootIDFile has the kernel's id of this boot; see random(4).
-const bootIDFile = "/proc/sys/kernel/random/boot_id"
 
 // Home is a daemon's directories.
 type Home struct {
@@ -39,7 +35,7 @@ func (h Home) Identity(node, kernel string) (arbiter.Boot, error) {
 		return arbiter.Boot{}, err
 	}
 	if kernel == "" && now.Kernel == "" {
-		return arbiter.Boot{}, fmt.Errorf("boot id of the kernel: %s can't be read", bootIDFile)
+		return arbiter.Boot{}, errors.New("boot id of the kernel: /proc/sys/kernel/random/boot_id can't be read")
 	}
 	now.Boot = kernel
 	if kernel == "" {
@@ -173,10 +169,4 @@ func overwrite(path string, text []byte) error {
 	}
 	_, err = f.Write(text)
 	return errors.Join(err, f.Sync(), f.Close())
-}
-
-// kernelBoot returns the kernel's boot id, or "" if it can't be read.
-func kernelBoot() string {
-	b, _ := os.ReadFile(bootIDFile)
-	return strings.TrimSpace(string(b))
 }

@@ -6,11 +6,13 @@ import (
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/proc"
 )
 
 // origin is where this process uses the state directory.
 func (h Home) origin() (origin, error) {
-	o := origin{Kernel: kernelBoot()}
+	o := origin{Kernel: proc.BootID()}
 	var err error
 	if o.cookie, err = netCookie(); err != nil {
 		return o, fmt.Errorf("network namespace: %w", err)

@@ -1,19 +1,17 @@
 package gauge
 
 import (
-	"bytes"
-	"fmt"
-	"os"
-	"path/filepath"
-	"strconv"
-	"strings"
+	"github.com/prometheus/procfs"
+
+	"github.com/solevip/solevip/proc"
 )
 
 // DiskWork is a sign of life of a server's processes. It changes with each 16 MB that they read from
 // disks or write to them, so a few lines in a log don't count.
 func DiskWork(processes ...int) (sum uint64) {
 	for _, id := range processes {
-		sum += counters(id, "read_bytes:", "write_bytes:")
+		counters, _ := proc.Read(id, procfs.Proc.IO)
+		sum += counters.ReadBytes + counters.WriteBytes
 	}
 	return sum >> 24
 }
@@ -22,20 +20,8 @@ func DiskWork(processes ...int) (sum uint64) {
 func GroupWork(group int) (sum uint64) {
 	for _, id := range Processes() {
 		if stat := StatOf(id); stat.State != "" && stat.Group == group {
-			sum += counters(id, "rchar:", "wchar:")
-		}
-	}
-	return sum
-}
-
-func counters(process int, names ...string) (sum uint64) {
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", process))
-	for line := range strings.Lines(string(text)) {
-		for _, name := range names {
-			if value, is := strings.CutPrefix(line, name); is {
-				n, _ := strconv.ParseUint(strings.TrimSpace(value), 10, 64)
-				sum += n
-			}
+			counters, _ := proc.Read(id, procfs.Proc.IO)
+			sum += counters.RChar + counters.WChar
 		}
 	}
 	return sum
@@ -43,10 +29,9 @@ func counters(process int, names ...string) (sum uint64) {
 
 // Processes lists the IDs of this machine's processes.
 func Processes() (ids []int) {
-	paths, _ := filepath.Glob("/proc/[0-9]*")
-	for _, path := range paths {
-		id, _ := strconv.Atoi(filepath.Base(path))
-		ids = append(ids, id)
+	all, _ := procfs.AllProcs()
+	for _, p := range all {
+		ids = append(ids, p.PID)
 	}
 	return ids
 }
@@ -63,17 +48,9 @@ type Stat struct {
 // StatOf reads the state of a process.
 func StatOf(id int) Stat {
 	const exiting, forkNoExec = 0x4, 0x40 // PF_EXITING and PF_FORKNOEXEC in the kernel's sched.h
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", id))
-	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:])) // the name, field 2, may hold spaces
-	if len(fields) < 20 {
-		return Stat{}
-	}
-	field := func(number int) uint64 {
-		n, _ := strconv.ParseUint(fields[number-3], 10, 64)
-		return n
-	}
+	s, _ := proc.Read(id, procfs.Proc.Stat)
 	return Stat{
-		State: fields[0], Parent: int(field(4)), Group: int(field(5)), Threads: int(field(20)),
-		Used: field(14) + field(15), Born: field(22), Forked: field(9)&forkNoExec != 0, Exiting: field(9)&exiting != 0,
+		State: s.State, Parent: s.PPID, Group: s.PGRP, Threads: s.NumThreads, Born: s.Starttime,
+		Used: uint64(s.UTime) + uint64(s.STime), Forked: s.Flags&forkNoExec != 0, Exiting: s.Flags&exiting != 0,
 	}
 }

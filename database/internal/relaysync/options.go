@@ -4,12 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/prometheus/procfs"
 
 	"github.com/solevip/solevip/internal/db/confine"
 	"github.com/solevip/solevip/proc"
@@ -27,7 +28,7 @@ func Configured(ctx context.Context, process int, sections ...string) (string, e
 
 // OptionsOf lists the options that a server's files and command line would give its next start.
 func OptionsOf(ctx context.Context, process int, sections ...string) ([]string, error) {
-	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", process))
+	given, err := proc.Read(process, procfs.Proc.CmdLine)
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +44,6 @@ func OptionsOf(ctx context.Context, process int, sections ...string) ([]string, 
 	if err != nil {
 		return nil, err
 	}
-	given := strings.Split(string(line), "\x00")
 	files := slices.DeleteFunc(slices.Clone(given), func(option string) bool {
 		return !strings.HasPrefix(option, "--defaults-") && option != "--no-defaults"
 	})

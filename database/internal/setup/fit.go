@@ -5,9 +5,13 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
+	"github.com/prometheus/procfs"
+
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/proc"
 )
 
 // These texts say why a setting of the primary is not copied.
@@ -38,13 +42,18 @@ func Obstacle(set database.Setting) string {
 // is a share of the machine's memory, or of a lower limit of the process's cgroup.
 func MemoryBudget(process int, percent uint64) func(bytes uint64) bool {
 	var total, limit uint64
-	text, _ := os.ReadFile("/proc/meminfo")
-	fmt.Sscanf(string(text), "MemTotal: %d", &total)
-	total <<= 10
-	text, _ = os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", process))
-	_, group, _ := strings.Cut(strings.TrimSpace(string(text)), "0::")
+	if fsys, err := procfs.NewDefaultFS(); err == nil {
+		if memory, _ := fsys.Meminfo(); memory.MemTotalBytes != nil {
+			total = *memory.MemTotalBytes
+		}
+	}
+	group := ""
+	cgroups, _ := proc.Read(process, procfs.Proc.Cgroups)
+	if i := slices.IndexFunc(cgroups, func(c procfs.Cgroup) bool { return c.HierarchyID == 0 }); i >= 0 {
+		group = cgroups[i].Path
+	}
 	for dir := "/sys/fs/cgroup" + group; dir != "/"; dir = filepath.Dir(dir) {
-		text, _ = os.ReadFile(dir + "/memory.max")
+		text, _ := os.ReadFile(dir + "/memory.max")
 		if _, err := fmt.Sscan(string(text), &limit); err == nil {
 			total = min(total, limit)
 		}

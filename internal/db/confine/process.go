@@ -1,20 +1,17 @@
 package confine
 
 import (
-	"fmt"
 	"os"
-	"strings"
+
+	"github.com/prometheus/procfs"
+
+	"github.com/solevip/solevip/proc"
 )
 
 // UserOfProcess returns the real user of a process. That user may signal it: see kill(2).
 func UserOfProcess(pid int) (uid int, err error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return 0, err
-	}
-	_, ids, _ := strings.Cut(string(text), "\nUid:") // the kernel escapes a newline in the process's name
-	_, err = fmt.Sscan(ids, &uid)
-	return uid, err
+	status, err := proc.Read(pid, procfs.Proc.NewStatus)
+	return int(status.UIDs[0]), err
 }
 
 // Runs reports whether a process is the user's. All are if the user is root, or if this process

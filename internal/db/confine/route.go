@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+
+	"github.com/solevip/solevip/proc"
 )
 
 // route is the end of a path, with what is known of who could have chosen it.
@@ -137,19 +139,11 @@ func isRoot(uid int) bool { return uid == 0 || uid == outsider() }
 
 // outsider is the number that stands for all users outside of this user namespace, or 0 if a user
 // inside has that number: see user_namespaces(7).
-var outsider = sync.OnceValue(func() (uid int) {
-	text, _ := os.ReadFile("/proc/sys/kernel/overflowuid")
-	users, err := os.ReadFile("/proc/self/uid_map")
-	if _, unknown := fmt.Sscan(string(text), &uid); err != nil || unknown != nil {
-		return 0
+var outsider = sync.OnceValue(func() int {
+	if uid, surely, _ := proc.OutsideUser(); surely {
+		return int(uid)
 	}
-	for line := range strings.Lines(string(users)) {
-		var first, there, n int64
-		if _, err := fmt.Sscan(line, &first, &there, &n); err != nil || int64(uid) >= first && int64(uid) < first+n {
-			return 0
-		}
-	}
-	return uid
+	return 0
 })
 
 // IsRoots reports whether only root can change where a path leads. Its last entry may be missing.

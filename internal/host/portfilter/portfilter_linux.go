@@ -12,8 +12,8 @@ import (
 	"net/netip"
 	"os"
 	"slices"
-	"strconv"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/internal/host/sockdiag"
@@ -82,13 +82,14 @@ func Attach(listeners []Listener, allowed []netip.Prefix) error {
 func borrow(inode uint32) (fd int, err error) {
 	link := fmt.Sprintf("socket:[%d]", inode)
 	err = errors.New("no process with that socket is visible (this needs CAP_SYS_PTRACE and CAP_DAC_READ_SEARCH)")
-	for _, pid := range numbersIn("/proc") {
-		dir := fmt.Sprintf("/proc/%d/fd/", pid)
-		for _, theirs := range numbersIn(dir) {
-			if target, _ := os.Readlink(dir + strconv.Itoa(theirs)); target != link {
+	all, _ := procfs.AllProcs()
+	for _, p := range all {
+		descriptors, _ := p.FileDescriptors() // the process may end meanwhile
+		for _, theirs := range descriptors {
+			if target, _ := os.Readlink(fmt.Sprintf("/proc/%d/fd/%d", p.PID, theirs)); target != link {
 				continue
 			}
-			if fd, err = duplicate(pid, theirs, inode); err == nil {
+			if fd, err = duplicate(p.PID, int(theirs), inode); err == nil {
 				return fd, nil
 			}
 		}
@@ -112,15 +113,4 @@ func duplicate(pid, theirs int, inode uint32) (int, error) {
 		return -1, errors.New("the process has closed the socket")
 	}
 	return fd, nil
-}
-
-// numbersIn lists the entries of a directory in /proc that are numbers. A process may end meanwhile.
-func numbersIn(dir string) (numbers []int) {
-	entries, _ := os.ReadDir(dir)
-	for _, e := range entries {
-		if n, err := strconv.Atoi(e.Name()); err == nil {
-			numbers = append(numbers, n)
-		}
-	}
-	return numbers
 }

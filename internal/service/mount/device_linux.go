@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/internal/host/sleep"
@@ -131,10 +132,13 @@ func (d device) dropCache() error {
 }
 
 func swapAreas() (paths []string) {
-	for line := range strings.Lines(readText("/proc/swaps")) {
-		if line[0] == '/' {
-			paths = append(paths, strings.ReplaceAll(strings.Fields(line)[0], `\040`, " "))
-		}
+	fsys, err := procfs.NewDefaultFS()
+	if err != nil {
+		return nil
+	}
+	areas, _ := fsys.Swaps()
+	for _, area := range areas {
+		paths = append(paths, strings.ReplaceAll(area.Filename, `\040`, " "))
 	}
 	return paths
 }

@@ -8,17 +8,19 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/proc"
 )
 
 // process is a process ID. The methods return zero values for a process that has ended.
 type process int
 
 func processes() (all []process) {
-	for _, dir := range glob("/proc/[1-9]*") {
-		if pid, err := strconv.Atoi(filepath.Base(dir)); err == nil {
-			all = append(all, process(pid))
-		}
+	listed, _ := procfs.AllProcs()
+	for _, p := range listed {
+		all = append(all, process(p.PID))
 	}
 	slices.Sort(all)
 	return all
@@ -96,15 +98,10 @@ func (s *search) isBusy(mount int, path string) bool {
 }
 
 func (s *search) hasMapped(p process) bool {
-	for line := range strings.Lines(readText(p.path("maps"))) {
-		var major, minor uint32
-		if fields := strings.Fields(line); len(fields) > 5 {
-			if n, _ := fmt.Sscanf(fields[3], "%x:%x", &major, &minor); n == 2 && slices.Contains(s.superblocks, unix.Mkdev(major, minor)) {
-				return true
-			}
-		}
-	}
-	return false
+	maps, _ := proc.Read(int(p), procfs.Proc.ProcMaps)
+	return slices.ContainsFunc(maps, func(m *procfs.ProcMap) bool {
+		return m.Pathname != "" && slices.Contains(s.superblocks, m.Dev)
+	})
 }
 
 func (s *search) namedSockets(p process) map[string]bool {

@@ -11,7 +11,10 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/prometheus/procfs"
+
 	"github.com/solevip/solevip/internal/text/printable"
+	"github.com/solevip/solevip/proc"
 )
 
 const cgroupMount = "/sys/fs/cgroup"
@@ -109,8 +112,8 @@ func nameProcesses(pids []int) string {
 	var names []string
 	for _, pid := range pids[:min(len(pids), most)] {
 		name := "a process that is ending"
-		if comm, err := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid)); err == nil {
-			name = fmt.Sprintf("process %d (%s)", pid, printable.Line(strings.TrimSpace(string(comm))))
+		if comm, err := proc.Read(pid, procfs.Proc.Comm); err == nil {
+			name = fmt.Sprintf("process %d (%s)", pid, printable.Line(comm))
 		}
 		names = append(names, name)
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/solevip/solevip/proc"
 )
 
 // gates are the files that let units start. Their paths contain the boot id, so a power cut closes
@@ -34,8 +36,11 @@ func (g gates) condition(id string) string {
 }
 
 func (g gates) path(id string) (string, error) {
-	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	return filepath.Join(g.runDir, gateDir, strings.ReplaceAll(strings.TrimSpace(string(boot)), "-", ""), id), err
+	boot := proc.BootID()
+	if boot == "" {
+		return "", errors.New("the kernel's boot id can't be read")
+	}
+	return filepath.Join(g.runDir, gateDir, strings.ReplaceAll(boot, "-", ""), id), nil
 }
 
 // isOpen is true in case of doubt.

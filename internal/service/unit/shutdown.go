@@ -6,15 +6,17 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"regexp"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 
 	sdunit "github.com/coreos/go-systemd/v22/unit"
+	"github.com/prometheus/procfs"
 
 	"github.com/solevip/solevip/internal/host/systemctl"
 	"github.com/solevip/solevip/internal/service"
+	"github.com/solevip/solevip/proc"
 )
 
 // orderPrefix begins the names of the units that [OrderShutdown] makes.
@@ -28,13 +30,14 @@ var foundations = []string{
 	"resource-agents-deps.target",
 }
 
-var serviceCgroup = regexp.MustCompile(`(?m)^\d+:(?:name=systemd)?:.*/([^/\n]+\.service)$`)
-
 // daemonUnit is the service that runs this process as its daemon, or else the packaged one.
 var daemonUnit = sync.OnceValue(func() string {
-	cgroups, _ := os.ReadFile("/proc/self/cgroup")
-	if m := serviceCgroup.FindSubmatch(cgroups); m != nil && os.Getppid() == 1 {
-		return string(m[1])
+	cgroups, _ := proc.Read(os.Getpid(), procfs.Proc.Cgroups)
+	for _, c := range cgroups {
+		isSystemds := len(c.Controllers) == 0 || slices.Equal(c.Controllers, []string{"name=systemd"})
+		if isSystemds && strings.HasSuffix(c.Path, ".service") && os.Getppid() == 1 {
+			return filepath.Base(c.Path)
+		}
 	}
 	return "solevip.service"
 })

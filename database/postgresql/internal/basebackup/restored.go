@@ -12,9 +12,12 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/prometheus/procfs"
+
 	"github.com/solevip/solevip/database/internal/backup"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/proc"
 )
 
 // Backup is what the files that a backup tool has left say about their origin.
@@ -112,8 +115,8 @@ var waitingTitle = regexp.MustCompile(`startup\s+waiting for [0-9A-F]{8}([0-9A-F
 // WaitsFor is the number of the file that a recovery lacks, or "". It works before the server answers.
 func WaitsFor(server []local.Process) string {
 	for _, p := range server {
-		title, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", p.ID))
-		if number := last(waitingTitle, title); number != "" {
+		title, _ := proc.Read(p.ID, procfs.Proc.CmdLine)
+		if number := last(waitingTitle, []byte(strings.Join(title, " "))); number != "" {
 			return number
 		}
 	}

@@ -4,9 +4,7 @@ package postmaster
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -14,9 +12,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/procfs"
+	"golang.org/x/sys/unix"
+
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/proc"
 )
 
 // Of is the server that has this data directory.
@@ -138,17 +140,11 @@ type ticks int64
 
 const tick = 10 * time.Millisecond
 
-// uptime is 0 where it isn't known.
+// uptime is the clock that dates the start of a process. It is 0 where it isn't known.
 func uptime() ticks {
-	text, _ := os.ReadFile("/proc/uptime")
-	seconds, _, _ := strings.Cut(string(text), " ")
-	n, _ := strconv.ParseInt(strings.Replace(seconds, ".", "", 1), 10, 64)
-	return ticks(n)
-}
-
-func file(p local.Process, name string) string {
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", p.ID, name))
-	return string(text)
+	var now unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &now)
+	return ticks(time.Duration(now.Nano()) / tick)
 }
 
 // untitled is false of a child, and of a process that is ending. A child names its job only when
@@ -157,39 +153,38 @@ func untitled(p local.Process) bool {
 	if gauge.StatOf(p.ID).Forked {
 		return false
 	}
-	title := file(p, "cmdline")
+	title := Title(p)
 	return title != "" && !strings.HasPrefix(title, "postgres: ")
 }
 
 // collectsLog is true of the logging collector, which outlives the postmaster and has no part in the data.
 func collectsLog(p local.Process) bool {
-	return strings.HasSuffix(strings.TrimRight(file(p, "cmdline"), " \x00"), ": logger")
+	return strings.HasSuffix(strings.TrimRight(Title(p), " "), ": logger")
 }
 
 // Sleep is a process at one instant.
 type Sleep struct {
 	process  local.Process
 	asleep   bool
-	switches string // how often it has left the processor
+	switches uint64 // how often it has left the processor
 }
 
 // SleepOf notes whether a process sleeps now. A signal would have woken it.
 func SleepOf(p local.Process) Sleep {
-	s := Sleep{process: p}
-	for line := range strings.Lines(file(p, "status")) {
-		s.asleep = s.asleep || strings.HasPrefix(line, "State:\tS")
-		if strings.Contains(line, "ctxt_switches:") {
-			s.switches += line
-		}
-	}
-	return s
+	asleep := gauge.StatOf(p.ID).State == "S"
+	status, err := proc.Read(p.ID, procfs.Proc.NewStatus) // afterwards, so that it counts a new sleep
+	return Sleep{process: p, asleep: asleep && err == nil, switches: status.TotalCtxtSwitches()}
 }
 
 // Lasts reports whether the process has slept ever since.
 func (s Sleep) Lasts() bool { return s.asleep && SleepOf(s.process) == s }
 
-// Title is a process's command line, or "" if it has ended. It may hold a secret.
-func Title(p local.Process) string { return strings.ReplaceAll(file(p, "cmdline"), "\x00", " ") }
+// Title is a process's command line with a space after each word, or "" if the process has ended.
+// It may hold a secret.
+func Title(p local.Process) string {
+	words, _ := proc.Read(p.ID, procfs.Proc.CmdLine)
+	return strings.Join(append(words, ""), " ")
+}
 
 // Command is the child of one of the server's processes, such as the shell of restore_command. It
 // is zero where there is none.
