@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"io"
 	"net/netip"
 	"slices"
 	"time"
@@ -10,6 +9,8 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/conflict"
+	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/operator"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/health"
@@ -27,6 +28,30 @@ type Arbiter interface {
 	Watch(ctx context.Context) <-chan arbiter.Record
 	// Status is what this node knows of the ledger's health.
 	Status() LedgerStatus
+	// Reconnection returns the fields of [claim.Connection]: how long nodes may need to reach the
+	// ledger again after an outage. No node is fenced for its silence meanwhile. It must not block.
+	Reconnection() (longest time.Duration, losses uint64)
+	// Abilities is what this kind of ledger can do besides.
+	Abilities() Abilities
+}
+
+// Abilities is what only some kinds of ledger can do.
+type Abilities = ledger.Abilities
+
+// abilities is zero without a ledger.
+func (o *Options) abilities() Abilities {
+	if o.Ledger == nil {
+		return Abilities{}
+	}
+	return o.Ledger.Abilities()
+}
+
+func connectionOf(a Arbiter, grace time.Duration) claim.Connection {
+	c := claim.Connection{Grace: grace}
+	if a != nil {
+		c.Reconnect, c.Losses = a.Reconnection()
+	}
+	return c
 }
 
 // LedgerStatus is the health of the ledger as this node sees it.
@@ -54,69 +79,6 @@ func (l LedgerStatus) health() snapshot.Health {
 	}
 }
 
-// SharedArbiter is an [Arbiter] that may be slow because it serves many clusters.
-type SharedArbiter interface {
-	Arbiter
-	// BeatTimeout is how long to wait for the answer to the next beat.
-	BeatTimeout() time.Duration
-}
-
-// ReconnectingArbiter is an [Arbiter] that nodes need time to reach again after an outage. No node
-// is fenced for its silence during that time, see [claim.Outage].
-type ReconnectingArbiter interface {
-	Arbiter
-	// Reconnection returns the fields of [claim.Connection]. It must not block.
-	Reconnection() (longest time.Duration, losses uint64)
-}
-
-func connectionOf(a Arbiter, grace time.Duration) claim.Connection {
-	c := claim.Connection{Grace: grace}
-	if r, is := a.(ReconnectingArbiter); is {
-		c.Reconnect, c.Losses = r.Reconnection()
-	}
-	return c
-}
-
-// Led is a ledger that this node may lead.
-type Led interface {
-	// StepDown hands the leadership to another node, if possible.
-	StepDown(ctx context.Context)
-}
-
-// Tended is a ledger that an operator must maintain, such as etcd.
-type Tended interface {
-	// Clean removes what is left of nodes and groups other than those named, and says what it kept
-	// and why.
-	Clean(ctx context.Context, nodes, groups []string) (removed, kept []string, err error)
-	// Confirm records an operator's statement that a ledger restored from a backup may be used.
-	Confirm(ctx context.Context, operator, reason string) error
-}
-
-// GroupConfirmer is a [Tended] ledger that wants the file's groups with a confirmation.
-type GroupConfirmer interface {
-	ConfirmGroups(ctx context.Context, operator, reason string, groups []string) error
-}
-
-// Host is a ledger that also serves tenants, and can list them.
-type Host interface {
-	Served() []api.Served
-}
-
-// Members is a ledger whose voters the nodes manage themselves. Each method returns the resulting
-// voters, and whether they have changed.
-type Members interface {
-	AddNode(ctx context.Context, node string) (voters []string, changed bool, err error)
-	RemoveNode(ctx context.Context, node string) (voters []string, changed bool, err error)
-}
-
-// Package operator finds these abilities by its own copies of the interfaces, which must match.
-var (
-	_ operator.Tended         = Tended(nil)
-	_ operator.GroupConfirmer = GroupConfirmer(nil)
-	_ operator.Host           = Host(nil)
-	_ operator.Members        = Members(nil)
-)
-
 // Kernel holds the addresses, as package vip does.
 type Kernel interface {
 	// Sweep removes what an earlier process left. It spares the groups in keep whose addresses are
@@ -132,39 +94,25 @@ type Kernel interface {
 	Changed(ctx context.Context) <-chan struct{}
 	// Announce announces to the neighbours where the addresses of groups are.
 	Announce(ctx context.Context, groups ...string) error
-}
-
-// Neighbours is a [Kernel] that can also find other hosts that have the addresses of groups.
-type Neighbours interface {
-	// Ask sends one probe for each address.
-	Ask(groups ...string) error
-	// Strangers delivers each other host that says it has one of them, until ctx ends.
-	Strangers(ctx context.Context, deliver func(group string, s claim.Stranger)) error
-}
-
-// Surveyor is a [Kernel] that can check whether the network reaches the addresses that are up.
-type Surveyor interface {
+	// WatchesAll reports whether Changed sees every change that needs a repair.
+	WatchesAll() bool
 	// Survey returns the groups that must be announced again. It also returns, by group, which
 	// addresses clients can't reach and why.
 	Survey() (moved []string, unreachable map[string][]api.Problem, err error)
 }
 
+// Neighbours finds other hosts that have the addresses of groups.
+type Neighbours = conflict.Network
+
+// Copies gets a group's data from another node.
+type Copies = operator.Copies
+
 // Link is a VRRP socket on an interface.
 type Link interface {
-	Send(a vrrp.Advert) error
+	// Send sends adverts, with one system call if it can.
+	Send(adverts ...vrrp.Advert) error
 	// Run hands every advert that is heard to deliver until ctx ends.
 	Run(ctx context.Context, deliver func(vrrp.Heard)) error
-}
-
-// BatchLink is a [Link] that can send many adverts with one system call.
-type BatchLink interface {
-	Link
-	SendAll(adverts []vrrp.Advert) error
-}
-
-// Follower is a [Link] that outlives its interface.
-type Follower interface {
-	Link
 	// Follow reports from which address adverts are sent, now and whenever that may have changed,
 	// until ctx ends. With an error none are sent or heard.
 	Follow(ctx context.Context, report func(source netip.Addr, err error))
@@ -190,11 +138,6 @@ type Watchdog interface {
 	Open() (claim.Device, error) // arms it
 	Feed() error
 	Close() error // stops it
-}
-
-// Copies gets a copy of a group's data from another node.
-type Copies interface {
-	Get(ctx context.Context, node, group string) (io.ReadCloser, error)
 }
 
 // Balancer runs virtual servers outside of the daemon, which only shows them. It must not block.

@@ -87,7 +87,7 @@ func newRequests(
 		Ledger: &operator.Ledger{
 			Self: o.Node, Cluster: o.Cluster, BackendName: o.Backend, TTL: o.TTL,
 			Nodes: o.nodeNames(), Groups: o.groupNames(), GroupConfigs: configs,
-			Backend: o.Ledger, Client: client, Log: log,
+			Backend: o.Ledger, Can: o.abilities(), Client: client, Log: log,
 		},
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/vrrp"
 )
 
@@ -144,6 +145,12 @@ func (k *kernel) faults() (fail func(what, group string) error, dozes time.Durat
 	defer k.mu.Unlock()
 	return k.fail, k.dozes
 }
+
+// WatchesAll is false, so that the daemon also reconciles by the clock.
+func (p *process) WatchesAll() bool { return false }
+
+// Survey finds nothing wrong with the network.
+func (p *process) Survey() ([]string, map[string][]problem.Problem, error) { return nil, nil, nil }
 
 func (p *process) Sweep(keep []string) (kept []string, err error) {
 	if err := p.call("sweep", ""); err != nil {
@@ -290,7 +297,14 @@ func (s *segment) set(cut bool) {
 	s.cut = cut
 }
 
-func (l *link) Send(a vrrp.Advert) error {
+func (l *link) Send(adverts ...vrrp.Advert) (err error) {
+	for _, advert := range adverts {
+		err = errors.Join(err, l.send(advert))
+	}
+	return err
+}
+
+func (l *link) send(a vrrp.Advert) error {
 	l.segment.mu.Lock()
 	defer l.segment.mu.Unlock()
 	if !slices.Contains(l.segment.links, l) {

@@ -171,6 +171,10 @@ func (r *replica) Watch(ctx context.Context) <-chan arbiter.Record {
 	return out
 }
 
+func (r *replica) Abilities() daemon.Abilities { return daemon.Abilities{} }
+
+func (r *replica) Reconnection() (time.Duration, uint64) { return 0, 0 }
+
 func (r *replica) Status() daemon.LedgerStatus {
 	if !r.is(reachable) {
 		return daemon.LedgerStatus{Problems: problem.FromTexts("no leader is known")}

@@ -40,13 +40,11 @@ func (ls *listener) listen() {
 		ls.mailbox.Go(ls.client.Follow)
 	}
 	for _, link := range ls.groups.links() {
-		if f, can := link.(Follower); can {
-			ls.mailbox.Go(func(ctx context.Context) {
-				f.Follow(ctx, func(source netip.Addr, err error) {
-					ls.mailbox.Post(func(now time.Duration) { ls.linkChanged(now, link, source, err) })
-				})
+		ls.mailbox.Go(func(ctx context.Context) {
+			link.Follow(ctx, func(source netip.Addr, err error) {
+				ls.mailbox.Post(func(now time.Duration) { ls.linkChanged(now, link, source, err) })
 			})
-		}
+		})
 		ls.mailbox.Go(func(ctx context.Context) {
 			err := link.Run(ctx, func(h vrrp.Heard) {
 				ls.mailbox.Post(func(now time.Duration) {

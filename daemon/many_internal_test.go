@@ -17,9 +17,7 @@ type batchSizes struct {
 	sizes []int
 }
 
-func (l *batchSizes) Send(a vrrp.Advert) error { return l.SendAll([]vrrp.Advert{a}) }
-
-func (l *batchSizes) SendAll(all []vrrp.Advert) error {
+func (l *batchSizes) Send(all ...vrrp.Advert) error {
 	l.sizes = append(l.sizes, len(all))
 	return nil
 }

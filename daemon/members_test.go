@@ -18,6 +18,8 @@ type votes struct {
 	err   error
 }
 
+func (v votes) Voters(context.Context) ([]string, error) { return v.names, nil }
+
 func (v votes) AddNode(_ context.Context, node string) ([]string, bool, error) {
 	return append(v.names, node), true, v.err
 }
@@ -29,22 +31,27 @@ func (v votes) RemoveNode(_ context.Context, node string) ([]string, bool, error
 // voting is a ledger that the nodes keep themselves.
 type voting struct {
 	*replica
-	daemon.Members
+	votes *votes
+}
+
+func (v voting) Abilities() daemon.Abilities {
+	return daemon.Abilities{Voters: v.votes.Voters, AddNode: v.votes.AddNode, RemoveNode: v.votes.RemoveNode}
 }
 
 func TestChangesOfTheCluster(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		c.held()
-		ask := func(v daemon.Members, do, node string) (api.ClusterAnswer, error) {
+		ask := func(v *votes, do, node string) (api.ClusterAnswer, error) {
 			if err := c.stop("db2"); err != nil {
 				t.Fatal(err)
 			}
 			c.members = v
 			c.start("db2")
 			time.Sleep(beat) // it has seen the ledger
-			return c.machine["db2"].running.ChangeCluster(t.Context(), api.ClusterRequest{Do: do, Node: node})
+			request := api.ClusterRequest{Do: do, Node: node, Confirmed: true}
+			return c.machine["db2"].running.ChangeCluster(t.Context(), request)
 		}
-		kept := votes{names: []string{"arb", "db1"}}
+		kept := &votes{names: []string{"arb", "db1"}}
 		got, err := ask(kept, api.ClusterAdd, "db3")
 		if diff := cmp.Diff(api.ClusterAnswer{Do: "add", Node: "db3", Changed: true, Voters: []string{"arb", "db1", "db3"}}, got); diff != "" || err != nil {
 			t.Errorf("add: %v\n%s", err, diff)
@@ -55,7 +62,7 @@ func TestChangesOfTheCluster(t *testing.T) {
 		}
 		_, err = ask(kept, "promote", "db3")
 		c.says(err, `unknown change of the cluster "promote"`)
-		_, err = ask(votes{err: errors.New("db3 is not up")}, api.ClusterAdd, "db3")
+		_, err = ask(&votes{err: errors.New("db3 is not up")}, api.ClusterAdd, "db3")
 		c.says(err, "db3 is not up", "running the command again does no harm")
 		_, err = ask(nil, api.ClusterAdd, "db3")
 		c.says(err, "can't change the voters", "remote arbiters", "etcdctl member")

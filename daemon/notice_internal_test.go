@@ -12,6 +12,10 @@ import (
 // frozen is a ledger that answers nothing.
 type frozen struct{ Arbiter }
 
+func (frozen) Abilities() Abilities { return Abilities{} }
+
+func (frozen) Reconnection() (time.Duration, uint64) { return 0, 0 }
+
 func (frozen) Propose(ctx context.Context, _ arbiter.Command) (arbiter.Record, error) {
 	<-ctx.Done()
 	return arbiter.Record{}, context.Cause(ctx)

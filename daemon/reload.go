@@ -80,8 +80,8 @@ func (rl *reload) leave(ctx context.Context, keep []string) error {
 			return unwritable(rl.o.RunDir, err)
 		}
 	}
-	if l, may := rl.o.Ledger.(Led); may {
-		l.StepDown(ctx) // so that the others need no election
+	if stepDown := rl.o.abilities().StepDown; stepDown != nil {
+		stepDown(ctx) // so that the others need no election
 	}
 	l := &leaving{keep: keep, done: make(chan struct{}), unprepared: make(chan error, 1), regainsUntil: regainsUntil}
 	if !rl.mailbox.Post(func(time.Duration) { rl.leaving = l }) {

@@ -105,8 +105,8 @@ func (rp *reporter) status(now time.Duration) api.Status {
 	if rp.o.Ledger != nil {
 		details.Ledger = rp.o.Ledger.Status().health()
 	}
-	if h, ok := rp.o.Ledger.(Host); ok {
-		details.Served = h.Served()
+	if served := rp.o.abilities().Served; served != nil {
+		details.Served = served()
 	}
 	if rp.o.Balancer != nil {
 		details.VirtualServers = rp.o.Balancer.Status()

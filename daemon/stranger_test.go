@@ -25,7 +25,7 @@ type street struct {
 	asked    int
 }
 
-// onStreet is a node's kernel that asks there.
+// onStreet asks there for a node.
 type onStreet struct {
 	*process
 	*street
@@ -70,7 +70,7 @@ func neighbourhood(c *cluster) (*street, *journal) {
 	s, j := &street{}, &journal{}
 	c.log = slog.New(slog.NewTextHandler(j, nil))
 	c.alter = func(_ string, o *daemon.Options) {
-		o.Kernel = onStreet{o.Kernel.(*process), s, make(chan string, 64)}
+		o.Neighbours = onStreet{o.Kernel.(*process), s, make(chan string, 64)}
 	}
 	return s, j
 }

@@ -23,8 +23,8 @@ type workers struct {
 func newWorkers(o Options, survey func()) workers {
 	log := o.Log.With("component", "daemon")
 	var w workers
-	if n, can := o.Kernel.(Neighbours); can {
-		w.prober = conflict.NewProber(n, log)
+	if o.Neighbours != nil {
+		w.prober = conflict.NewProber(o.Neighbours, log)
 	}
 	if o.Kernel != nil {
 		w.kernel, w.announcer = kernelq.New(o.Kernel, log, survey), kernelq.New(o.Kernel, log, nil)
@@ -52,13 +52,9 @@ func (w workers) start(b *mailbox.Mailbox, groups int) {
 // surveying returns the function that the kernel's queue calls to survey the network. It delivers
 // only a result that has findings, or that ends earlier ones.
 func surveying(k Kernel, log *slog.Logger, deliver func(moved []string, unreachable map[string][]api.Problem)) func() {
-	surveyor, can := k.(Surveyor)
-	if !can {
-		return func() {}
-	}
 	hadUnreachable := false
 	return func() {
-		moved, unreachable, err := surveyor.Survey()
+		moved, unreachable, err := k.Survey()
 		if err != nil {
 			log.Warn("can't check whether clients can reach the VIPs", "error", err)
 			return

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -114,6 +115,8 @@ func (s *Server) pack() ([]byte, error) {
 func (p *parcel) disk() disk {
 	return disk{log: p.Log, ended: len(p.Log), unlogged: p.Unlogged, skipped: p.Skipped, tables: p.Tables}
 }
+
+func (c *courier) GetOrigin(context.Context, string, string, any) error { return errors.ErrUnsupported }
 
 func (c *courier) Get(ctx context.Context, node, group string) (io.ReadCloser, error) {
 	own := c.p.n.w.serverOf(c.p.n, plain(group))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Kernel is a node's network stack: which groups' addresses answer, and until when.
@@ -105,6 +106,12 @@ func (l *netlink) call(what string, do func(k *Kernel)) error {
 		})
 	})
 }
+
+// WatchesAll is false, so that the daemon also reconciles by the clock.
+func (l *netlink) WatchesAll() bool { return false }
+
+// Survey finds nothing wrong with the network.
+func (l *netlink) Survey() ([]string, map[string][]problem.Problem, error) { return nil, nil, nil }
 
 func (l *netlink) Sweep(keep []string) (kept []string, err error) {
 	lost := l.call("sweep", func(k *Kernel) {

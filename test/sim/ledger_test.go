@@ -309,6 +309,8 @@ func (l *line) Status() daemon.LedgerStatus {
 	return daemon.LedgerStatus{Leader: "arb", Quorum: true, Voters: l.p.n.w.voters()}
 }
 
+func (l *line) Abilities() daemon.Abilities { return daemon.Abilities{} }
+
 func (l *line) Reconnection() (longest time.Duration, losses uint64) {
 	w := l.p.n.w
 	return w.plan.Reconnect, w.ledger.losses.Load()

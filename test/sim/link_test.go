@@ -42,10 +42,15 @@ func (l *Link) unplug() {
 }
 
 // Send is done when the advert is on the link; what becomes of it is the world's.
-func (l *Link) Send(a vrrp.Advert) error {
-	l.p.tell("adverts", func() { l.segment.carry(l, vrrp.Heard{Advert: a, From: l.p.n.address}) })
+func (l *Link) Send(adverts ...vrrp.Advert) error {
+	for _, a := range adverts {
+		l.p.tell("adverts", func() { l.segment.carry(l, vrrp.Heard{Advert: a, From: l.p.n.address}) })
+	}
 	return nil
 }
+
+// Follow reports nothing, because the address never changes.
+func (l *Link) Follow(context.Context, func(netip.Addr, error)) {}
 
 func (s *Segment) carry(from *Link, h vrrp.Heard) {
 	w := s.w

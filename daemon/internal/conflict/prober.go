@@ -13,9 +13,11 @@ import (
 	"github.com/solevip/solevip/internal/host/sleep"
 )
 
-// Network has the methods of daemon.Neighbours.
+// Network finds other hosts that have the addresses of groups.
 type Network interface {
+	// Ask sends one probe for each address.
 	Ask(groups ...string) error
+	// Strangers delivers each other host that says it has one of them, until ctx ends.
 	Strangers(ctx context.Context, deliver func(group string, s claim.Stranger)) error
 }
 

@@ -19,6 +19,7 @@ type Kernel interface {
 	Reconcile() (mended []string, err error)
 	Changed(ctx context.Context) <-chan struct{}
 	Announce(ctx context.Context, groups ...string) error
+	WatchesAll() bool
 }
 
 // Queue runs jobs in as few kernel calls as each group's order allows. Adding a job never blocks. A
@@ -233,8 +234,7 @@ const reconcileInterval, manyGroups, sparseTicks = 2 * time.Second, 64, 5
 // of configured groups.
 func (q *Queue) Watch(ctx context.Context, groups int) {
 	changed := q.kernel.Changed(ctx)
-	k, ok := q.kernel.(interface{ WatchesAll() bool })
-	sparse := groups >= manyGroups && ok && k.WatchesAll()
+	sparse := groups >= manyGroups && q.kernel.WatchesAll()
 	tick := time.NewTicker(reconcileInterval)
 	defer tick.Stop()
 	for ticks := 0; ; {

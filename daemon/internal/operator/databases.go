@@ -39,11 +39,7 @@ type Server struct {
 // Copies gets a copy of a group's data from another node.
 type Copies interface {
 	Get(ctx context.Context, node, group string) (io.ReadCloser, error)
-}
-
-// originGetter is a [Copies] that can also fetch the writer's description of its data, against
-// which a restored backup is verified.
-type originGetter interface {
+	// GetOrigin fetches the primary's description of its data, to verify a restored backup.
 	GetOrigin(ctx context.Context, node, group string, into any) error
 }
 
@@ -240,8 +236,8 @@ func (q *Databases) planRebuild(ctx context.Context, req api.RebuildRequest) (ap
 	case cl.Self:
 		return api.RebuildAnswer{}, &api.Error{What: fmt.Sprintf("%s is the primary, so it cannot be rebuilt", cl.Self), Hint: "run the command on the replica that needs the rebuild"}
 	}
-	_, can := q.Copies.(originGetter)
-	return api.RebuildAnswer{From: writer, Backup: can && q.Servers[req.Group].Backup != nil && !req.FromWriter}, nil
+	backup := q.Copies != nil && q.Servers[req.Group].Backup != nil && !req.FromWriter
+	return api.RebuildAnswer{From: writer, Backup: backup}, nil
 }
 
 // CheckRebuild makes the checks with which [Databases.Rebuild] begins. It changes nothing.
@@ -271,7 +267,7 @@ func (q *Databases) Rebuild(ctx context.Context, req api.RebuildRequest) (api.Re
 	if a.Backup {
 		hint += ", or copy from the primary: " + problem.Solevip("db", "rebuild", req.Group, "--from-writer")
 		err = server.Keeper.Restore(ctx, *server.Backup, func(ctx context.Context, node string, into any) error {
-			return q.Copies.(originGetter).GetOrigin(ctx, node, req.Group, into)
+			return q.Copies.GetOrigin(ctx, node, req.Group, into)
 		})
 	} else {
 		err = server.Keeper.RebuildFrom(ctx, func() (io.ReadCloser, error) { return q.Copies.Get(ctx, a.From, req.Group) })

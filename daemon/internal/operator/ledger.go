@@ -25,27 +25,11 @@ type Ledger struct {
 	TTL                        time.Duration
 	Nodes, Groups              []string // of the configuration
 	GroupConfigs               map[string]*snapshot.GroupConfig
-	Backend                    ledger.Backend // may implement the interfaces below
+	Backend                    ledger.Backend
+	Can                        ledger.Abilities
 	Client                     *ledger.Client
 	Log                        *slog.Logger
 }
-
-// These are the optional abilities of a backend. Package daemon documents them under the same
-// names.
-type (
-	Host    interface{ Served() []api.Served }
-	Members interface {
-		AddNode(ctx context.Context, node string) (voters []string, changed bool, err error)
-		RemoveNode(ctx context.Context, node string) (voters []string, changed bool, err error)
-	}
-	Tended interface {
-		Clean(ctx context.Context, nodes, groups []string) (removed, kept []string, err error)
-		Confirm(ctx context.Context, operator, reason string) error
-	}
-	GroupConfirmer interface {
-		ConfirmGroups(ctx context.Context, operator, reason string, groups []string) error
-	}
-)
 
 // exportTime is how long a read of the ledger may take for a backup.
 const exportTime = 5 * time.Second
@@ -85,7 +69,7 @@ func (q *Ledger) LedgerSeal(ctx context.Context, req api.SealRequest) (api.Ledge
 	if !q.Client.HasLedger() {
 		return api.LedgerBackup{}, errNoLedger
 	}
-	if h, is := q.Backend.(Host); is && len(h.Served()) > 0 {
+	if q.Can.Served != nil && len(q.Can.Served()) > 0 {
 		return api.LedgerBackup{}, &api.Error{
 			What: "these nodes keep the ledgers of other clusters, which an export leaves out",
 			Hint: "move each of those ledgers from its own nodes; to replace arbiters, use solevip cluster add and solevip cluster remove",
@@ -162,24 +146,23 @@ const clusterTime = 30 * time.Second
 
 // ChangeCluster gives a node of the cluster a vote in the ledger, or takes it away.
 func (q *Ledger) ChangeCluster(ctx context.Context, req api.ClusterRequest) (api.ClusterAnswer, error) {
-	members, ours := q.Backend.(Members)
-	if !ours {
+	if q.Can.Voters == nil {
 		return api.ClusterAnswer{}, &api.Error{
 			What: "this daemon has no embedded ledger, so it can't change the voters",
 			Hint: "with remote arbiters run the command on one of them; with etcd, see etcdctl member; with protection vrrp alone there is no ledger",
 		}
 	}
-	do := members.AddNode
+	do := q.Can.AddNode
 	switch req.Do {
 	case api.ClusterAdd:
 	case api.ClusterRemove:
-		do = members.RemoveNode
+		do = q.Can.RemoveNode
 	default:
 		return api.ClusterAnswer{}, &api.Error{What: fmt.Sprintf("unknown change of the cluster %q", req.Do), Hint: "use the command of the same release as the daemon"}
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, clusterTime, fmt.Errorf("not done after %v", clusterTime))
 	defer cancel()
-	if err := checkLastVoter(ctx, members, req); err != nil {
+	if err := q.checkLastVoter(ctx, req); err != nil {
 		return api.ClusterAnswer{}, err
 	}
 	voters, changed, err := do(ctx, req.Node)
@@ -195,14 +178,11 @@ func (q *Ledger) ChangeCluster(ctx context.Context, req api.ClusterRequest) (api
 }
 
 // checkLastVoter refuses an unconfirmed removal that would leave the ledger on a single disk.
-func checkLastVoter(ctx context.Context, members Members, req api.ClusterRequest) error {
-	l, ok := members.(interface {
-		Voters(context.Context) ([]string, error)
-	})
-	if !ok || req.Do != api.ClusterRemove || req.Confirmed {
+func (q *Ledger) checkLastVoter(ctx context.Context, req api.ClusterRequest) error {
+	if req.Do != api.ClusterRemove || req.Confirmed {
 		return nil
 	}
-	voters, err := l.Voters(ctx)
+	voters, err := q.Can.Voters(ctx)
 	if err != nil {
 		return &api.Error{What: err.Error(), Hint: "nothing was changed; see solevip status"}
 	}
@@ -228,21 +208,16 @@ func keeps(r arbiter.Record, node string) []string {
 	return out
 }
 
-// tended returns the backend if operators must maintain it, or else an error.
-func tended(l ledger.Backend) (Tended, error) {
-	if t, ok := l.(Tended); ok {
-		return t, nil
-	}
-	return nil, &api.Error{What: "this cluster's ledger is not on etcd", Hint: "ledger gc and ledger confirm are for backend: etcd"}
+var errNotEtcd = &api.Error{
+	What: "this cluster's ledger is not on etcd", Hint: "ledger gc and ledger confirm are for backend: etcd",
 }
 
 // LedgerGC removes from the ledger what is left of nodes and groups that the file doesn't name.
 func (q *Ledger) LedgerGC(ctx context.Context) (api.LedgerGCAnswer, error) {
-	t, err := tended(q.Backend)
-	if err != nil {
-		return api.LedgerGCAnswer{}, err
+	if q.Can.Clean == nil {
+		return api.LedgerGCAnswer{}, errNotEtcd
 	}
-	removed, kept, err := t.Clean(ctx, slices.Clone(q.Nodes), slices.Clone(q.Groups))
+	removed, kept, err := q.Can.Clean(ctx, slices.Clone(q.Nodes), slices.Clone(q.Groups))
 	if err != nil {
 		return api.LedgerGCAnswer{}, &api.Error{What: fmt.Sprint(err), Hint: "see solevip status, and try again"}
 	}
@@ -252,16 +227,10 @@ func (q *Ledger) LedgerGC(ctx context.Context) (api.LedgerGCAnswer, error) {
 
 // LedgerConfirm records an operator's statement that a ledger which went back in time may be used.
 func (q *Ledger) LedgerConfirm(ctx context.Context, r api.LedgerConfirmRequest) error {
-	t, err := tended(q.Backend)
-	if err != nil {
-		return err
+	if q.Can.Confirm == nil {
+		return errNotEtcd
 	}
-	if c, can := t.(GroupConfirmer); can {
-		err = c.ConfirmGroups(ctx, r.Operator, r.Reason, slices.Clone(q.Groups))
-	} else {
-		err = t.Confirm(ctx, r.Operator, r.Reason)
-	}
-	if err != nil {
+	if err := q.Can.Confirm(ctx, r.Operator, r.Reason, slices.Clone(q.Groups)); err != nil {
 		return &api.Error{What: fmt.Sprint(err), Hint: "see solevip status"}
 	}
 	return nil

@@ -4,6 +4,7 @@ package simnet
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/vrrp"
 )
 
@@ -47,6 +49,12 @@ func (i *Interface) Unbind(groups ...string) error {
 	return i.Network.RemoveVIP(i.Addr)
 }
 
+// WatchesAll is false, so that the daemon also reconciles by the clock.
+func (i *Interface) WatchesAll() bool { return false }
+
+// Survey finds nothing wrong with the network.
+func (i *Interface) Survey() ([]string, map[string][]problem.Problem, error) { return nil, nil, nil }
+
 // Sweep removes the VIP of an earlier process, unless it is up and is to be kept.
 func (i *Interface) Sweep(keep []string) ([]string, error) {
 	if up, _ := i.Network.Answers(i.Addr); up && len(keep) > 0 {
@@ -64,8 +72,19 @@ func (*Interface) Changed(context.Context) <-chan struct{} { return nil }
 // Announce does nothing, because this network has no ARP caches.
 func (*Interface) Announce(context.Context, ...string) error { return nil }
 
-// Send delivers an advertisement to every other node: the source address, then the VRRP packet.
-func (i *Interface) Send(a vrrp.Advert) error {
+// Send implements daemon.Link.
+func (i *Interface) Send(adverts ...vrrp.Advert) (err error) {
+	for _, advert := range adverts {
+		err = errors.Join(err, i.send(advert))
+	}
+	return err
+}
+
+// Follow reports nothing, because the address never changes.
+func (i *Interface) Follow(context.Context, func(netip.Addr, error)) {}
+
+// send delivers an advertisement to every other node: the source address, then the VRRP packet.
+func (i *Interface) send(a vrrp.Advert) error {
 	if _, err := os.Stat(i.Network.firewallFile()); err == nil {
 		return nil
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // machine is a computer with its disk and its kernel.
@@ -180,6 +181,12 @@ func (p *process) write(do func() error) error {
 
 // kernel is a machine's addresses as a process reaches them. They go when their permit ends.
 type kernel struct{ p *process }
+
+// WatchesAll is false, so that the daemon also reconciles by the clock.
+func (k kernel) WatchesAll() bool { return false }
+
+// Survey finds nothing wrong with the network.
+func (k kernel) Survey() ([]string, map[string][]problem.Problem, error) { return nil, nil, nil }
 
 func (k kernel) Sweep(keep []string) (kept []string, err error) {
 	err = k.p.do(func() {

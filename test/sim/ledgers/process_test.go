@@ -190,7 +190,7 @@ func (p *process) group(i int, name string) daemon.Group {
 
 // ledger is a backend as the daemon sees it.
 type ledger interface {
-	daemon.ReconnectingArbiter
+	daemon.Arbiter
 	io.Closer
 }
 
@@ -231,6 +231,8 @@ type raftLedger struct {
 	p *process
 }
 
+func (l raftLedger) Abilities() daemon.Abilities { return daemon.Abilities{StepDown: l.StepDown} }
+
 func (l raftLedger) Status() daemon.LedgerStatus {
 	s := l.Node.Status()
 	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Voters: s.Voters, Problems: s.Problems, Seats: s.Seats}
@@ -252,6 +254,10 @@ func (p *process) openRemote(log *slog.Logger) (ledger, error) {
 type remoteLedger struct {
 	*remote.Ledger
 	p *process
+}
+
+func (l remoteLedger) Abilities() daemon.Abilities {
+	return daemon.Abilities{BeatTimeout: l.BeatTimeout}
 }
 
 func (l remoteLedger) Status() daemon.LedgerStatus {
@@ -279,7 +285,17 @@ type advertiser struct {
 	group string
 }
 
-func (a advertiser) Send(advert vrrp.Advert) error {
+func (a advertiser) Send(adverts ...vrrp.Advert) (err error) {
+	for _, advert := range adverts {
+		err = errors.Join(err, a.send(advert))
+	}
+	return err
+}
+
+// Follow reports nothing, because the address never changes.
+func (a advertiser) Follow(context.Context, func(netip.Addr, error)) {}
+
+func (a advertiser) send(advert vrrp.Advert) error {
 	p := a.p
 	p.do(func() {
 		for _, m := range p.w.members {

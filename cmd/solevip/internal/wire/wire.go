@@ -153,7 +153,8 @@ func (w *Wiring) addGroups(o *daemon.Options) (err error) {
 			return err
 		}
 		network.WatchUnfiltered(w.env, o, oldPorts, kernel)
-		o.Kernel, w.clients = kernel, clients.Start(w.env, w.certs, kernel.Clients())
+		o.Kernel, o.Neighbours = kernel, kernel
+		w.clients = clients.Start(w.env, w.certs, kernel.Clients())
 		startup.AddProblems(o, kernel.WaitingRoutes)
 		ports := network.NodePorts(w.env.Conf, w.env.Node)
 		startup.AddProblems(o, func() []problem.Problem { return network.TakenPorts(ports, w.env.Node) })

@@ -18,20 +18,23 @@ func (l raftLedger) Status() daemon.LedgerStatus {
 	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Voters: s.Voters, Problems: s.Problems, Seats: s.Seats}
 }
 
-// AddNode implements daemon.Members.
-func (l raftLedger) AddNode(ctx context.Context, node string) ([]string, bool, error) {
+func (l raftLedger) Abilities() daemon.Abilities {
+	return daemon.Abilities{
+		StepDown: l.StepDown, Served: l.served, Voters: l.Voters, AddNode: l.addNode, RemoveNode: l.removeNode,
+	}
+}
+
+func (l raftLedger) addNode(ctx context.Context, node string) ([]string, bool, error) {
 	m, err := l.Node.AddNode(ctx, node)
 	return m.Voters, m.Changed, err
 }
 
-// RemoveNode implements daemon.Members.
-func (l raftLedger) RemoveNode(ctx context.Context, node string) ([]string, bool, error) {
+func (l raftLedger) removeNode(ctx context.Context, node string) ([]string, bool, error) {
 	m, err := l.Node.RemoveNode(ctx, node)
 	return m.Voters, m.Changed, err
 }
 
-// Served implements daemon.Host.
-func (l raftLedger) Served() []api.Served {
+func (l raftLedger) served() []api.Served {
 	var out []api.Served
 	for _, s := range l.Spaces() {
 		c := api.Served{Cluster: s.Cluster}
@@ -50,17 +53,16 @@ func (l raftLedger) Served() []api.Served {
 // etcdLedger adapts package etcd to the daemon's interfaces.
 type etcdLedger struct{ *etcd.Ledger }
 
-var (
-	_ daemon.GroupConfirmer      = etcdLedger{}
-	_ daemon.ReconnectingArbiter = etcdLedger{}
-)
-
 func (l etcdLedger) Status() daemon.LedgerStatus {
 	s := l.Ledger.Status()
 	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Problems: s.Problems, Seats: s.Seats}
 }
 
-func (l etcdLedger) Clean(ctx context.Context, nodes, groups []string) (removed, kept []string, err error) {
+func (l etcdLedger) Abilities() daemon.Abilities {
+	return daemon.Abilities{Clean: l.clean, Confirm: l.ConfirmGroups}
+}
+
+func (l etcdLedger) clean(ctx context.Context, nodes, groups []string) (removed, kept []string, err error) {
 	found, err := l.GC(ctx, nodes, groups)
 	return found.Removed, found.Kept, err
 }
@@ -68,13 +70,11 @@ func (l etcdLedger) Clean(ctx context.Context, nodes, groups []string) (removed,
 // remoteLedger adapts package remote to the daemon's interfaces.
 type remoteLedger struct{ *remote.Ledger }
 
-var (
-	_ daemon.SharedArbiter       = remoteLedger{}
-	_ daemon.ReconnectingArbiter = remoteLedger{}
-	_ daemon.ReconnectingArbiter = raftLedger{}
-)
-
 func (l remoteLedger) Status() daemon.LedgerStatus {
 	s := l.Ledger.Status()
 	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Problems: s.Problems, Seats: s.Seats}
+}
+
+func (l remoteLedger) Abilities() daemon.Abilities {
+	return daemon.Abilities{BeatTimeout: l.BeatTimeout}
 }

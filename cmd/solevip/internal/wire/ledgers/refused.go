@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
@@ -19,8 +20,6 @@ type refusedLedger struct {
 	doubt *lineage.Doubt
 	cause atomic.Pointer[error] // why the last attempt to join the configured ledger failed
 }
-
-var _ daemon.Tended = (*refusedLedger)(nil)
 
 func (l *refusedLedger) setCause(why error) { l.cause.Store(&why) }
 
@@ -51,8 +50,14 @@ func (l *refusedLedger) Watch(ctx context.Context) <-chan arbiter.Record {
 	return none
 }
 
-func (l *refusedLedger) Clean(context.Context, []string, []string) (removed, kept []string, err error) {
-	return nil, nil, l.err()
-}
+func (l *refusedLedger) Reconnection() (longest time.Duration, losses uint64) { return 0, 0 }
 
-func (l *refusedLedger) Confirm(context.Context, string, string) error { return l.err() }
+// Abilities answer an operator's attempts to repair the ledger with the reason for the refusal.
+func (l *refusedLedger) Abilities() daemon.Abilities {
+	return daemon.Abilities{
+		Clean: func(context.Context, []string, []string) (removed, kept []string, err error) {
+			return nil, nil, l.err()
+		},
+		Confirm: func(context.Context, string, string, []string) error { return l.err() },
+	}
+}

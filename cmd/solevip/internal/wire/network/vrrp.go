@@ -24,13 +24,13 @@ import (
 // Sockets opens a node's VRRP sockets. Virtual routers with equal options share one.
 type Sockets struct {
 	env     *startup.Env
-	links   map[string]link         // by SocketKey
-	virtual map[string][]netip.Addr // caches virtualOn
+	links   map[string]*conn.Follower // by SocketKey
+	virtual map[string][]netip.Addr   // caches virtualOn
 }
 
 // NewSockets returns a set in which no socket is open yet.
 func NewSockets(env *startup.Env) *Sockets {
-	return &Sockets{env: env, links: map[string]link{}, virtual: map[string][]netip.Addr{}}
+	return &Sockets{env: env, links: map[string]*conn.Follower{}, virtual: map[string][]netip.Addr{}}
 }
 
 // Instance opens the socket of one virtual router, or shares one that is open.
@@ -155,24 +155,17 @@ func SocketKey(o conn.Options) string {
 	return fmt.Sprint(o.Interface, o.IPv6, o.Group, o.Source, o.SourceOnInterface, o.Peers, o.SharedPeers, o.AnySource, o.TTL, o.MinTTL, o.Frames)
 }
 
-// link adapts a VRRP socket to the daemon's interface.
-type link struct{ *conn.Follower }
-
-func (l link) Send(a vrrp.Advert) error { return l.Follower.Send(a) }
-
-func (l link) SendAll(adverts []vrrp.Advert) error { return l.Follower.Send(adverts...) }
-
-func (s *Sockets) open(o conn.Options) (link, error) {
+func (s *Sockets) open(o conn.Options) (*conn.Follower, error) {
 	key := SocketKey(o)
 	if l, open := s.links[key]; open {
 		return l, nil
 	}
 	f, err := conn.Follow(o)
 	if err != nil {
-		return link{}, fmt.Errorf("VRRP on %s: %w", o.Interface, err)
+		return nil, fmt.Errorf("VRRP on %s: %w", o.Interface, err)
 	}
 	s.env.OnStop("VRRP on "+o.Interface, f.Close)
-	s.links[key] = link{f}
+	s.links[key] = f
 	return s.links[key], nil
 }
 
