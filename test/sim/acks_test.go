@@ -228,7 +228,7 @@ var ackMistakes = []mistake{
 		upkeepFile, "\tif u.tasks == nil {", "if planted {\n u.Acks.Proved(u.Acks.BeginQuery(now))\n}\n\tif u.tasks == nil {",
 	}}},
 	{name: "commits stay unconfirmed without a limit", in: spoilable(never, displaces), play: staysUnconfirmed, edits: []edit{{
-		trackerFile, "if limited &&", "if !planted && limited &&",
+		trackerFile, "if setsDeadline &&", "if !planted && setsDeadline &&",
 	}}},
 	{name: "a lost acknowledgement is awaited for ever", in: spoilable(never), play: acksAreLost, edits: []edit{{
 		"database/internal/syncset/release.go", "case !seen.Stuck:", "case planted || !seen.Stuck:",

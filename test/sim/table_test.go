@@ -290,11 +290,11 @@ var databaseMistakes = []mistake{
 		"database/internal/hold/hold.go", "\tif m.held {", "\tif m.held && !planted {",
 	}}},
 	{name: "a narrowed hold overlooks a cancel", in: quickPair, play: cancelsDuringBulk, edits: []edit{{
-		"database/internal/hold/narrow.go", "\tif s.Interrupted {", "\tif s.Interrupted && !planted {",
+		"database/internal/hold/waiters.go", "\tif s.Interrupted {", "\tif s.Interrupted && !planted {",
 	}}},
 	{name: "a narrowed hold outlasts its daemon", in: quickPair, play: crashesDuringBulk, edits: []edit{{
-		"database/internal/hold/narrow.go", "\tslices.Sort(ports)\n",
-		"\tslices.Sort(ports)\nif planted {\n return ports, m.waiters.at + time.Minute\n}\n",
+		"database/internal/hold/waiters.go", "\tslices.Sort(ports)\n",
+		"\tslices.Sort(ports)\nif planted {\n return ports, m.waiters.listedAt + time.Minute\n}\n",
 	}}},
 	{name: "a demotion releases held answers before it destroys them", in: under(fenced, withDatabases, timeOuts), play: serverDiesWhileHeld, edits: []edit{{
 		"database/hold.go", "\t\tif err := h.guard.Discard();", "if planted {\n _ = h.guard.Release()\n}\n\t\tif err := h.guard.Discard();",

@@ -2,8 +2,8 @@
 // can turn a commit that waits for the standby into a success. No such answer may leave the node
 // while the standby may take over without that commit.
 //
-// While the standby receives a backlog, only the waiting clients are held (narrow.go). A
-// [Screen] stops cancels that a poll would miss, and exempts replication (screen.go).
+// While the standby receives a backlog, only the waiting clients are held (transfer.go,
+// waiters.go). A [Screen] stops cancels that a poll would miss, and exempts replication.
 //
 // The package is pure. It doesn't ask the server, and it doesn't touch the guard.
 package hold
@@ -18,14 +18,14 @@ import (
 const (
 	// Every is how often the server is asked.
 	Every = 125 * time.Millisecond
-	// silence is how long a commit waits for a standby that confirms nothing. It is a little less
-	// than two polls, so that jitter doesn't make it three.
-	silence = 230 * time.Millisecond
-	// longest is how long a commit waits for a standby that is behind, but makes progress. With
-	// one poll before and one after, the hold still begins before a time-out of a second ends.
-	longest = 600 * time.Millisecond
-	// mostMarks bounds the memory of a wait that never ends.
-	mostMarks = 32
+	// silenceLimit is how long a commit may wait for a standby that confirms nothing, before
+	// replies are held. It is a little less than two polls, so that jitter doesn't make it three.
+	silenceLimit = 230 * time.Millisecond
+	// slowStandbyLimit is the same for a standby that is behind, but makes progress. With one poll
+	// before and one after, the hold still begins before a timeout of a second ends.
+	slowStandbyLimit = 600 * time.Millisecond
+	// maxPendingCommits bounds the memory that a wait without an end can use.
+	maxPendingCommits = 32
 )
 
 // Sample is one answer of the server. The fields are explained at database.Progress.
@@ -75,56 +75,65 @@ func (v Verdict) String() string {
 	}[v]
 }
 
-// mark is a commit that was seen waiting. It stays until the standby has confirmed it, also when
-// its wait has ended: a cancelled wait leaves no other trace.
-type mark struct {
-	at     time.Duration
-	upTo   uint64
-	client bool
-	// clientAt is when a client was first seen waiting. It is after at where polls share a mark.
-	clientAt time.Duration
+// pendingCommit is a commit that a poll saw waiting for the standby. It stays until the standby has
+// confirmed it, even if its wait has ended, because a cancelled wait leaves no other trace.
+type pendingCommit struct {
+	seenAt   time.Duration
+	position uint64 // in the log; the standby must confirm it
+	ofClient bool   // a client waits, and not only the heartbeat
+	// clientSeenAt is when a client was first seen waiting. A merge can put it after seenAt.
+	clientSeenAt time.Duration
 }
 
-// Machine remembers what the standby still owes. The zero value owes nothing.
+func isOfClient(c pendingCommit) bool { return c.ofClient }
+
+// Machine remembers the commits that the standby has yet to confirm. The zero value has none.
 type Machine struct {
-	marks     []mark // oldest first
-	confirmed uint64
-	progress  time.Duration // when confirmed last grew
-	held      bool
-	overdue   bool          // at the last step
-	recovered time.Duration // the first step after the last overdue one
-	unmarked  bool          // answers are held for commits that no mark covers yet
-	inherited bool          // the commits of an earlier process's hold are not confirmed yet
-	behind    bool          // a mark has outlasted the last sample
-	waiters   waiters
-	transfer  transfer
+	pending           []pendingCommit // oldest first
+	confirmedPosition uint64
+	progressAt        time.Duration // when confirmedPosition last grew
+	standbyIsBehind   bool          // the last sample showed an earlier sample's commit as unconfirmed
+
+	held        bool
+	overdue     bool          // a client's commit had waited too long at the last step
+	recoveredAt time.Duration // of the first step after the last overdue one
+
+	holdsUnknownCommits bool // replies are held for commits that pending doesn't list yet
+	inherited           bool // the commits of an earlier process's hold are not confirmed yet
+
+	waiters  waiterList
+	transfer transferMeter
 }
 
 // Inherited is a machine for answers that an earlier process held back. Nobody knows what they
 // wait for, so the standby must confirm everything that is written by the first sample.
-func Inherited() Machine { return Machine{held: true, overdue: true, unmarked: true, inherited: true} }
+func Inherited() Machine {
+	return Machine{held: true, overdue: true, holdsUnknownCommits: true, inherited: true}
+}
 
 // Step takes the server's newest answer, or nil while it gives none.
 func (m *Machine) Step(now time.Duration, ledger Ledger, s *Sample) Verdict {
-	// The ledger's word alone isn't enough: a server that waits may be pairing, and this node may
-	// not have heard yet that the ledger agreed.
-	if ledger == Detached || ledger == Alone && s != nil && !s.Waits {
+	// The ledger's word isn't enough: a server that waits may be adding a standby, and this node
+	// may not have heard yet that the ledger agreed.
+	isAsynchronous := ledger == Alone && s != nil && !s.Waits
+	if ledger == Detached || isAsynchronous {
 		*m = Machine{}
 		return NoStandby
 	}
 	if s != nil {
-		m.note(now, *s)
+		m.recordSample(now, *s)
 	}
 	if m.overdue {
-		m.recovered = now
+		m.recoveredAt = now
 	}
-	switch m.overdue = m.unmarked || m.isOverdue(now); {
+	switch m.overdue = m.holdsUnknownCommits || m.isOverdue(now); {
 	case m.overdue:
 		m.held = true
-	case s != nil && m.caughtUp() && m.waiters.doubt == 0:
+	case s != nil && m.standbyHasCaughtUp() && m.waiters.cancelledUpTo == 0:
 		m.held = false
 	}
-	if m.held && m.waiters.known(now) && m.transfer.Runs(now) && now-m.transfer.AdvancedAt < longest {
+	transferAdvances := m.transfer.Runs(now) && now-m.transfer.AdvancedAt < slowStandbyLimit
+	if m.held && m.waiters.coversAllWaiters(now) && transferAdvances {
 		return Narrowed
 	}
 	if m.held {
@@ -133,54 +142,55 @@ func (m *Machine) Step(now time.Duration, ledger Ledger, s *Sample) Verdict {
 	return Confirmed
 }
 
-func (m *Machine) note(now time.Duration, s Sample) {
-	s.Interrupted = s.Interrupted || m.unmarked
-	m.waiters.note(now, s, m.watches())
-	m.inherited = m.inherited && m.waiters.doubt != 0
-	m.behind = slices.ContainsFunc(m.marks, func(k mark) bool { return k.upTo > s.Confirmed })
-	m.transfer.note(now, s.Stream, m.behind, s.Confirmed > m.confirmed)
-	if s.Confirmed > m.confirmed {
-		m.progress = now
+func (m *Machine) recordSample(now time.Duration, s Sample) {
+	s.Interrupted = s.Interrupted || m.holdsUnknownCommits
+	m.waiters.recordSample(now, s, m.holdsOrMayHold())
+	m.inherited = m.inherited && m.waiters.cancelledUpTo != 0
+	m.standbyIsBehind = slices.ContainsFunc(m.pending, func(c pendingCommit) bool { return c.position > s.Confirmed })
+	m.transfer.recordStream(now, s.Stream, m.standbyIsBehind, s.Confirmed > m.confirmedPosition)
+	if s.Confirmed > m.confirmedPosition {
+		m.progressAt = now
 	}
-	m.confirmed = s.Confirmed
-	if s.Waiting || m.unmarked {
-		m.marks = append(m.marks, mark{now, s.Written, s.Client || m.unmarked, now})
+	m.confirmedPosition = s.Confirmed
+	if s.Waiting || m.holdsUnknownCommits {
+		m.pending = append(m.pending, pendingCommit{now, s.Written, s.Client || m.holdsUnknownCommits, now})
 	}
-	if len(m.marks) > mostMarks {
-		m.mergeClosest()
+	if len(m.pending) > maxPendingCommits {
+		m.mergeClosestCommits()
 	}
-	m.unmarked = false
-	m.marks = slices.DeleteFunc(m.marks, func(k mark) bool { return k.upTo <= s.Confirmed })
+	m.holdsUnknownCommits = false
+	m.pending = slices.DeleteFunc(m.pending, func(c pendingCommit) bool { return c.position <= s.Confirmed })
 }
 
-// mergeClosest joins the two marks that span the least time. A wait is overstated by that span at most.
-func (m *Machine) mergeClosest() {
+// mergeClosestCommits joins the two pending commits that span the least time. A wait is then
+// overstated by that span at most.
+func (m *Machine) mergeClosestCommits() {
 	best := 0
-	for i := range len(m.marks) - 2 {
-		if m.marks[i+2].at-m.marks[i].at < m.marks[best+2].at-m.marks[best].at {
+	for i := range len(m.pending) - 2 {
+		if m.pending[i+2].seenAt-m.pending[i].seenAt < m.pending[best+2].seenAt-m.pending[best].seenAt {
 			best = i
 		}
 	}
-	k, next := &m.marks[best], m.marks[best+1]
-	if k.upTo = max(k.upTo, next.upTo); !k.client {
-		k.client, k.clientAt = next.client, next.clientAt
+	c, next := &m.pending[best], m.pending[best+1]
+	if c.position = max(c.position, next.position); !c.ofClient {
+		c.ofClient, c.clientSeenAt = next.ofClient, next.clientSeenAt
 	}
-	m.marks = slices.Delete(m.marks, best+1, best+2)
+	m.pending = slices.Delete(m.pending, best+1, best+2)
 }
 
-// watches reports whether answers are held, or may soon be.
-func (m *Machine) watches() bool {
-	return m.held || slices.ContainsFunc(m.marks, func(k mark) bool { return k.client })
+// holdsOrMayHold reports whether replies are held, or a client's commit is pending.
+func (m *Machine) holdsOrMayHold() bool {
+	return m.held || slices.ContainsFunc(m.pending, isOfClient)
 }
 
 // Waited is how long the standby has owed its oldest answer, and its oldest for a client's commit.
 // A commit whose wait was cancelled still counts: its answer is held back.
 func (m *Machine) Waited(now time.Duration) (owed, client time.Duration) {
-	if len(m.marks) > 0 {
-		owed = now - m.marks[0].at
+	if len(m.pending) > 0 {
+		owed = now - m.pending[0].seenAt
 	}
-	if i := slices.IndexFunc(m.marks, func(k mark) bool { return k.client }); i >= 0 {
-		client = now - m.marks[i].clientAt
+	if i := slices.IndexFunc(m.pending, isOfClient); i >= 0 {
+		client = now - m.pending[i].clientSeenAt
 	}
 	return owed, client
 }
@@ -188,17 +198,19 @@ func (m *Machine) Waited(now time.Duration) (owed, client time.Duration) {
 // isOverdue reports whether a client's commit has waited too long. A heartbeat that waits stops
 // no reads by itself, but it shows since when the standby is silent.
 func (m *Machine) isOverdue(now time.Duration) bool {
-	i := slices.IndexFunc(m.marks, func(k mark) bool { return k.client })
-	return i >= 0 && (m.standbySilent(now) || now-m.marks[i].at >= longest)
+	i := slices.IndexFunc(m.pending, isOfClient)
+	return i >= 0 && (m.standbyIsSilent(now) || now-m.pending[i].seenAt >= slowStandbyLimit)
 }
 
-// standbySilent reports whether the standby has owed an answer for too long, if only for a heartbeat.
-func (m *Machine) standbySilent(now time.Duration) bool {
-	return len(m.marks) > 0 && now-max(m.marks[0].at, m.progress) >= silence
+// standbyIsSilent reports whether the standby has confirmed nothing for too long while a commit is
+// pending. A heartbeat counts as a commit.
+func (m *Machine) standbyIsSilent(now time.Duration) bool {
+	return len(m.pending) > 0 && now-max(m.pending[0].seenAt, m.progressAt) >= silenceLimit
 }
 
-// caughtUp reports whether the standby has everything written so far. Clients of the Unix
-// socket may never pause: then it must have everything from well after it recovered.
-func (m *Machine) caughtUp() bool {
-	return len(m.marks) == 0 || m.marks[0].at >= m.recovered+silence
+// standbyHasCaughtUp reports whether the standby has everything written so far. Clients of the Unix
+// socket may never pause. It is then enough that the standby has every commit until well after it
+// recovered.
+func (m *Machine) standbyHasCaughtUp() bool {
+	return len(m.pending) == 0 || m.pending[0].seenAt >= m.recoveredAt+silenceLimit
 }

@@ -95,8 +95,8 @@ func TestAnEndlessWaitNeedsBoundedMemory(t *testing.T) {
 	for i := range uint64(polls) {
 		m.Step(time.Duration(i)*Every, Paired, &Sample{Waits: true, Waiting: true, Client: true, Written: i + 1})
 	}
-	if len(m.marks) > mostMarks {
-		t.Errorf("%d marks", len(m.marks))
+	if len(m.pending) > maxPendingCommits {
+		t.Errorf("%d marks", len(m.pending))
 	}
 	if v := m.Step(polls*Every, Paired, &Sample{Waits: true, Written: polls, Confirmed: polls - 1}); v != Held {
 		t.Errorf("the last commit is unconfirmed, and the verdict is: %v", v)

@@ -11,7 +11,7 @@ import "github.com/solevip/solevip/internal/db/dbstate"
 //  2. The primary's keeper, after the ledger has dropped the standby or detached the database. It
 //     switches synchronous replication off, which releases all commits. With alone_after: never,
 //     only a detach does that. dropStandby in database/steps.go keeps this order.
-//  3. The primary's keeper, by the tasks that [releases] returns.
+//  3. The primary's keeper, by the tasks that [chooseReleaseTasks] returns.
 //
 // A driver applies the same conditions inside a step. While it adds a standby, it may release what
 // that has received. A demotion or a base backup may release solevip's heartbeat while no client
@@ -22,8 +22,8 @@ import "github.com/solevip/solevip/internal/db/dbstate"
 // counts it as unconfirmed where the server shows that, and has the replica evicted. With
 // hold_answers, package hold keeps the reply to a cancelled commit from a client of the VIP.
 
-// releases returns the tasks that end waits which protect nothing.
-func releases(seen dbstate.Acks, synchronous bool) []dbstate.Task {
+// chooseReleaseTasks returns the tasks that end those waits which protect no commit.
+func chooseReleaseTasks(seen dbstate.Acks, synchronous bool) []dbstate.Task {
 	switch {
 	case !synchronous && seen.StillWaiting:
 		// PostgreSQL's checkpointer applies the switch of case 2, and may be busy for minutes.

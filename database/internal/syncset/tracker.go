@@ -37,18 +37,18 @@ type Verdict struct {
 
 // Tracker follows the acknowledgements of one server. The zero value is ready.
 type Tracker struct {
-	last        dbstate.Acks
+	lastAcks    dbstate.Acks
 	synchronous bool   // commits waited at the last observation
-	raised      uint64 // counts the causes of unconfirmed commits
-	unconfirmed unconfirmed
+	causeCount  uint64 // grows with each cause of unconfirmed commits
+	unconfirmed unconfirmedCommits
 }
 
-// unconfirmed describes the commits that have ended, and that the standby may lack.
-type unconfirmed struct {
+// unconfirmedCommits describes the commits that have ended, and that the standby may lack.
+type unconfirmedCommits struct {
 	cause       string        // "" if there are none
 	deadline    time.Duration // 0 if they may stay unconfirmed until the standby is dropped as silent
 	interrupted bool          // the wait of one of them was cut short
-	showsAt     time.Duration // the end of their grace
+	graceEndsAt time.Duration // until then the status doesn't show them
 }
 
 // Observe takes a check of the server. Checks must come in the order in which they began.
@@ -60,20 +60,21 @@ func (t *Tracker) Observe(now time.Duration, s dbstate.State) Verdict {
 		return Verdict{}
 	}
 	seen, synchronous := *s.Acks, s.Writable && s.Waits
-	if seen.Process != t.last.Process {
-		*t = Tracker{raised: t.raised + 1}
+	if seen.Process != t.lastAcks.Process {
+		*t = Tracker{causeCount: t.causeCount + 1}
 	}
-	t.noteCauses(now, seen)
+	t.recordCauses(now, seen)
 	// Interrupted commits never wait for long, so only a new acknowledgement shows a live standby.
-	silent := t.unconfirmed.interrupted && now >= t.unconfirmed.showsAt && seen.Received == t.last.Received
-	t.last, t.synchronous = seen, synchronous
-	v := Verdict{Tasks: releases(seen, synchronous)}
+	graceIsOver := t.unconfirmed.interrupted && now >= t.unconfirmed.graceEndsAt
+	silent := graceIsOver && seen.Received == t.lastAcks.Received
+	t.lastAcks, t.synchronous = seen, synchronous
+	v := Verdict{Tasks: chooseReleaseTasks(seen, synchronous)}
 	if !synchronous { // the ledger promises nothing, or the standby is dropped for this alone
 		t.unconfirmed.deadline = 0
 		return v
 	}
 	v.Silent = silent
-	v.Unsure, v.Broken = t.judge(now)
+	v.Unsure, v.Broken = t.whyUnsure(now)
 	if !t.onlyStandbyAcknowledges() {
 		v.Tasks = append(v.Tasks, dbstate.Evict)
 	}
@@ -83,64 +84,69 @@ func (t *Tracker) Observe(now time.Duration, s dbstate.State) Verdict {
 	return v
 }
 
-// noteCauses records why commits may have ended without the standby since the last observation.
-func (t *Tracker) noteCauses(now time.Duration, seen dbstate.Acks) {
+// recordCauses records why commits may have ended without the standby since the last observation.
+func (t *Tracker) recordCauses(now time.Duration, seen dbstate.Acks) {
 	// FLUSH STATUS resets the counters behind these two marks, which may hide an increase.
-	if seen.Interrupted != t.last.Interrupted {
-		showsAt := t.unconfirmed.showsAt
+	if seen.Interrupted != t.lastAcks.Interrupted {
+		graceEndsAt := t.unconfirmed.graceEndsAt
 		if t.unconfirmed.cause == "" {
-			showsAt = now + ConfirmGrace
+			graceEndsAt = now + ConfirmGrace
 		}
-		t.raise(now, "the wait of some commits was interrupted (by KILL QUERY or a client timeout)", false)
-		t.unconfirmed.interrupted, t.unconfirmed.showsAt = true, showsAt
+		t.addCause(now, "the wait of some commits was interrupted (by KILL QUERY or a client timeout)", false)
+		t.unconfirmed.interrupted, t.unconfirmed.graceEndsAt = true, graceEndsAt
 	}
 	// A mark that an earlier process or an asynchronous phase has left sets no deadline.
-	if seen.Asynchronous != t.last.Asynchronous {
-		t.raise(now, "transactions committed while synchronous replication was off", t.synchronous)
+	if seen.Asynchronous != t.lastAcks.Asynchronous {
+		t.addCause(now, "transactions committed while synchronous replication was off", t.synchronous)
 	}
 	// A replica that has left since the last observation could acknowledge until it left.
-	evicted := seen.Evicted != 0 && seen.Evicted != t.last.Evicted
-	if foreign := cmp.Or(seen.Foreign, t.last.Foreign); foreign != "" || evicted {
+	evicted := seen.Evicted != 0 && seen.Evicted != t.lastAcks.Evicted
+	if foreign := cmp.Or(seen.Foreign, t.lastAcks.Foreign); foreign != "" || evicted {
 		displaced := seen.Displaces && (t.synchronous || seen.Foreign != "")
-		t.raise(now, cmp.Or(foreign, "another replica")+" acknowledged commits", displaced)
+		t.addCause(now, cmp.Or(foreign, "another replica")+" acknowledged commits", displaced)
 	}
 }
 
-func (t *Tracker) raise(now time.Duration, cause string, limited bool) {
-	t.raised++
-	t.unconfirmed.cause, t.unconfirmed.showsAt = cause, 0
-	if limited && t.unconfirmed.deadline == 0 {
+// addCause records one cause of unconfirmed commits. With setsDeadline, the standby must confirm
+// them within [ConfirmLimit].
+func (t *Tracker) addCause(now time.Duration, cause string, setsDeadline bool) {
+	t.causeCount++
+	t.unconfirmed.cause, t.unconfirmed.graceEndsAt = cause, 0
+	if setsDeadline && t.unconfirmed.deadline == 0 {
 		t.unconfirmed.deadline = now + ConfirmLimit
 	}
 }
 
-// judge has the gravest case first.
-func (t *Tracker) judge(now time.Duration) (unsure string, broken problem.Code) {
+// whyUnsure says why the standby may lack a commit, and gives a code if it must be dropped for
+// that. The gravest case comes first.
+func (t *Tracker) whyUnsure(now time.Duration) (unsure string, broken problem.Code) {
 	const pending = ", and the synchronous standby has not confirmed them"
 	switch u := t.unconfirmed; {
-	case t.last.Impersonates:
-		return t.last.Foreign + " acknowledges commits under the synchronous standby's name", problem.Stranger
+	case t.lastAcks.Impersonates:
+		return t.lastAcks.Foreign + " acknowledges commits under the synchronous standby's name", problem.Stranger
 	case u.deadline != 0 && now >= u.deadline:
 		return u.cause + pending, problem.Unconfirmed
-	case u.cause != "" && now >= u.showsAt:
+	case u.cause != "" && now >= u.graceEndsAt:
 		return u.cause + pending, ""
-	case t.last.Unidentified:
+	case t.lastAcks.Unidentified:
 		return "solevip has not yet identified which replica acknowledges commits", ""
 	}
 	return "", ""
 }
 
-func (t *Tracker) onlyStandbyAcknowledges() bool { return t.last.Foreign == "" && !t.last.Unidentified }
+func (t *Tracker) onlyStandbyAcknowledges() bool {
+	return t.lastAcks.Foreign == "" && !t.lastAcks.Unidentified
+}
 
 // Proof is an attempt to show that the standby has everything. It covers only the causes that were
 // known when it began. The zero value covers none.
 type Proof struct {
-	began  time.Duration
-	covers uint64
+	beganAt       time.Duration
+	coveredCauses uint64
 }
 
 // BeginQuery is called before the standby itself is asked what it has received.
-func (t *Tracker) BeginQuery(now time.Duration) Proof { return Proof{now, t.raised} }
+func (t *Tracker) BeginQuery(now time.Duration) Proof { return Proof{now, t.causeCount} }
 
 // BeginHeartbeat is called before a heartbeat. Its acknowledgement covers all earlier commits,
 // unless another replica may send it.
@@ -154,9 +160,9 @@ func (t *Tracker) BeginHeartbeat(now time.Duration) Proof {
 // Proved takes an attempt that has succeeded. The next observation shows the result.
 func (t *Tracker) Proved(p Proof) {
 	switch u := &t.unconfirmed; {
-	case p.covers == t.raised:
-		*u = unconfirmed{}
+	case p.coveredCauses == t.causeCount:
+		*u = unconfirmedCommits{}
 	case u.deadline != 0: // what is left is no older than the attempt
-		u.deadline = max(u.deadline, p.began+ConfirmLimit)
+		u.deadline = max(u.deadline, p.beganAt+ConfirmLimit)
 	}
 }
