@@ -1,0 +1,14 @@
+package account
+
+import (
+	"testing"
+
+	"github.com/solevip/solevip/test/kit/formats"
+)
+
+func TestFormatsOfThePreviousRelease(t *testing.T) {
+	formats.Check(t, map[string]any{
+		"message": new(Message),
+		"record":  new(record),
+	})
+}

@@ -1,0 +1,15 @@
+package mariadb
+
+import (
+	"testing"
+
+	"github.com/solevip/solevip/test/kit/formats"
+)
+
+func TestFormatsOfThePreviousRelease(t *testing.T) {
+	formats.Check(t, map[string]any{
+		"header":  new(header),
+		"origin":  new(origin),
+		"refetch": new(refetch),
+	})
+}

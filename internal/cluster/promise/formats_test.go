@@ -1,0 +1,14 @@
+package promise
+
+import (
+	"testing"
+
+	"github.com/solevip/solevip/test/kit/formats"
+)
+
+func TestFormatsOfThePreviousRelease(t *testing.T) {
+	formats.Check(t, map[string]any{
+		"answer":  new(answer),
+		"request": new(request),
+	})
+}

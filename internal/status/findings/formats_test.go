@@ -1,0 +1,14 @@
+package findings
+
+import (
+	"testing"
+
+	"github.com/solevip/solevip/test/kit/formats"
+)
+
+func TestFormatsOfThePreviousRelease(t *testing.T) {
+	formats.Check(t, map[string]any{
+		"packed-services": new(packedServices),
+		"stored":          new(stored),
+	})
+}

@@ -1,0 +1,14 @@
+package notify
+
+import (
+	"testing"
+
+	"github.com/solevip/solevip/test/kit/formats"
+)
+
+func TestFormatsOfThePreviousRelease(t *testing.T) {
+	formats.Check(t, map[string]any{
+		"event":    new(Event),
+		"incident": new(Incident),
+	})
+}

@@ -1,0 +1,14 @@
+package disk
+
+import (
+	"testing"
+
+	"github.com/solevip/solevip/test/kit/formats"
+)
+
+func TestFormatsOfThePreviousRelease(t *testing.T) {
+	formats.Check(t, map[string]any{
+		"extension": new(extension),
+		"identity":  new(identity),
+	})
+}

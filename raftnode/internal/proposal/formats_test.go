@@ -1,0 +1,13 @@
+package proposal
+
+import (
+	"testing"
+
+	"github.com/solevip/solevip/test/kit/formats"
+)
+
+func TestFormatsOfThePreviousRelease(t *testing.T) {
+	formats.Check(t, map[string]any{
+		"item": new(Item),
+	})
+}
