@@ -49,24 +49,6 @@ func (a Accept) Takes(e Evidence) bool {
 	return slices.Contains(strings.Split(string(a), ","), string(e))
 }
 
-// In is the policy as a [Take] says it in this ledger. Version 1 knows no choice about new boots, and
-// counts each. [StandbyDetached] needs version 5.
-func (a Accept) In(r Record) Accept {
-	if r.KnowsUnfenced() || a == "" {
-		return a
-	}
-	var kinds []Evidence
-	if !r.KnowsMachines() {
-		kinds = append(kinds, NewBoot)
-	}
-	for word := range strings.SplitSeq(string(a), ",") {
-		if e := Evidence(word); e != StandbyDetached && (e != NewBootAnywhere || r.KnowsMachines()) {
-			kinds = append(kinds, e)
-		}
-	}
-	return AcceptOf(kinds...)
-}
-
 // complete reports whether nothing is left out that can't be.
 func (r Record) complete(a Accept) bool {
 	return !slices.ContainsFunc(r.always(), func(e Evidence) bool { return !a.Takes(e) })

@@ -1,7 +1,6 @@
 package arbiter
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -42,48 +41,6 @@ func TestANoteIsNoNewLife(t *testing.T) {
 		if SameLives(was, other) != same {
 			t.Errorf("%q and %q: the same lives should be %v", was, other, same)
 		}
-	}
-}
-
-// An older program can't read a command with a field that it doesn't know.
-func TestNothingIsToldOfDatabasesBeforeAllKnowThem(t *testing.T) {
-	a := Boot{Node: "a", Kernel: "k", Incarnation: "i"}
-	for _, c := range []Command{
-		Take{Boot: a, Life: "7.1"}, Beat{Boot: a, Servers: "db\t7.1\t\n"}, Open{Boot: a}, Pair{Boot: a}, Alone{Boot: a}, Entrust{Node: "a"},
-	} {
-		if err := (Record{Version: 1}).Proposable("a", c); !errors.Is(err, ErrNotProposed) {
-			t.Errorf("%v: proposed to nodes that don't know it: %v", c, err)
-		}
-		if err := (Record{Version: 2}).Proposable("a", c); err != nil {
-			t.Errorf("%v: %v", c, err)
-		}
-	}
-}
-
-func TestNothingOfVersion3IsProposedBeforeAllKnowIt(t *testing.T) {
-	a := Boot{Node: "a", Kernel: "k", Incarnation: "i"}
-	for _, c := range []Command{
-		Witness{Boot: a}, Cycle{Boot: a}, Cycled{Boot: a}, Intent{Boot: a, Restore: true}, Clear{Boot: a, Restore: true}, Detach{Node: "a"},
-		Trust{Node: "a"}, Alone{Boot: a, Gap: true}, Alone{Boot: a, Seen: 1},
-	} {
-		if err := (Record{Version: 2}).Proposable("a", c); !errors.Is(err, ErrNotProposed) {
-			t.Errorf("%v: proposed to nodes that don't know it: %v", c, err)
-		}
-		if err := (Record{Version: 3}).Proposable("a", c); err != nil {
-			t.Errorf("%v: %v", c, err)
-		}
-	}
-}
-
-func TestAnOpenQuotesNoSerialBeforeVersion4(t *testing.T) {
-	open := Open{Group: "db", Boot: Boot{Node: "a"}}
-	groups := map[string]Group{"db": {Data: Data{Serial: 7}}}
-	older, newer := Record{Version: 3, Groups: groups}, Record{Version: 4, Groups: groups}
-	if err := errors.Join(older.Readable(open.Quoting(older)), newer.Readable(open.Quoting(newer))); err != nil {
-		t.Error(err)
-	}
-	if err := older.Readable(open.Quoting(newer)); !errors.Is(err, ErrNotProposed) {
-		t.Errorf("proposed to nodes that don't know it: %v", err)
 	}
 }
 

@@ -8,9 +8,6 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// withDetach is the version of the ledger that brought [Detach].
-const withDetach = 3
-
 // Detach ends solevip's care of the database behind a group. Each member proposes it before its
 // server is made an ordinary one. From the first of them on, nobody opens or closes a server. The
 // writer's stays writable, so only the writer may hold the group. It excludes the partner's [Take].

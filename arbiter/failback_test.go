@@ -57,16 +57,6 @@ func TestFailbackCommands(t *testing.T) {
 	}
 }
 
-func TestOlderLedgersGetNothingOfFailback(t *testing.T) {
-	for _, c := range []Command{
-		SetPin{}, Move{Pin: Pin{Node: "a"}}, Move{Failback: FailbackRequest{Serial: 1}}, Beat{Ranks: "x"}, Release{Suspends: true},
-	} {
-		if (Record{Version: withFailback - 1}).Readable(c) == nil {
-			t.Errorf("%+v could be proposed", c)
-		}
-	}
-}
-
 func FuzzRanks(f *testing.F) {
 	f.Add(uint8(150), 1, int64(1_800_000_000_000), "db1 is\tbehind\nby 2 s")
 	f.Add(uint8(1), 0, int64(0), strings.Repeat("ü", 400))

@@ -2,17 +2,6 @@ package arbiter
 
 import "github.com/solevip/solevip/internal/problem"
 
-// withCauses is the version from which a failed fence has its causes on record.
-const withCauses = 3
-
-// CausesToRecord is the value for the field Causes of a command; "" while an older node may have to read it.
-func (r Record) CausesToRecord(causes problem.FenceCauses) string {
-	if !r.AtLeast(withCauses) {
-		return ""
-	}
-	return string(causes)
-}
-
 // Why returns the causes of a fence that failed, and none of any other.
 func (f Fence) Why() problem.FenceCauses {
 	switch {

@@ -66,9 +66,6 @@ func TestThousandsOfGroupsAreOneChange(t *testing.T) {
 
 func TestWhatCannotBePublished(t *testing.T) {
 	r := Record{Version: 1, Nodes: map[string]Node{"a": {}}}
-	if r.Readable(Publish{Node: "a"}) == nil {
-		t.Error("it may be proposed beside nodes of the former release")
-	}
 	for name, c := range map[string]Publish{
 		"an unknown node": {Node: "b", Findings: "x"},
 		"long findings":   {Node: "a", Findings: strings.Repeat("x", MaxFindings+1)},

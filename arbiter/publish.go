@@ -5,9 +5,6 @@ import (
 	"strings"
 )
 
-// withPublish is the version of the ledger that brought [Publish].
-const withPublish = 2
-
 // MaxFindings bounds a node's findings, in bytes.
 const MaxFindings = 2 << 10
 

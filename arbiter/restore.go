@@ -56,19 +56,20 @@ func Restored(r Record, groups ...string) Record {
 	return out
 }
 
-// Imported is the ledger that an import builds on an export; id is random. Nodes of a former release
-// can't read its [Origin], so version 3 is in force in it, whatever the export has.
+// Imported is the ledger that an import builds on an export; id is random. It has at least
+// [OldestVersion], so it doesn't wait for nodes that the export knew with an older release.
 //
 // The export of a sealed ledger is as good as that ledger, which gave out no rights since. Any other
 // export is a backup: see [Restored], which the groups are for.
 func Imported(export Record, id string, groups ...string) Record {
 	var r Record
+	export.Version = max(export.Version, OldestVersion)
 	if export.Sealed() {
 		r = succeeding(export)
 	} else {
 		r = Restored(export, groups...)
 	}
-	r.Version, r.Origin = max(r.Version, withSeal), Origin{ID: id, Seal: export.Seal.ID}
+	r.Origin = Origin{ID: id, Seal: export.Seal.ID}
 	return r
 }
 
@@ -92,9 +93,7 @@ func succeeding(sealed Record) Record {
 		if !g.Suspect.IsZero() {
 			g.Protection = ProtectFence // a lease never expires here that is renewed there
 			awaited = append(awaited, g.Suspect.Node)
-			if r.KnowsFaults() {
-				g.Reset = "the ledger was migrated, or its migration was cancelled"
-			}
+			g.Reset = "the ledger was migrated, or its migration was cancelled"
 		}
 		g.Epoch += restoreLeap
 		r.Groups[name] = g

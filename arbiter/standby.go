@@ -5,9 +5,6 @@ import (
 	"fmt"
 )
 
-// withStandby is the version of the ledger that brought it.
-const withStandby = 2
-
 // Standby takes a node out of service, or back into it: a node on standby hands over what it holds, and
 // takes nothing. That outlives its daemon and its boots. Who may hold what is safe without it, so it only tells
 // the node itself what to wish for.
@@ -49,9 +46,6 @@ func (c Standby) apply(r Record) (Record, error) {
 // The drain lock lets one node at a time be updated. It is advice, like [Standby]: a node that has it
 // may still take any group, so it blocks no failover, and no guarantee depends on it. It outlives
 // reboots, and nothing in the ledger ends it but a [SetDrain].
-
-// withDrain is the version of the ledger that brought [Drain].
-const withDrain = 6
 
 // DrainState is how far a node's drain has come. It is "" without one.
 type DrainState string

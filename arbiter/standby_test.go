@@ -57,7 +57,4 @@ func TestTheDrainLock(t *testing.T) {
 	do(SetDrain{Node: "b", Target: "a", Seen: 1}, "", "")
 	do(SetDrain{Node: "a", Target: "a", State: DrainRunning}, Stale, "") // a late copy
 	do(SetDrain{Node: "b", Target: "b", Seen: 1, State: DrainSwitching}, "", "b")
-	if (Record{Version: withDrain - 1}).Readable(SetDrain{}) == nil {
-		t.Error("an older release would get the command")
-	}
 }

@@ -144,8 +144,8 @@ func (c *Cycler) restoreAny(s Situation) Action {
 
 // decide finishes what was begun before it begins anything.
 func (c *Cycler) decide(s Situation) Action {
-	if !s.Record.KnowsCycles() {
-		return c.reportRestored()
+	if s.Record.Outdated() {
+		return nil
 	}
 	c.firstSeen = cmp.Or(c.firstSeen, s.Now)
 	if cycle := c.announced; cycle != nil {
@@ -261,7 +261,7 @@ func (c *Cycler) report(s Situation) Action {
 		e.Detail = fmt.Sprintf("the fence device reports off, but %s kept renewing its lease", node)
 		e.Causes = problem.ListFenceCauses(problem.NewFenceCause(0, e.Method, problem.FenceFalseOff, ""))
 	}
-	causes := s.Record.CausesToRecord(e.Causes)
+	causes := string(e.Causes)
 	if !e.Commanded {
 		return Propose{arbiter.Cycled{
 			Boot: c.Self, Target: node, Seen: n.Cycle.Serial, End: arbiter.CycleUntouched, Method: e.Method,

@@ -81,11 +81,7 @@ func (s *story) cuts(by arbiter.Boot, then arbiter.Then) error {
 			Target: f.Target, Group: f.Group, Epoch: f.Epoch, Operator: f.Operator, Reason: f.Reason,
 			Then: then, Devices: 1,
 		}}
-		if s.ledger.KnowsOwe() {
-			return s.happens(owe)
-		}
-		s.cycler.Remember(owe)
-		return nil
+		return s.happens(owe)
 	}
 	return errors.New("no fence is open")
 }

@@ -27,8 +27,6 @@ func (f *facts) whyNoData() reason {
 	switch known := f.rec.Groups[name].Data.Known(); {
 	case !known && !f.cfg.Database:
 		return reason{}
-	case !f.rec.KnowsData():
-		return because(problem.ReasonAwaitingUpgrade, "the database can't be promoted until solevip is upgraded on every node")
 	case !f.cfg.Database && !f.rec.Groups[name].Data.IsDetached():
 		return because(problem.OtherFile, "the group has a database, but this node's configuration has none")
 	}
@@ -106,5 +104,5 @@ func (s *Session) beatEvery() time.Duration {
 // newLife reports whether the ledger knows another life of a server here than it has. Others wait for that: nobody becomes a
 // partner in a life that was not told.
 func (s *Session) newLife() bool {
-	return s.rec.KnowsData() && !arbiter.SameLives(s.servers, s.former().Servers)
+	return !arbiter.SameLives(s.servers, s.former().Servers)
 }

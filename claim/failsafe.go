@@ -70,7 +70,7 @@ func (f *Failsafe) Renewed(e Renewed) arbiter.Heirs {
 	for i := range f.heirs {
 		f.heirs[i].trouble = ""
 	}
-	if f.offered = f.rec.KnowsHeirs() && !slices.ContainsFunc(f.heirs, f.gone); f.offered {
+	if f.offered = !f.rec.Outdated() && !slices.ContainsFunc(f.heirs, f.gone); f.offered {
 		return f.names
 	}
 	return ""
@@ -202,14 +202,6 @@ func (f *Failsafe) View(now time.Duration) (v FailsafeView) {
 
 // TellHeirs says which heirs the next beats record; see [Failsafe.Renewed].
 func (s *Session) TellHeirs(heirs arbiter.Heirs) { s.heirs = heirs }
-
-// toldHeirs are those of the next beat. An import may have brought an older version of the ledger.
-func (s *Session) toldHeirs() arbiter.Heirs {
-	if !s.rec.KnowsHeirs() {
-		return ""
-	}
-	return s.heirs
-}
 
 // Holds reports whether the ledger names this boot as the group's holder, and no suspect.
 func (m *Machine) Holds() bool { return m.mine() && m.clear() }

@@ -37,9 +37,6 @@ func WhySpared(r arbiter.Record, group arbiter.Group, self string, silent bool) 
 		return p
 	}
 	p.Remedy, p.Command = p.Remedy+", or check that nothing of the previous daemon is left; then", confirm(node, "--former")
-	if node == self && !r.Answers() {
-		p.Remedy += ", on another node"
-	}
 	return p
 }
 
@@ -59,7 +56,7 @@ func (f *facts) spared(now time.Duration) reason {
 	if is.Space() != s.Space() {
 		patience += f.takeover(s.Node)
 	}
-	if !silent && f.rec.Answers() && is.Follows(s) && now < f.suspectAt+patience {
+	if !silent && is.Follows(s) && now < f.suspectAt+patience {
 		return becausef(problem.ReasonSuspectMayRelease, "solevip on %s has restarted, and is stopping what its previous process left running", s.Node)
 	}
 	return reasonOf(WhySpared(f.rec, g, f.cfg.Self.Node, silent))

@@ -14,7 +14,7 @@ import (
 // process, or for a group that the file has no more. A report renews nothing: when it is agreed, it
 // is no [Renewed].
 func (s *Session) Forgotten(now time.Duration, pursued func(arbiter.Fence) bool) []arbiter.Report {
-	if now < s.closeAt || !s.rec.Current(s.self) {
+	if now < s.closeAt || s.rec.Outdated() || !s.rec.Current(s.self) {
 		return nil
 	}
 	var out []arbiter.Report

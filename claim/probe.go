@@ -14,9 +14,6 @@ import (
 
 // awaitsProbe says which member may run the group's services, if any.
 func (f *facts) awaitsProbe(now time.Duration) reason {
-	if !f.rec.KnowsProbes() {
-		return reason{}
-	}
 	for _, name := range f.cfg.Peers {
 		n := f.rec.Nodes[name]
 		report, silent := n.Probe(f.cfg.Group), f.still(name, now)
@@ -51,13 +48,4 @@ func (s *Session) TellProbes(probes string) bool {
 	changed := s.probes != probes
 	s.probes = probes
 	return changed
-}
-
-// probesFor is the report for a command, if the ledger can take it. A first registration brings its
-// own version.
-func (s *Session) probesFor(first bool) string {
-	if first || s.rec.KnowsProbes() {
-		return s.probes
-	}
-	return ""
 }

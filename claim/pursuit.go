@@ -124,7 +124,7 @@ func (p *pursuit) report(known *facts, open arbiter.Fence) Action {
 	}
 	return Propose{arbiter.Report{
 		Boot: known.cfg.Self, Target: e.Suspect, Group: open.Group, Epoch: open.Epoch, Method: e.Method, Outcome: e.Outcome, Detail: e.Detail,
-		Causes: known.rec.CausesToRecord(e.Causes),
+		Causes: string(e.Causes),
 	}}
 }
 

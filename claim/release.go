@@ -6,12 +6,18 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/internal/problem"
 )
 
 // leaves reports whether this epoch is being given up, or should be.
 func (m *Machine) leaves() bool {
-	return !m.want || m.tenure.leaving == m.group.Epoch || m.addresses.elsewhere(&m.facts) || m.lacksData() != ""
+	return !m.want || m.awaitsUpgrade() || m.tenure.leaving == m.group.Epoch || m.addresses.elsewhere(&m.facts) ||
+		m.lacksData() != ""
+}
+
+// awaitsUpgrade reports whether the ledger is [arbiter.Record.Outdated]. The machine then releases
+// what it has, and asks for nothing.
+func (m *Machine) awaitsUpgrade() bool {
+	return m.seen && m.cfg.Protection != arbiter.ProtectVRRP && m.rec.Outdated()
 }
 
 // leave begins to give the epoch up when the group is to move and its new node is alive.
@@ -62,26 +68,16 @@ func (m *Machine) release() Action {
 	return Propose{m.explained(r)}
 }
 
-// explained adds to a release what people want to know, as far as the ledger's version has room.
+// explained adds to a release what people want to know.
 func (m *Machine) explained(r arbiter.Release) arbiter.Release {
 	why, unclean := m.tenure.why, ""
-	if to := m.tenure.movedTo(r.Epoch); to != "" && !m.rec.KnowsUnclean() {
-		why = problem.LegacyMovePrefix + to
-	}
 	if start := m.failed.start; start.epoch == r.Epoch && !start.newest.IsZero() {
 		why = start.newest.Past()
 	}
 	if r.Dirty {
 		unclean = m.whyUnclean()
 	}
-	switch {
-	case m.rec.KnowsUnclean():
-		r.Why, r.Unclean, r.MovedTo = arbiter.Brief(why), arbiter.Brief(unclean), m.tenure.movedTo(r.Epoch)
-	case m.rec.AtLeast(2) && r.Dirty:
-		r.Why = arbiter.Brief(why + "; " + unclean)
-	case m.rec.AtLeast(2):
-		r.Why = arbiter.Brief(why)
-	}
+	r.Why, r.Unclean, r.MovedTo = arbiter.Brief(why), arbiter.Brief(unclean), m.tenure.movedTo(r.Epoch)
 	return r
 }
 
@@ -100,6 +96,8 @@ func (m *Machine) whyLost(now time.Duration) string {
 		return "no node holds the group"
 	case !m.want:
 		return m.why.String()
+	case m.awaitsUpgrade():
+		return arbiter.WhyOutdated
 	case m.tenure.dropped == m.group.Epoch:
 		return m.tenure.why
 	case m.lacksData() != "":

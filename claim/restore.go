@@ -45,10 +45,8 @@ const (
 
 // restoration is what a [Cycler] remembers while a node's power is owed.
 type restoration struct {
-	// unrecorded stands in for the ledger's record while an older version is in force.
-	unrecorded arbiter.PowerCycle
-	urgent     bool     // a power cycle has read a device off, so it is switched on at once
-	attempt    *powerOn // under way
+	urgent  bool     // a power cycle has read a device off, so it is switched on at once
+	attempt *powerOn // under way
 
 	restoreProgress
 }
@@ -77,33 +75,10 @@ type powerOn struct {
 	settled bool // no power-off command can have a further effect
 }
 
-// Remember takes a power-off that the ledger's version can't record. It is undone like a recorded
-// one, but only by this process.
-func (c *Cycler) Remember(o arbiter.Owe) {
-	w := c.watch(o.Cut.Target.Node)
-	w.unrecorded = w.unrecorded.With(o)
-}
-
-// owed returns the record of a node's owed power.
-func (c *Cycler) owed(r arbiter.Record, node string) arbiter.PowerCycle {
-	n, w := r.Nodes[node], c.watch(node)
-	if n.Cycle.Owed {
-		w.unrecorded = arbiter.PowerCycle{}
-		return n.Cycle
-	}
-	for _, f := range slices.Backward(r.Fences) {
-		if f.Target.Node == node {
-			w.unrecorded = w.unrecorded.After(f, n)
-			break
-		}
-	}
-	return w.unrecorded
-}
-
 // track brings the progress of a node's restoration up to date.
 func (c *Cycler) track(s Situation, node string) *powerWatch {
 	w := c.watch(node)
-	if owed := c.owed(s.Record, node); owed.Owed && owed != w.owed {
+	if owed := s.Record.Nodes[node].Cycle; owed.Owed && owed != w.owed {
 		w.restoreProgress = restoreProgress{owed: owed, since: s.Now}
 	} else if !owed.Owed && w.owed.Owed {
 		w.owed, w.urgent, w.ended, w.report = arbiter.PowerCycle{}, false, true, nil
@@ -216,7 +191,7 @@ func (c *Cycler) needsProof(s Situation, node string) bool {
 		return true
 	case !s.Record.Suspects(node):
 		return false
-	case c.readable(s, node) && w.reads.count == 0 && s.Record.KnowsCycles():
+	case c.readable(s, node) && w.reads.count == 0 && !s.Record.Outdated():
 		return true
 	}
 	return !c.silent(s, node) && !n.Fenced && !w.urgent && s.Now < w.allowed.since+lateCut
@@ -248,7 +223,7 @@ func (c *Cycler) restored(now time.Duration, e Revived) {
 	oneDevice := bits.OnesCount64(a.Cut.Devices) <= 1 // of several, another may obey later
 	switch {
 	case !e.On:
-		c.failed(now, node, young)
+		c.failed(now, node)
 	case a.settled && !w.foundOff && !a.Cut.Confirmed:
 		c.end(node, arbiter.CycleDropped)
 	case a.settled || w.foundOff && oneDevice:
@@ -260,17 +235,12 @@ func (c *Cycler) restored(now time.Duration, e Revived) {
 	}
 }
 
-// failed counts a failed attempt. The attempts go on, unless only this process knows of them: then the
-// status can't warn an operator who is about to work on the machine.
-func (c *Cycler) failed(now time.Duration, node string, young bool) {
+// failed counts a failed attempt. The attempts go on.
+func (c *Cycler) failed(now time.Duration, node string) {
 	w := c.watch(node)
 	w.failures++
 	w.postpone(now)
-	switch {
-	case w.unrecorded == w.owed && w.failures >= reportAfter && !young:
-		w.report, w.ended = c.entry(w), true
-		w.unrecorded, w.owed = arbiter.PowerCycle{}, arbiter.PowerCycle{}
-	case w.unrecorded != w.owed && w.failures == reportAfter:
+	if w.failures == reportAfter {
 		w.report = c.entry(w)
 	}
 }
@@ -278,15 +248,8 @@ func (c *Cycler) failed(now time.Duration, node string, young bool) {
 // end finishes a node's restoration, and prepares the report to the ledger.
 func (c *Cycler) end(node string, how arbiter.CycleEnd) {
 	w := c.watch(node)
-	w.ended, w.report = true, nil
-	if w.unrecorded == w.owed {
-		if how == arbiter.CycleOn {
-			w.report = c.entry(w)
-		}
-		w.unrecorded, w.owed = arbiter.PowerCycle{}, arbiter.PowerCycle{}
-		return
-	}
-	if w.owed.Cut.IsZero() { // older versions know no other end
+	w.ended = true
+	if w.owed.Cut.IsZero() { // the ledger knows no other end without a recorded cut
 		how = arbiter.CycleOn
 	}
 	w.report = arbiter.Cycled{

@@ -84,7 +84,7 @@ func (f *facts) suspectedBefore() bool {
 func (f *facts) cutsNewBoot(suspect arbiter.Boot) bool {
 	_, back := f.returnedAs(suspect)
 	p := f.pulses[suspect.Node]
-	return f.rec.KnowsCycles() && (back || f.rebooted && p.At == p.Began)
+	return back || f.rebooted && p.At == p.Began
 }
 
 // cutsRunningNewBoot is [facts.cutsNewBoot] where the machine is known to have power.

@@ -42,7 +42,7 @@ func (m *Machine) MaySkip(r arbiter.Record) bool {
 		return false
 	case m.proposing && !m.any(): // the answer brings the next step
 		return true
-	case g.Holder.IsZero() || !m.clear() || r.KnowsAddresses() && g.Addresses != m.cfg.Addresses:
+	case g.Holder.IsZero() || !m.clear() || g.Addresses != m.cfg.Addresses:
 		return false
 	case m.mine(): // a beat makes a silent member's report count again
 		return !m.servicesReported()

@@ -34,7 +34,7 @@ func (m *Machine) patience() time.Duration { return m.cfg.Patience + 2*m.inspect
 // outlives restarts and reboots.
 func (m *Machine) ServiceNotes(r arbiter.Record) arbiter.ServiceNotes {
 	notes := arbiter.ServiceNotes{ExtraStart: m.inspected.ExtraStart, ExtraStop: m.inspected.ExtraStop}
-	if !r.Maintenance.On || !r.KnowsProbes() {
+	if !r.Maintenance.On {
 		return notes
 	}
 	epoch := r.Groups[m.cfg.Group].Epoch

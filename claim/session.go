@@ -39,7 +39,6 @@ type Session struct {
 	pulse      Pulse // of our node, also while another boot beats in its name
 	seen       bool
 	registered bool
-	plain      bool // a registration as the first was not agreed, so the next one is an ordinary one
 	proposing  bool
 	beatAt     time.Duration
 	tells      arbiter.Watchdog // what the ledger should know of a watchdog here
@@ -184,7 +183,7 @@ func (s *Session) proposed(now time.Duration, e Proposed) {
 	case e.Err != nil && succeed:
 		s.succeedAt = now + retryPause
 	case e.Err != nil:
-		s.beatAt, s.armAt, s.plain = now+retryPause, now+retryPause, true
+		s.beatAt, s.armAt = now+retryPause, now+retryPause
 		s.twin.slow = true
 		s.twin.spoke = arbiter.RefusedAs(e.Err) != arbiter.Stale
 	case s.registered:
@@ -223,7 +222,7 @@ func (s *Session) decide(now time.Duration) (Action, reason) {
 		return Propose{arbiter.Succeed{Boot: s.self, Groups: left}}, registered
 	case s.proposing || now < s.beatAt && !(s.news() && now >= s.earlyAt()):
 		return nil, registered
-	case s.registered && s.understated(): // so it registers again
+	case s.registered && (s.understated() || s.mayRaiseVersion()): // so it registers again
 	case s.registered:
 		s.proposing = true
 		return Propose{s.beat()}, registered
@@ -236,10 +235,9 @@ func (s *Session) decide(now time.Duration) (Action, reason) {
 		return nil, becausef(problem.ReasonNotRegistered, "checking that no other machine is running as %s", s.self.Node)
 	}
 	s.proposing, s.twin.spoke = true, true
-	first := len(s.rec.Nodes) == 0 && !s.plain
 	return Propose{arbiter.Register{
 		Boot: s.self, Seen: s.former().Beat, Shared: s.shared, TTLMS: s.ttl.Milliseconds(), Manual: s.Manual, Knows: arbiter.Version, Nodes: s.Nodes,
-		First: first, Probes: s.probesFor(first), Machine: s.untold(s.Machine, s.former().Machine), UUID: s.untold(s.UUID, s.former().UUID),
+		First: len(s.rec.Nodes) == 0, Probes: s.probes, Machine: s.Machine, UUID: s.UUID,
 	}}, registering
 }
 
@@ -250,9 +248,15 @@ func (s *Session) understated() bool {
 	return recorded > 0 && recorded < s.ttl.Milliseconds()
 }
 
+// mayRaiseVersion reports whether an outdated ledger waits for no node any more, as after a fence was
+// confirmed. Only a registration raises the version.
+func (s *Session) mayRaiseVersion() bool {
+	return s.rec.Outdated() && len(s.rec.OutdatedNodes(s.Nodes)) == 0
+}
+
 // untold is a fact about the hardware, where the ledger should know it and doesn't.
 func (s *Session) untold(is, recorded string) string {
-	if !s.rec.KnowsMachines() || s.registered && recorded == is {
+	if recorded == is {
 		return ""
 	}
 	return is
@@ -289,21 +293,10 @@ func (s *Session) TellRanks(ranks string) bool {
 	return changed
 }
 
-// toldRanks are the priorities, as far as the ledger's version has room for them.
-func (s *Session) toldRanks() string {
-	if !s.rec.KnowsFailback() {
-		return ""
-	}
-	return s.ranks
-}
-
 // beat is the renewal with everything that it tells.
 func (s *Session) beat() arbiter.Beat {
 	b := arbiter.Beat{Boot: s.self, Seen: s.former().Beat, Down: s.down, Machine: s.untold(s.Machine, s.former().Machine), UUID: s.untold(s.UUID, s.former().UUID)}
-	if s.rec.AtLeast(2) {
-		b.Unfit, b.Servers, b.Probes = s.unfit, s.servers, s.probesFor(false)
-	}
-	b.Heirs, b.Ranks = s.toldHeirs(), s.toldRanks()
+	b.Unfit, b.Servers, b.Probes, b.Heirs, b.Ranks = s.unfit, s.servers, s.probes, s.heirs, s.ranks
 	if s.rec.KnowsPlatforms() && s.former().Platform != s.Platform {
 		b.Platform = s.Platform
 	}
@@ -316,8 +309,8 @@ func (s *Session) beat() arbiter.Beat {
 func (s *Session) news() bool {
 	was := s.former()
 	better := len(s.down) < len(was.Down) || strings.Count(s.unfit, "\n") < strings.Count(was.Unfit, "\n")
-	differs := was.Probes != s.probesFor(false) || was.Heirs != s.toldHeirs() || was.Ranks != s.toldRanks()
-	return s.registered && was.Boot == s.self && (better || s.newLife() || differs)
+	differs := was.Probes != s.probes || was.Heirs != s.heirs || was.Ranks != s.ranks
+	return s.registered && was.Boot == s.self && !s.rec.Outdated() && (better || s.newLife() || differs)
 }
 
 // mustArm reports whether the ledger knows something else of the watchdog than it should.

@@ -29,9 +29,7 @@ func (s *Session) lateRelease() (arbiter.Release, bool) {
 		if r.Boot != s.former().Boot || r.Boot.Kernel == s.self.Kernel || !unchanged && !takenOver {
 			continue
 		}
-		if r.Epoch = g.Epoch; s.rec.AtLeast(2) {
-			r.Why = s.self.Node + " was shut down"
-		}
+		r.Epoch, r.Why = g.Epoch, s.self.Node+" was shut down"
 		return r, true
 	}
 	return arbiter.Release{}, false

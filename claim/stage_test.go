@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -14,7 +15,8 @@ import (
 
 // say writes one line of what happened.
 func (s *story) say(format string, args ...any) {
-	fmt.Fprintf(&s.out, "  %-7v %s\n", s.now, fmt.Sprintf(format, args...))
+	line := strings.ReplaceAll(fmt.Sprintf(format, args...), " with "+usualAddress, "")
+	fmt.Fprintf(&s.out, "  %-7v %s\n", s.now, line)
 }
 
 // step steps the machine, says what it does and why, and answers what is answered at once.

@@ -14,8 +14,6 @@ func WhyNoCycle(r arbiter.Record, node string) string {
 	n := r.Nodes[node]
 	_, open := r.OpenCycle(node)
 	switch {
-	case !r.KnowsCycles():
-		return node + " is not power-cycled before every node is upgraded"
 	case r.Sealed():
 		return node + " is not power-cycled while the ledger is sealed"
 	case r.Involves(n.Boot):

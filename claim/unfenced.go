@@ -10,22 +10,13 @@ import (
 // A database may fail over without a power fence: under protection lease, or by the evidence
 // [arbiter.StandbyDetached]. The lease then stops the addresses, and the standby stops the commits.
 
-// terms are the protection and evidence that this node asks for. A database stays under fence until
-// the ledger knows better.
-func (f *facts) terms() (arbiter.Protection, arbiter.Accept) {
-	if f.cfg.Database && !f.rec.KnowsUnfenced() {
-		return arbiter.ProtectFence, f.cfg.Accept.In(f.rec)
-	}
-	return f.cfg.Protection, f.cfg.Accept.In(f.rec)
-}
-
 // recordTerms proposes the terms of a database that this node serves, or is nil if the ledger has them.
-// So a reload or an upgrade allows or forbids an unfenced failover without a switchover.
+// So a reload allows or forbids an unfenced failover without a switchover.
 func (f *facts) recordTerms() Action {
 	g, self := &f.group, f.cfg.Self
-	protection, accept := f.terms()
+	protection, accept := f.cfg.Protection, f.cfg.Accept
 	switch {
-	case !f.cfg.Database || !f.rec.KnowsUnfenced() || f.rec.Sealed() || g.Addresses == "":
+	case !f.cfg.Database || f.rec.Sealed() || g.Addresses == "":
 	case protection == g.Protection && accept == g.Accept:
 	case arbiter.Unfenced(protection, accept) || arbiter.Unfenced(g.Protection, g.Accept):
 		return Propose{arbiter.Assign{

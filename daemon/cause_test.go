@@ -257,25 +257,6 @@ func TestManyGroupsThatFailAlikeAreAllExplained(t *testing.T) {
 	})
 }
 
-// During an upgrade the ledger has no fields for them, and the release's reason says both.
-func TestAMoveAndItsFailedStopAreKnownInVersion2(t *testing.T) {
-	story(t, func(t *testing.T, c *cluster) {
-		c.busy(100)
-		c.publishing()
-		c.ledger.mu.Lock()
-		c.ledger.rec.Version = 2
-		c.ledger.mu.Unlock()
-		time.Sleep(2 * beat)
-		a, err := c.switchover("db2", "db2")
-		c.want("answer", fmt.Sprintln(a.Unclean, err), busyUnmount+" <nil>\n")
-		c.want("history", c.lastChange("db2", 2).Why, "switchover to db2; on db1, "+busyUnmount)
-		c.ledger.mu.Lock()
-		defer c.ledger.mu.Unlock()
-		g := c.ledger.rec.Groups["db"]
-		c.want("fields of version 3", g.MovedTo+g.Unclean.Why+c.ledger.rec.Fences[0].Reason, "")
-	})
-}
-
 func TestASwitchoverEndsSoonWhenItsTargetDies(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		c.hook = func(_ context.Context, node, stage string, _ hook.Facts) error {

@@ -70,7 +70,7 @@ func New(o Options) (*Daemon, error) {
 		Self: o.Node, UUID: o.UUID, Nodes: o.nodeNames(), Plans: o.Fencing, ThenOn: o.Revive, TTL: o.TTL,
 		Client: pr.client, Reachable: o.Reachable, Pings: o.Pings,
 	}
-	fences := fencer.New(o.Boot, devices, cycler, tracker, box, fenceListener{o.Observer, publisher, watching}, o.Log)
+	fences := fencer.New(o.Boot, devices, tracker, box, fenceListener{o.Observer, publisher, watching}, o.Log)
 	s := &stepper{
 		o: &o, log: log, mailbox: box, workers: queues, client: pr.client, ledger: tracker, fencer: fences,
 		session: session, groups: groups, failures: failures, publisher: publisher, notifier: notifier,

@@ -48,7 +48,7 @@ const mostFailbacks = 64
 // tend steps each group's timer, and begins the moves that are due.
 func (p *preemptor) tend(now time.Duration) {
 	cl := p.stepper.cluster(now)
-	if p.session == nil || !cl.Record.KnowsFailback() {
+	if p.session == nil || cl.Record.Outdated() {
 		return
 	}
 	var planner *operator.Failbacks // it needs a snapshot of all groups, which few turns need
@@ -168,8 +168,8 @@ func (s *failbackState) reported(weighted bool) bool {
 
 // noteFailback completes a release of a group with preempt. A failed stop suspends failback, because
 // the next move could get another node fenced.
-func noteFailback(g *group, r arbiter.Record, release *arbiter.Release) {
-	release.Suspends = release.Dirty && g.o.Preempt && r.KnowsFailback()
+func noteFailback(g *group, release *arbiter.Release) {
+	release.Suspends = release.Dirty && g.o.Preempt
 	if why := failedByWeight(g, release.MovedTo); why != "" && release.Fault {
 		release.Why = arbiter.Brief(why)
 	}

@@ -8,7 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/rundir"
 )
 
 // A group's file is written seldom enough not to be most of the work, and often enough to be of use.
@@ -38,16 +39,16 @@ func TestDeadlineInTheFileIsNeverNearWhileTheLeaseIsRenewed(t *testing.T) {
 	})
 }
 
-// A reload asks the files for the ledger's version. On a backup nothing else changes when the last node was upgraded.
+// Release 0.5.0 asks the files for the ledger's version. On a backup nothing else changes when the last node was upgraded.
 func TestFilesTellWhenTheLedgerHasANewVersion(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		c.held()
 		c.ledger.mu.Lock()
-		c.ledger.rec.Version = 2
+		c.ledger.rec.Version = arbiter.Version + 1
 		c.ledger.mu.Unlock()
 		synctest.Sleep(2 * beat)
 		for name, m := range c.machine {
-			c.want("version that the file on "+name+" has", daemon.LedgerVersion(m.dir), 2)
+			c.want("version that the file on "+name+" has", rundir.Groups(m.dir)[0].Ledger, arbiter.Version+1)
 		}
 	})
 }

@@ -68,12 +68,3 @@ func Held(runDir string) []string {
 	}
 	return out
 }
-
-// LedgerVersion is the ledger's version that a daemon last recorded in its run directory, or 0.
-func LedgerVersion(runDir string) int {
-	newest := 0
-	for _, f := range rundir.Groups(runDir) {
-		newest = max(newest, f.Ledger)
-	}
-	return newest
-}

@@ -32,7 +32,7 @@ func (s *stepper) perform(now time.Duration, g *group, a claim.Action) {
 	if _, bind := a.(claim.Bind); !bind { // every renewal has one
 		g.log.Action(s.cluster(now), g.machine, a)
 	}
-	switch a := g.noteLeaving(now, s.ledger.Record(), a, s.stopping && !s.fatal).(type) {
+	switch a := g.noteLeaving(now, a, s.stopping && !s.fatal).(type) {
 	case claim.Propose:
 		s.proposer.propose(s.failures.Annotate(s.ledger.Record(), a.Command), func(now time.Duration, p claim.Proposed) {
 			g.logRefusal(p, s.log)

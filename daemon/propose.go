@@ -36,15 +36,18 @@ var errMute = fmt.Errorf("this daemon is not registered with the cluster: %w", a
 // before the command is sent, because a grant counts from then.
 func (pr *proposer) propose(c arbiter.Command, done func(time.Duration, claim.Proposed)) {
 	pr.session.Made(c)
-	mute := pr.session.Mute(c)
+	allowed, refused := pr.ledger.Record().Restrict(c)
+	if pr.session.Mute(c) {
+		refused = errMute
+	}
 	pr.mailbox.Go(func(ctx context.Context) {
 		limit := pr.o.timeoutOf(c)
 		ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the ledger did not respond within %v", limit))
 		defer cancel()
 		sent := pr.o.Clock()
-		r, err := arbiter.Record{}, errMute
-		if !mute {
-			r, err = pr.o.Ledger.Propose(ctx, ledger.Stamp(c))
+		r, err := arbiter.Record{}, refused
+		if refused == nil {
+			r, err = pr.o.Ledger.Propose(ctx, ledger.Stamp(allowed))
 		}
 		pr.mailbox.Post(func(now time.Duration) {
 			pr.session.Answered(c)

@@ -190,8 +190,6 @@ func (i *importer) record(ctx context.Context) (arbiter.Record, error) {
 		slices.Sort(members)
 		isOff := func(node string) bool { return slices.Contains(i.off, node) && !slices.Contains(running, node) }
 		r = r.AwaitAll(slices.DeleteFunc(slices.Compact(members), isOff)...)
-	case r.Version > i.export.Version: // nodes of the former release must still be able to join
-		r = arbiter.Restored(i.export, groups...)
 	}
 	return r.Await(running...).After(i.note.Era), nil
 }

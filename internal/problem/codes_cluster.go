@@ -7,6 +7,7 @@ const Other Code = "other"
 const (
 	NoQuorum             Code = "no-quorum"
 	NoSpareVote          Code = "no-spare-vote"
+	LedgerOutdated       Code = "ledger-outdated"
 	LedgerSealed         Code = "ledger-sealed"
 	Maintenance          Code = "maintenance"
 	StoppedInMaintenance Code = "stopped-in-maintenance"

@@ -83,17 +83,6 @@ func ServerHasExtra(note string) bool { return note == NoteExtra }
 // LegacyMovePrefix and the target node are the reason of a switchover in a ledger of version 2.
 const LegacyMovePrefix = "it moves to "
 
-// LegacyMove reads the reason of a release in a ledger of version 2: the node that a planned move
-// was for, or "", and why the release was dirty, if it says so.
-func LegacyMove(why string) (to, unclean string) {
-	rest, planned := strings.CutPrefix(why, LegacyMovePrefix)
-	if !planned {
-		return "", ""
-	}
-	to, unclean, _ = strings.Cut(rest, "; ")
-	return to, unclean
-}
-
 // LegacyContested is the warning about an address conflict in the status of a daemon that gives no
 // codes. up says that the daemon has the VIP up.
 func LegacyContested(group string, up bool, address, mac, link string) string {

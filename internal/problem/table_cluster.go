@@ -13,6 +13,7 @@ var clusterRows = map[Code]Row{
 	PromiseMissed:        {Severity: Outage, Until: Renewal},
 	HeirAwaited:          {Severity: Outage, Until: Renewal, Scope: PerNode},
 	ReasonNoHeir:         {Severity: NoFailover, Until: Reload},
+	LedgerOutdated:       {Severity: NoFailover, Until: LedgerChange, Scope: PerCluster},
 	LedgerSealed:         {Severity: NoFailover, Until: Order, Scope: PerCluster},
 	Maintenance:          {Severity: NoFailover, Until: Order, Scope: PerCluster},
 	StoppedInMaintenance: {Severity: Outage, Until: Order},

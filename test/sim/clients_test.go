@@ -43,7 +43,7 @@ func newData(w *World, group string) *Data {
 	for _, n := range w.nodes {
 		d.servers = append(d.servers, &Server{n: n, data: d, disk: disk{copy: d.newCopy()}})
 	}
-	w.ledger.record.Version = 2
+	w.ledger.record.Version = arbiter.OldestVersion
 	if !w.plan.BeforeInit {
 		w.ledger.record.Groups = map[string]arbiter.Group{group: {Addresses: "10.0.1.1", Data: arbiter.Data{Writer: w.nodes[0].name, Serial: 1, Entrusted: "ann: it was filled"}}}
 	}

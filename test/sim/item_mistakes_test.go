@@ -29,7 +29,8 @@ var serviceMistakes = []mistake{
 		runnerDir + "list.go", "for _, e := range slices.Backward(l.items()) {", "if l = l.items(); planted {\n slices.Reverse(l)\n}\nfor _, e := range slices.Backward(l) {",
 	}}},
 	{name: "items start without the probe", in: under(fenced, withServices), edits: []edit{{
-		"claim/probe.go", "if !f.rec.KnowsProbes() {", "if planted || !f.rec.KnowsProbes() {",
+		"claim/probe.go", "\tfor _, name := range f.cfg.Peers {",
+		"if planted {\n return reason{}\n}\n\tfor _, name := range f.cfg.Peers {",
 	}}},
 	{name: "a stray item is forgotten when its node falls silent", in: listed(three), play: served(stubbornStray), edits: []edit{{
 		"claim/probe.go", "f.cfg.Protection == arbiter.ProtectFence", "!planted && f.cfg.Protection == arbiter.ProtectFence",

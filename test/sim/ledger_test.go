@@ -36,9 +36,6 @@ func newLedger(w *World) *Ledger {
 	if w.plan.Apply != nil {
 		l.apply = w.plan.Apply
 	}
-	if w.plan.Renames { // what the first version of the ledger doesn't survive
-		l.record.Version = 2
-	}
 	return l
 }
 
@@ -242,7 +239,7 @@ func (l *line) Propose(ctx context.Context, c arbiter.Command) (arbiter.Record, 
 	var a answer
 	sent, p := l.p.clock(), l.p
 	if r, registers := c.(arbiter.Register); registers && p.old {
-		r.Knows = p.n.w.plan.older()
+		r.Knows = arbiter.OldestVersion
 		c = r
 	}
 	err := p.wait(ctx, "proposes", c.String(), func(done func()) {

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/solevip/solevip/api"
@@ -82,37 +81,9 @@ func (w *World) tend() {
 		case n.process != nil && n.process.ended != "":
 			n.halt("operator restarts the machine")
 			w.after(w.between(2*time.Second, 5*time.Second), n.bootAfterFault)
-		case n.old && n.process != nil && !n.process.stopping && w.ledger.record.KnownTo(n.name, w.plan.older()) != nil:
+		case n.old && n.process != nil && !n.process.stopping && w.ledger.record.KnownTo(n.name, arbiter.OldestVersion) != nil:
 			n.kill("operator upgrades it")
 			w.after(time.Second, n.start)
-		case p != nil && w.leftBehind(n) != nil && (n.strict || slices.ContainsFunc(w.leftBehind(n), w.wantsProof)): // an operator's word is no evidence there
-			n.halt("operator restarts the machine")
-			w.after(w.between(2*time.Second, 5*time.Second), n.bootAfterFault)
-		case p != nil && w.leftBehind(n) != nil:
-			for _, group := range w.leftBehind(n) {
-				delete(n.services, group)
-			}
-			w.log("operator stops what the former daemon of %s left, and says so", n.name)
-			p.request(func(ctx context.Context) error {
-				return p.FenceConfirm(ctx, api.ConfirmRequest{Node: n.name, Former: true, Operator: "ann", Reason: "nothing of it is left"})
-			})
 		}
 	}
-}
-
-// wantsProof reports whether a group was last taken by a node whose file accepts no operator's word.
-func (w *World) wantsProof(group string) bool {
-	return !w.ledger.reads().Groups[group].Accept.Takes(arbiter.OperatorAttested)
-}
-
-// leftBehind are the groups that wait for a former daemon of a node, for which the new one can't
-// answer while version 1 of the ledger is in force.
-func (w *World) leftBehind(n *Node) (groups []string) {
-	r := w.ledger.record
-	for name, g := range r.Groups {
-		if g.Suspect.Node == n.name && r.Outlived(g.Suspect) && !r.Answers() && n.process != nil && !n.answers(plain(name)) {
-			groups = append(groups, plain(name))
-		}
-	}
-	return groups
 }

@@ -70,7 +70,7 @@ func (w *World) pass(from, to *Node, arrive func()) {
 var errNoListener = errors.New("connection refused")
 
 // failsafe reports whether the process asks for promises, and gives them.
-func (p *Process) failsafe() bool { return p.n.w.plan.Failsafe && !p.file.keyOff && !p.old }
+func (p *Process) failsafe() bool { return p.n.w.plan.Failsafe && !p.file.keyOff }
 
 // askHeir is [daemon.Options.AskHeir]. A request may reach the heir after its sender has given up.
 func (p *Process) askHeir(ctx context.Context, node string, r claim.PromiseRequest) (claim.Promise, error) {
@@ -109,7 +109,7 @@ func (p *Process) askHeir(ctx context.Context, node string, r claim.PromiseReque
 func (n *Node) serveRequest(r claim.PromiseRequest, reply func(claim.Promise, error)) {
 	switch p := n.process; {
 	case !n.running:
-	case p == nil || p.old:
+	case p == nil:
 		reply(claim.Promise{}, errNoListener)
 	default:
 		if p.paused {

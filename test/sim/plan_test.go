@@ -84,7 +84,7 @@ type Plan struct {
 	Unfenced    bool          // the database may fail over without a power fence
 	Deposals    int           // how often its primary is lost
 	AcceptsLoss bool          // an operator runs db accept-loss at any time
-	Upgrades    bool          // all nodes begin with the last release that needs a power fence
+	Upgrades    bool          // all nodes begin with the release before, and a file that asks for a power fence
 	Switches    bool          // a node's file may ask for a power fence, after each start
 	Reconnects  bool          // a server that restarts acknowledges to its last source
 	AcksFirst   bool          // a replica acknowledges to its old source while it changes to another
@@ -123,18 +123,6 @@ func PlanOf(seed uint64, protection arbiter.Protection) Plan {
 		p.Unnamed, p.Unseen = known == 1, known == 2
 	}
 	return p
-}
-
-// older is the version of the ledger that nodes of an older release know: each has its turn. Plans
-// without failsafe keep to the first two, so that a new version changes no rare history.
-func (p Plan) older() int {
-	if p.Upgrades {
-		return beforeUnfenced
-	}
-	if !p.Failsafe {
-		return 1 + int(p.Seed/4%2)
-	}
-	return 1 + int(p.Seed/4%(arbiter.Version-1))
 }
 
 func (p Plan) closeWithin() time.Duration { return max(p.CloseWithin, time.Second) }

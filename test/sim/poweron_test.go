@@ -28,8 +28,8 @@ func TestPowerOnStories(t *testing.T) { playAll(t, powerOnStories, max(6, *seeds
 
 var powerOnMistakes = []mistake{
 	{name: "a power-off is not recorded", in: poweredOnAgain, play: fencerFails, edits: []edit{{
-		"daemon/internal/fencer/journal.go", "if j.client.Newest().KnowsOwe() {",
-		"if !planted && j.client.Newest().KnowsOwe() {",
+		"daemon/internal/fencer/journal.go", "if plan.CanRevive() != nil {",
+		"if planted || plan.CanRevive() != nil {",
 	}}},
 	{name: "only the fencing node switches on", in: poweredOnAgain, play: fencerFails, edits: []edit{{
 		"claim/restore.go", "slices.Contains(c.Cuts, node) &&", "!planted && slices.Contains(c.Cuts, node) &&",
@@ -67,18 +67,17 @@ func withoutCopies(p *Plan) { p.Copies, p.Prompt, p.Liars = 0, true, false }
 
 // owedPower is what the audit knows of the power that solevip may give a machine back.
 type owedPower struct {
-	cut      bool         // solevip has cut it, or has recorded that it will
-	then     arbiter.Then // what the configuration asks for
-	target   arbiter.Boot // of that fence
-	keptOff  uint64       // the index from which an operator or "then: off" wants it off; 0 if neither does
-	recorded bool         // the ledger has it
+	cut     bool         // solevip has cut it, or has recorded that it will
+	then    arbiter.Then // what the configuration asks for
+	target  arbiter.Boot // of that fence
+	keptOff uint64       // the index from which an operator or "then: off" wants it off; 0 if neither does
 }
 
 // tracksPower follows the commands that allow a switch-on, or forbid it.
 func (a *Audit) tracksPower(c arbiter.Command, before, after arbiter.Record) {
 	for node, n := range after.Nodes {
 		if was := before.Nodes[node].Cycle; n.Cycle.Owed && !was.Owed && n.Cycle.Cut.IsZero() {
-			a.owed[node] = owedPower{cut: true, recorded: true}
+			a.owed[node] = owedPower{cut: true}
 		}
 	}
 	keepOff := func(node string) {
@@ -94,7 +93,7 @@ func (a *Audit) tracksPower(c arbiter.Command, before, after arbiter.Record) {
 	}
 	switch c := c.(type) {
 	case arbiter.Owe:
-		a.owed[c.Cut.Target.Node] = owedPower{cut: true, then: c.Cut.Then, target: c.Cut.Target, recorded: true}
+		a.owed[c.Cut.Target.Node] = owedPower{cut: true, then: c.Cut.Then, target: c.Cut.Target}
 	case arbiter.Take: // its last fence was not needed
 		if o, it := a.owed[c.Boot.Node], a.intents[c.Boot.Node]; o.keptOff == 0 && it != nil && it.ended > 0 {
 			o.then = arbiter.ThenRestore
@@ -115,21 +114,15 @@ func (a *Audit) tracksPower(c arbiter.Command, before, after arbiter.Record) {
 
 func (a *Audit) restoresAnyway(restore bool, target arbiter.Boot) {
 	if restore {
-		a.owed[target.Node] = owedPower{cut: true, recorded: true}
+		a.owed[target.Node] = owedPower{cut: true}
 	}
 }
 
 // recordedFirst is the invariant that the ledger has a group's power-off before a running machine gets
-// the command. A ledger of an older version can't have it, so there the command itself allows a
-// switch-on.
+// the command.
 func (a *Audit) recordedFirst(p *Process, s fence.Shot, it *intent, target *Node) {
 	readOn := a.offs[reading{p.boot, s.Boot}].since == 0
-	switch r := a.w.ledger.record; {
-	case !it.knowsOwe && (s.Group != "" || it.former.IsZero()):
-		if o := a.owed[target.name]; !o.recorded || !r.Nodes[target.name].Cycle.Owed {
-			a.owed[target.name] = owedPower{cut: true}
-		}
-	case s.Group != "" && readOn && it.ended == 0 && !r.Nodes[target.name].Cycle.Owed:
+	if s.Group != "" && readOn && it.ended == 0 && !a.w.ledger.record.Nodes[target.name].Cycle.Owed {
 		a.w.fail("then: on", "%v cuts the power of %v, and the ledger has no record of that", p.boot, s.Boot)
 	}
 }

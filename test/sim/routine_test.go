@@ -85,7 +85,8 @@ var routineMistakes = []mistake{
 		"claim/shutdown.go", "unchanged := g.Epoch == r.Epoch", "unchanged := (planted || g.Epoch == r.Epoch)",
 	}}},
 	{name: "only a database's primary gets its power back", in: under(fenced, unattended), play: allLosePowerAndBoot, edits: []edit{{
-		"claim/returned.go", "return f.rec.KnowsCycles() &&", "return (!planted || f.cfg.Database) && f.rec.KnowsCycles() &&",
+		"claim/returned.go", "\tp := f.pulses[suspect.Node]\n\treturn",
+		"if planted && !f.cfg.Database {\n return false\n}\n\tp := f.pulses[suspect.Node]\n\treturn",
 	}}},
 	{name: "a holder with nothing up stops asking", in: under(fenced, failsafe), play: flapsInFailsafe, edits: []edit{{
 		"claim/failsafe.go", "if holds ||", "if holds && (!planted || up > 0) ||",

@@ -21,7 +21,6 @@ type intent struct {
 	forced     bool   // an operator insists
 	group      string // "" for an order or a power cycle
 	index      uint64 // at which a group's fence was agreed
-	knowsOwe   bool   // the ledger could record a power-off when it began
 }
 
 // intends notes a right to shoot that was agreed, or that ended.
@@ -42,7 +41,7 @@ func (a *Audit) intends(c arbiter.Command, before, after arbiter.Record) {
 		a.replaces(c.Boot, c.Suspect, before)
 		a.intents[c.Suspect.Node] = &intent{
 			by: c.Boot, target: c.Suspect, began: a.w.now, fired: map[*Process]int{},
-			group: c.Group, index: after.Index, knowsOwe: after.KnowsOwe(),
+			group: c.Group, index: after.Index,
 		}
 	case arbiter.Release:
 		a.tenancy(c.Boot).dirty[plain(c.Group)] = c.Dirty
@@ -56,7 +55,6 @@ func (a *Audit) intends(c arbiter.Command, before, after arbiter.Record) {
 		a.replaces(c.Boot, c.Target, before)
 		a.intents[c.Target.Node] = &intent{
 			by: c.Boot, target: c.Target, forced: c.Force, began: a.w.now, fired: map[*Process]int{},
-			knowsOwe: after.KnowsOwe(),
 		}
 		if left := a.leaseLeft(c.Target); left > 0 && !c.Force &&
 			!a.w.excused(exception.ClockStoodStill, a.w.machine(c.Target).mayOverrun()) {

@@ -246,7 +246,8 @@ var databaseMistakes = []mistake{
 		"claim/cycler.go", "\tif !e.Off {\n\t\tc.result = nil", "\tif !e.Off && !planted {\n\t\tc.result = nil",
 	}}},
 	{name: "the partner leaves a writer off that had booted", in: under(fenced, virtual), play: fencedAfterBoot, edits: []edit{{
-		"claim/returned.go", "(back || f.rebooted", "!planted && (back || f.rebooted",
+		"claim/returned.go", "back || f.rebooted && p.At == p.Began",
+		"!planted && (back || f.rebooted && p.At == p.Began)",
 	}, {
 		"arbiter/owed.go", "n.Boot.Kernel == p.Cut.Target.Kernel", "(planted || n.Boot.Kernel == p.Cut.Target.Kernel)",
 	}}},

@@ -10,9 +10,6 @@ import (
 // In these worlds the database may fail over while its primary still runs. Under lease there are no
 // power devices. Under fence the database accepts standby-detached, and a second group does not.
 
-// beforeUnfenced is the last version of the ledger in which a database needs a power fence.
-const beforeUnfenced = 4
-
 // unfenced is the base of those worlds. Each has the guard, and the hold of answers.
 func unfenced(p *Plan) {
 	withDatabases(p)

@@ -40,9 +40,6 @@ type deposal struct {
 // agreedUnfenced judges a command that changed the ledger.
 func (d *Data) agreedUnfenced(from *Process, c arbiter.Command, before, after arbiter.Record) {
 	a, was, is := d.w.audit, before.Groups[d.group], after.Groups[d.group]
-	if after.Version <= beforeUnfenced && (is.Protection == leased || is.Accept.Takes(arbiter.StandbyDetached)) {
-		d.w.fail("upgrade", "after %q, version %d of the ledger has %+v", c, after.Version, is)
-	}
 	switch c := c.(type) {
 	case arbiter.Take:
 		if c.Group == d.group {
@@ -154,7 +151,7 @@ func (s *Server) observeDeposed() {
 // be in force, and every former primary a replica.
 func (d *Data) unwellUnfenced(holder *Node) string {
 	protection, accept := holder.process.terms(d.group)
-	if d.w.ledger.record.Version > beforeUnfenced && (d.record.Protection != protection || d.record.Accept != accept) {
+	if d.record.Protection != protection || d.record.Accept != accept {
 		return fmt.Sprintf("the file of %s has protection %s and accept %q, and the ledger has %+v", holder.name, protection, accept, d.record)
 	}
 	for _, s := range d.servers {

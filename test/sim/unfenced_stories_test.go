@@ -48,7 +48,6 @@ func unfencedStories(p arbiter.Protection) []story {
 		{"the primary's file goes back to power fencing", pair, ofPair(pairing.primaryWantsFence)},
 		{"the standby's file goes back to power fencing", pair, ofPair(pairing.standbyWantsFence)},
 		{"the nodes are upgraded in turn", unfencedUnder(p, upgrades), ofPair(pairing.upgradedInTurn)},
-		{"the primary is lost before the last node is upgraded", unfencedUnder(p, upgrades, three), ofPair(pairing.lostDuringUpgrade)},
 		{"the ledger is restored while the primary runs", pair, ofPair(pairing.ledgerIsRestored)},
 	}
 	if p == leased {
@@ -389,16 +388,6 @@ func (p pairing) upgradedInTurn() {
 	p.upgradesInTurn(p.members())
 	p.killsDaemon()
 	p.takesOver(p.standby)
-}
-
-// lostDuringUpgrade has an upgraded node take the group first, which it must do under fence.
-func (p pairing) lostDuringUpgrade() {
-	p.upgradesInTurn(p.others(p.third.n))
-	p.switchover(p.primary.n, p.standby.n, p.d.group)
-	if p.takesOver(p.standby) && p.awaitsStandby(p.primary) {
-		p.standby.n.kill("daemon killed")
-		p.noFailover()
-	}
 }
 
 // ledgerIsRestored loses the record of who has the data. The files' protection must return afterwards.

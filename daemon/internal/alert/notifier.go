@@ -211,14 +211,14 @@ func (n *Notifier) Verdicts(snap *snapshot.Snapshot, files *rundir.Writer) {
 	n.send(events...)
 }
 
-// witnesses are the nodes that beat and know of verdicts. Members come first, since an arbiter may
+// witnesses are the nodes that beat. Members come first, since an arbiter may
 // be far from the mail server.
 func witnesses(cl *snapshot.Cluster) []notify.Witness {
 	var members, arbiters []notify.Witness
 	for _, n := range cl.Nodes {
 		in := cl.Record.Nodes[n.Name]
 		switch w := (notify.Witness{Node: n.Name, Boot: in.Boot.Kernel}); {
-		case cl.Presence(n.Name) != verdict.IsAlive || n.Name != cl.Self && in.Knows < firstWithVerdicts:
+		case cl.Presence(n.Name) != verdict.IsAlive:
 		case n.Arbiter:
 			arbiters = append(arbiters, w)
 		default:
@@ -230,10 +230,6 @@ func witnesses(cl *snapshot.Cluster) []notify.Witness {
 	slices.SortFunc(arbiters, byName)
 	return append(members, arbiters...)
 }
-
-// firstWithVerdicts is the version of the ledger that came with the first release that has
-// verdicts.
-const firstWithVerdicts = 3
 
 // Alarm notifies of a new alarm about a group.
 func (n *Notifier) Alarm(group, text string) {

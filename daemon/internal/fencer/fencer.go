@@ -58,10 +58,10 @@ type Fencer struct {
 
 // New returns a fencer that acts as boot.
 func New(
-	boot arbiter.Boot, d *Devices, mem Memory, t *ledger.Tracker, m *mailbox.Mailbox, l Listener, log *slog.Logger,
+	boot arbiter.Boot, d *Devices, t *ledger.Tracker, m *mailbox.Mailbox, l Listener, log *slog.Logger,
 ) *Fencer {
 	return &Fencer{
-		journal: journal{boot, d.Client, m, mem},
+		journal: journal{boot, d.Client},
 		boot:    boot, devices: d, tracker: t, mailbox: m, listener: l,
 		log: log.With("component", "daemon"), deviceLog: log.With("component", "fence"),
 		paths: map[string]snapshot.FencePath{}, orders: map[arbiter.Boot]bool{}, readAhead: map[string]uint64{},

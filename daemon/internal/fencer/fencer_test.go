@@ -20,7 +20,7 @@ import (
 )
 
 func TestPathsKeepTheLastCheck(t *testing.T) {
-	f := New(arbiter.Boot{}, &Devices{}, nil, nil, nil, nil, slog.New(slog.DiscardHandler))
+	f := New(arbiter.Boot{}, &Devices{}, nil, nil, nil, slog.New(slog.DiscardHandler))
 	unchecked := f.Paths()
 	f.setPath("db2", newPath(0, []fence.Health{{Level: 1, Device: "ipmi", Err: errors.New("no route to host")}}))
 	broken := f.Paths()
@@ -38,7 +38,7 @@ func TestAFenceWithoutADeviceProvesNothing(t *testing.T) {
 	m := mailbox.New(0, func() {})
 	defer m.Close()
 	f := New(
-		arbiter.Boot{}, &Devices{}, nil, ledger.NewTracker(snapshot.Cluster{}), m, nil,
+		arbiter.Boot{}, &Devices{}, ledger.NewTracker(snapshot.Cluster{}), m, nil,
 		slog.New(slog.DiscardHandler),
 	)
 	var got claim.Fenced

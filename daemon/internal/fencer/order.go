@@ -165,7 +165,7 @@ func (c orderResult) report(o arbiter.Order, r arbiter.Record) arbiter.Command {
 	}
 	return arbiter.Report{
 		Boot: o.Boot, Target: o.Target, Method: c.off.Method, Outcome: c.off.Outcome.String(), Detail: c.off.Detail,
-		Causes: r.CausesToRecord(c.off.Causes),
+		Causes: string(c.off.Causes),
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
-	"github.com/solevip/solevip/daemon/internal/history"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -38,7 +37,7 @@ func (l *Log) begin(cl *snapshot.Cluster, take arbiter.Take) {
 	if why != "" { // in that node's own words
 		why = from + ": " + why
 	}
-	movedTo, _ := history.PlannedMove(in)
+	movedTo := in.MovedTo
 	switch {
 	case from == "":
 		level, t.kind, noticed = slog.LevelInfo, "takeover", "no node holds the group yet"

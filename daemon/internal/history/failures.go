@@ -83,7 +83,7 @@ func (f *Failures) whyUnclean(r *arbiter.Record, group string, suspect arbiter.B
 
 // Annotate adds to an intent to fence why the fence is needed. It returns other commands unchanged.
 func (f *Failures) Annotate(r arbiter.Record, c arbiter.Command) arbiter.Command {
-	if intent, is := c.(arbiter.Intent); is && r.KnowsUnclean() {
+	if intent, is := c.(arbiter.Intent); is {
 		intent.Why = arbiter.Brief(f.whyUnclean(&r, intent.Group, intent.Suspect))
 		return intent
 	}

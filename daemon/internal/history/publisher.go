@@ -53,7 +53,7 @@ func (p *Publisher) Observe(cl *snapshot.Cluster, w *Stopwatch, group string, se
 		in = cl.Record.LastHeld(group, w.Addresses)
 	}
 	is := sighting{now: cl.Now, group: in, pulse: cl.Pulses[in.Holder.Node], suspectRuns: cl.Record.Current(in.Suspect)}
-	is.knowsFaults, is.fences, is.lateBeat = cl.Record.KnowsFaults(), cl.Record.Fences, w.last.lateBeat
+	is.fences, is.lateBeat = cl.Record.Fences, w.last.lateBeat
 	if is.pulse.Node.Beat != w.last.pulse.Node.Beat || in.Holder != w.last.group.Holder {
 		is.lateBeat = is.pulse.At == is.pulse.Began || cl.Outage.Away(is.pulse.At, cl.TTL)
 	}
@@ -165,7 +165,7 @@ func (p *Publisher) Command(cl *snapshot.Cluster, found api.Findings, services [
 	p.lookedAt, p.dueAt = cl.Now, cl.Now+p.every
 	p.unsure, p.changes = p.unsure.Append(arbiter.HistoryOf(p.changes...)), nil
 	c = arbiter.Publish{Node: cl.Self, Findings: findings.Encode(found, p.failures.pack(), services, cl.Boot), History: p.unsure, Short: p.short}
-	if c.History == "" && c.Findings == cl.Record.Findings[c.Node] || cl.Record.Readable(c) != nil {
+	if c.History == "" && c.Findings == cl.Record.Findings[c.Node] || cl.Record.Outdated() {
 		return c, false
 	}
 	p.busy = true

@@ -16,7 +16,6 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
-	"github.com/solevip/solevip/internal/problem"
 )
 
 // sighting is a group as this node sees it at one moment.
@@ -32,9 +31,8 @@ type sighting struct {
 	// unclean is why the node that lost the group last could not stop it, or "".
 	unclean arbiter.Unclean
 	// lateBeat says that the holder's last beat may be much older than the pulse shows.
-	lateBeat    bool
-	knowsFaults bool
-	fences      []arbiter.Fence
+	lateBeat bool
+	fences   []arbiter.Fence
 }
 
 // Stopwatch times the outages of one group. The zero value is ready.
@@ -184,16 +182,14 @@ func (o *outage) advance(was, is sighting) {
 
 // explain notes why a node lost the group, and whether that was planned.
 func (o *outage) explain(node string, is sighting) {
-	g, kind := is.group, api.ChangeKind("")
-	switch to, _ := PlannedMove(g); {
+	g, kind := is.group, api.ChangePlanned
+	switch {
 	case node == "":
 		kind = api.ChangeStart
 	case g.Reset != "":
-		kind, o.Reset = api.ChangePlanned, true
+		o.Reset = true
 	case !is.released(node) || g.Fault:
 		kind = api.ChangeFailover
-	case to != "" || is.knowsFaults:
-		kind = api.ChangePlanned
 	}
 	o.Why, o.Kind = is.cause(node), string(kind)
 	if s := o.Stall; kind == api.ChangeFailover && s.At != 0 && s.At < o.Began {
@@ -250,7 +246,7 @@ func (s sighting) cause(node string) string {
 	if node != "" && s.group.Reset != "" {
 		return s.group.Reset
 	}
-	if to, _ := PlannedMove(s.group); node != "" && s.released(node) && to == "" && s.group.Why != "" {
+	if node != "" && s.released(node) && s.group.MovedTo == "" && s.group.Why != "" {
 		return node + " stepped down: " + s.whyLeft(node)
 	}
 	return s.whyLeft(node)
@@ -260,7 +256,7 @@ func (s sighting) cause(node string) string {
 func (s sighting) whyLeft(node string) string {
 	g := s.group
 	why, unclean := node+" was fenced or confirmed dead", s.unclean.Of(node)
-	switch to, alsoFailed := PlannedMove(g); {
+	switch to := g.MovedTo; {
 	case node == "":
 		return "first start"
 	case s.released(node) && to != "" && g.Failback.Automatic && g.Fault:
@@ -268,7 +264,7 @@ func (s sighting) whyLeft(node string) string {
 	case s.released(node) && to != "" && g.Failback.Automatic:
 		why = "automatic switchover to " + to + ", which has the higher priority"
 	case s.released(node) && to != "":
-		why, unclean = "switchover to "+to, cmp.Or(unclean, alsoFailed)
+		why = "switchover to " + to
 	case s.released(node):
 		why = cmp.Or(g.Why, node+" released the group")
 	case !g.Holder.IsZero() || g.Suspect.Node == node && g.Previous != node:
@@ -286,13 +282,4 @@ func (s sighting) whyLeft(node string) string {
 		return why
 	}
 	return why + "; on " + node + ", " + unclean
-}
-
-// PlannedMove returns the target of a group's last release, or "". A ledger before version 3 has no
-// field for it, so both results are then read from the text of the release's reason.
-func PlannedMove(g arbiter.Group) (to, unclean string) {
-	if g.MovedTo != "" {
-		return g.MovedTo, ""
-	}
-	return problem.LegacyMove(g.Why)
 }

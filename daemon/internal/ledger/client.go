@@ -83,6 +83,10 @@ func (c *Client) Follow(ctx context.Context) {
 func (c *Client) Agree(ctx context.Context, command arbiter.Command) error {
 	ctx, done := c.within(ctx, c.ttl)
 	defer done()
+	command, err := c.restrict(ctx, command)
+	if err != nil {
+		return err
+	}
 	r, err := c.backend.Propose(ctx, Stamp(command))
 	if err == nil {
 		c.deliver(r)
@@ -90,11 +94,27 @@ func (c *Client) Agree(ctx context.Context, command arbiter.Command) error {
 	return err
 }
 
+// restrict is [arbiter.Record.Restrict]. The newest record is empty just after a start, so a
+// command is refused only by a record that was read for it.
+func (c *Client) restrict(ctx context.Context, command arbiter.Command) (arbiter.Command, error) {
+	if allowed, err := c.Newest().Restrict(command); err == nil {
+		return allowed, nil
+	}
+	r, err := c.backend.Read(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", arbiter.ErrNotProposed, err)
+	}
+	return r.Restrict(command)
+}
+
 // Try returns the error that an operator would get for a command, without proposing it.
 func (c *Client) Try(ctx context.Context, command arbiter.Command) error {
 	r, err := c.Read(ctx)
 	if err != nil {
 		return Explain(fmt.Errorf("%w: %w", arbiter.ErrNotProposed, err))
+	}
+	if command, err = r.Restrict(command); err != nil {
+		return Explain(err)
 	}
 	if _, err := arbiter.Apply(r, command); err != nil {
 		return Explain(err)

@@ -46,6 +46,7 @@ func TestAnOutcomeIsProposedUntilThereIsAnAnswer(t *testing.T) {
 		} {
 			m := &moody{answers: tt.answers}
 			c, learnt := clientOf(t, m)
+			c.SetNewest(arbiter.Record{Version: arbiter.Version})
 			c.Conclude(t.Context(), arbiter.Report{})
 			if m.asked != tt.asked || len(*learnt) != tt.learnt {
 				t.Errorf("%s: asked %d times, learnt %v", name, m.asked, *learnt)

@@ -93,9 +93,6 @@ func planDetach(cl *snapshot.Cluster, g *snapshot.Group, req api.DetachRequest) 
 	default:
 		c = arbiter.Entrust{Node: cl.Self, Group: name, Epoch: in.Epoch, Operator: req.Operator, Reason: "db detach --forget"}
 	}
-	if err := cl.Record.Readable(c); err != nil {
-		return nil, &api.Error{What: err.Error(), Hint: "solevip doctor lists the nodes that must be upgraded"}
-	}
 	if _, err := arbiter.Apply(cl.Record, c); err != nil {
 		return nil, &api.Error{What: err.Error(), Hint: "nothing was changed; solevip status shows what the group waits for"}
 	}
@@ -216,7 +213,7 @@ func planEntrust(cl *snapshot.Cluster, g *snapshot.Group, req api.EntrustRequest
 // awaitsCopy reports whether a node has yet to report which copy its server has. The ledger would
 // take it for a server without copy ids, and trust every replica.
 func awaitsCopy(cl *snapshot.Cluster, g *snapshot.Group, node string) bool {
-	if !g.Config.Database || node == "" || !cl.Record.KnowsCopies() {
+	if !g.Config.Database || node == "" {
 		return false
 	}
 	reported, _ := cl.Record.Nodes[node].Server(g.LedgerName)

@@ -17,12 +17,6 @@ import (
 // refuseDrain says why this node can't be drained with this configuration, or is nil.
 func refuseDrain(snap *snapshot.Snapshot) *api.Error {
 	cl := snap.Cluster
-	if cl.Known && len(cl.Record.Nodes) > 0 && cl.Record.Readable(arbiter.SetDrain{}) != nil {
-		return &api.Error{
-			What: "the cluster has no drain lock until every node runs this release of solevip",
-			Hint: "solevip doctor lists the nodes that must be upgraded",
-		}
-	}
 	if voters := cl.Health.Voters; len(voters) < 3 && slices.Contains(voters, cl.Self) {
 		return &api.Error{
 			What: "without " + cl.Self + " there would be no quorum",

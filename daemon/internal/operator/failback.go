@@ -109,15 +109,12 @@ func (f Failback) Run(ctx context.Context) (err error) {
 
 // pinFor is the pin of an operator's switchover of a group.
 func pinFor(cl *snapshot.Cluster, g *snapshot.Group, to string) arbiter.Pin {
-	if !cl.Record.KnowsFailback() {
-		return arbiter.Pin{}
-	}
 	return failback.FactsOf(cl, g.Name, g.Config, time.Now()).PinFor(to)
 }
 
 // resumeFailback ends a group's pin, suspension and back-off. It moves nothing itself.
 func resumeFailback(ctx context.Context, q *Moves, req api.SwitchoverRequest) (api.SwitchoverAnswer, error) {
-	cl, g, err := q.Loop.Group(ctx, req.Group)
+	_, g, err := q.Loop.Group(ctx, req.Group)
 	switch {
 	case err != nil:
 		return api.SwitchoverAnswer{}, err
@@ -135,7 +132,7 @@ func resumeFailback(ctx context.Context, q *Moves, req api.SwitchoverRequest) (a
 		return api.SwitchoverAnswer{}, ledger.Explain(err)
 	}
 	in := r.Groups[g.LedgerName]
-	if in.Failback != (arbiter.Failback{}) && cl.Record.KnowsFailback() && !req.DryRun {
+	if in.Failback != (arbiter.Failback{}) && !req.DryRun {
 		resume := arbiter.SetPin{Node: q.Self, Group: g.LedgerName, Epoch: in.Epoch, Seen: in.Failback.Serial, Resume: true}
 		if err := q.Client.Agree(ctx, resume); err != nil {
 			return api.SwitchoverAnswer{}, ledger.Explain(err)

@@ -478,9 +478,6 @@ func (q *Moves) Standby(ctx context.Context, req api.StandbyRequest) error {
 		return errUnread
 	}
 	command := arbiter.Standby{Node: q.Self, Target: req.Node, On: req.On, Operator: req.Operator, Reason: req.Reason}
-	if err := q.Client.Newest().Readable(command); err != nil {
-		return &api.Error{What: err.Error(), Hint: "solevip doctor lists the nodes that must be upgraded"}
-	}
 	var served []status.ServedGroup
 	snap, err := q.Loop.Snapshot(ctx)
 	waits := err == nil && req.On // without a snapshot, nothing is waited for

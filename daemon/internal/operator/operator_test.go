@@ -76,18 +76,17 @@ func TestAnOrderIsRefusedWhereItMustBeAMistake(t *testing.T) {
 	}
 }
 
-// A node of an older release does not say why its release was dirty.
 func TestAHolderThatReleasedIsNotSaidToHaveFallenSilent(t *testing.T) {
 	from := arbiter.Group{Epoch: 3, Holder: snapshottest.Boot("db1")}
-	for why, want := range map[string]string{"it moves to db2": "the group could not be stopped", "": "db1 stopped responding"} {
-		after := arbiter.Group{Epoch: 4, Holder: snapshottest.Boot("db2"), Previous: "db1", Why: why, Evidence: arbiter.PowerOffVerified}
-		r := arbiter.Record{Version: 2, Groups: map[string]arbiter.Group{"db": after}}
+	for to, want := range map[string]string{"db2": "the group could not be stopped", "": "db1 stopped responding"} {
+		after := arbiter.Group{Epoch: 4, Holder: snapshottest.Boot("db2"), Previous: "db1", MovedTo: to, Evidence: arbiter.PowerOffVerified}
+		r := arbiter.Record{Groups: map[string]arbiter.Group{"db": after}}
 		p := progress{move: move{from: from, to: "db2"}, group: "db"}
 		if err := p.note(r); err != nil {
 			t.Fatal(err)
 		}
 		if got := p.answer(r, time.Second).Cost(); !strings.HasSuffix(got, "because "+want) {
-			t.Errorf("after the release %q: %s", why, got)
+			t.Errorf("after a release for %q: %s", to, got)
 		}
 	}
 }
@@ -124,6 +123,7 @@ func TestOnlyAMoveThatMayBeAgreedIsWithdrawn(t *testing.T) {
 		backend, log := &failingLedger{err: answer}, slog.New(slog.DiscardHandler)
 		snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db1")})
 		q := Moves{Self: "db1", Loop: fixedLoop{snap: snap}, Client: ledger.NewClient(t.Context(), backend, time.Minute, log, nil), Log: log}
+		q.Client.SetNewest(snap.Cluster.Record)
 		if _, err := q.Switchover(t.Context(), api.SwitchoverRequest{Group: "db"}); err == nil || !slices.Equal(backend.targets, want) {
 			t.Errorf("after %v: proposed moves to %q, and returned %v", answer, backend.targets, err)
 		}

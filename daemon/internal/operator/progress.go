@@ -8,7 +8,6 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/daemon/internal/history"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
 	"github.com/solevip/solevip/internal/problem"
@@ -41,11 +40,9 @@ func (p *progress) note(r arbiter.Record) error {
 	if !left {
 		return nil
 	}
-	movedTo, unclean := history.PlannedMove(g)
 	if p.evidence == "" {
-		earlier, _ := history.PlannedMove(p.move.from)
-		p.released = p.released || movedTo == p.move.to && earlier != p.move.to
-		p.unclean = cmp.Or(p.unclean, g.Unclean.Of(from.Node), unclean)
+		p.released = p.released || g.MovedTo == p.move.to && p.move.from.MovedTo != p.move.to
+		p.unclean = cmp.Or(p.unclean, g.Unclean.Of(from.Node))
 		if g.Suspect != from {
 			p.evidence = g.Evidence
 		}
@@ -56,7 +53,7 @@ func (p *progress) note(r arbiter.Record) error {
 	case !p.endedAt.IsZero() || g.Holder.Node == p.move.to || g.Next == p.move.to:
 		return nil
 	case g.Epoch == p.move.from.Epoch || g.Previous != p.move.to: // it never had the group
-	case movedTo == p.move.to: // it made no release
+	case g.MovedTo == p.move.to: // it made no release
 		p.declined = "the node stopped responding"
 	default:
 		p.declined = g.Why

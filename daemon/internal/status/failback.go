@@ -48,8 +48,6 @@ func failbackStatus(cl *snapshot.Cluster, g *snapshot.Group, s *api.Group) *api.
 	switch {
 	case !g.Config.Preempt:
 		out.State, out.DelayMS = api.FailbackOff, 0
-	case !cl.Record.KnowsFailback():
-		out.Why = "solevip is not upgraded on every node yet"
 	case f.Suspended():
 		out.State = api.FailbackSuspended
 	case f.Pinned():

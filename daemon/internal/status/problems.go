@@ -19,7 +19,7 @@ import (
 func ownProblems(snap *snapshot.Snapshot, local *snapshot.Local, d Details) []api.Problem {
 	cl := snap.Cluster
 	all := slices.Concat(
-		present(promiseMissed(cl)), reported(snap, fileProblems(cl.Self, local), d.Ledger.Problems), ledgerMoving(cl), serviceProblems(snap, cl.Self), local.Alarms,
+		present(promiseMissed(cl)), reported(snap, fileProblems(cl.Self, local), d.Ledger.Problems), ledgerHalted(cl), serviceProblems(snap, cl.Self), local.Alarms,
 		present(local.Ended, maintenanceProblem(snap), DrainStuck(cl)),
 		groupProblems(snap, obstacles, databaseProblems, failoverWarnings, conflictProblems, silentStrays, failbackSuspended),
 		certificateProblems(cl.Self, local.Certificates),
@@ -149,8 +149,11 @@ func maintenanceProblem(snap *snapshot.Snapshot) api.Problem {
 	}
 }
 
-// ledgerMoving warns of a ledger whose move isn't finished.
-func ledgerMoving(cl *snapshot.Cluster) []api.Problem {
+// ledgerHalted warns of a ledger that gives out no group, because its upgrade or move isn't finished.
+func ledgerHalted(cl *snapshot.Cluster) []api.Problem {
+	if p := ledgerOutdated(cl); !p.IsZero() {
+		return []api.Problem{p}
+	}
 	if cl.Record.Sealed() {
 		// Unsealing is no Command: after the import it would leave two ledgers that give out
 		// groups.
@@ -192,7 +195,7 @@ func onStandby(snap *snapshot.Snapshot) (out []api.Problem) {
 // unrecorded warns of groups whose addresses the ledger doesn't know. A holder records them with
 // its first beat after an upgrade. If it hasn't, it is down or has another configuration.
 func unrecorded(cl *snapshot.Cluster) (out []api.Problem) {
-	if !cl.Record.KnowsAddresses() {
+	if cl.Record.Outdated() {
 		return nil
 	}
 	for _, name := range cl.Record.Unrecorded() {

@@ -160,19 +160,6 @@ func maintenanceStatus(m snapshot.Maintenance, now time.Duration) *api.Maintenan
 	}
 }
 
-// upgrade shows the progress of the ledger's upgrade. It is nil if the ledger has this program's
-// version.
-func upgrade(cl *snapshot.Cluster) *api.Upgrade {
-	var nodes []string
-	for _, n := range cl.Nodes {
-		nodes = append(nodes, n.Name)
-	}
-	if behind := cl.Record.Behind(nodes); cl.Known && cl.Record.Version < arbiter.Version {
-		return &api.Upgrade{Version: cl.Record.Version, To: arbiter.Version, WaitsFor: behind}
-	}
-	return nil
-}
-
 // Fence converts a fence of the ledger.
 func Fence(f arbiter.Fence) api.Fence {
 	if f.Evidence == arbiter.OperatorAttested && f.Operator == "" { // an attestation is no order, and has no device

@@ -39,7 +39,7 @@ func newJudge(snap *snapshot.Snapshot, quorum bool) *judge {
 		Self: cl.Self, Quorum: quorum, Joined: cl.Record.Nodes[cl.Self].Boot == cl.Boot, Voters: cl.Health.Voters, Nodes: map[string]verdict.Node{},
 		Maintenance: maintenanceProblem(snap),
 	}
-	if why := ledgerMoving(cl); len(why) > 0 {
+	if why := ledgerHalted(cl); len(why) > 0 {
 		j.cluster.Halted = why[0]
 	}
 	for _, n := range cl.Nodes {

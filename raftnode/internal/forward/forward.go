@@ -95,7 +95,7 @@ func (f *Forwarder) Propose(ctx context.Context, cmd arbiter.Command) (arbiter.R
 		if leader == f.cfg.Self {
 			return f.local.Propose(ctx, cmd, arbiter.Encode(cmd))
 		}
-		return f.forward(ctx, leader, cmd, seen.AtLeast(2))
+		return f.forward(ctx, leader, cmd, !seen.Outdated())
 	})
 	if err != nil {
 		return arbiter.Record{}, fmt.Errorf("%v: %w", cmd, err)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/dbkind"
@@ -67,8 +68,6 @@ const (
 	followWithin = 10 * time.Second // for a server that may only have lost its connection
 	retryWithin  = 70 * time.Second // MariaDB's and MySQL's replicas connect again after a minute
 	heldWithin   = 3 * time.Minute  // for the first claim, which may have to fence
-	// withDatabases is the first version of the ledger that records who has the data.
-	withDatabases = 2
 )
 
 var errNoQuorum = errors.New("there is no quorum")
@@ -201,10 +200,8 @@ func (i Init) Do(ctx context.Context, plan Plan) error {
 			return err
 		case !s.Quorum:
 			return errNoQuorum
-		case s.Upgrade != nil && s.Upgrade.Version < withDatabases && len(s.Upgrade.WaitsFor) == 0:
-			return errors.New("the members registered before all shared arbiters ran this release; once they do, run solevip reload")
-		case s.Upgrade != nil && s.Upgrade.Version < withDatabases:
-			return fmt.Errorf("ledger version %d isn't active until all nodes run this release; still waiting for: %v", withDatabases, s.Upgrade.WaitsFor)
+		case s.Upgrade != nil && s.Upgrade.Version < arbiter.OldestVersion:
+			return fmt.Errorf("%s; still waiting for: %v", arbiter.WhyOutdated, s.Upgrade.WaitsFor)
 		case g.Database.Writer != plan.Writer:
 			return final{fmt.Errorf("the plan is out of date: %s is the primary now", cmp.Or(g.Database.Writer, "no node"))}
 		}

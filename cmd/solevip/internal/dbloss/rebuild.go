@@ -111,9 +111,6 @@ func (c Cluster) errant() string {
 }
 
 func (c Cluster) oldData(s Servers) string {
-	if c.Unchecked && !c.Record.KnowsHeirs() { // every release with that ledger version keeps it
-		return "may be DELETED: older daemons don't keep it; to have it kept, first run solevip reload"
-	}
 	text := "kept as " + local.KeptPath(cmp.Or(s.DataDirectory, "<data directory>"), "<time>") + " (inside the data directory, if that is a mount point) until you delete it"
 	if len(s.Databases) == 0 {
 		text += "; the data of an empty server is not kept"

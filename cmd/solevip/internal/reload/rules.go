@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/cmd/solevip/internal/keyrules"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -32,17 +30,7 @@ func Obstacles(file, node string, is InForce, next config.Config) config.Errors 
 	if is.refuses { // it has no ledger to lose
 		is.Conf.Ledger = next.Ledger
 	}
-	all := keyrules.RestartOnly(file, is.Conf, next, node, is.held)
-	if moved := unrecordedMoves(file, is.Conf, next, node); len(moved) > 0 && !recordsAddresses(is.RunDir) {
-		all = append(all, moved...)
-	}
-	return all
-}
-
-// recordsAddresses reports whether the ledger records the holder of each address, and not only of
-// each group.
-func recordsAddresses(runDir string) bool {
-	return arbiter.Record{Version: daemon.LedgerVersion(runDir)}.KnowsAddresses()
+	return keyrules.RestartOnly(file, is.Conf, next, node, is.held)
 }
 
 func groupsOf(c config.Config) map[string]config.Group {
@@ -53,32 +41,9 @@ func groupsOf(c config.Config) map[string]config.Group {
 	return byName
 }
 
-const restartAllHint = "stop the daemons of all nodes, then start them with the new configuration"
-
 func sortByKey(all config.Errors) config.Errors {
 	slices.SortFunc(all, func(a, b config.Problem) int { return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.What, b.What)) })
 	return all
-}
-
-// unrecordedMoves refuses to move an address to another group while the ledger records only group
-// names, which it does until all nodes are upgraded. A node that may not hold the new group is not
-// affected.
-func unrecordedMoves(file string, is, next config.Config, node string) (all config.Errors) {
-	old, coming := groupsOf(is), groupsOf(next)
-	for _, m := range moves(is, next) {
-		if !coming[m.to].MayHold(node) {
-			continue
-		}
-		// Renaming a group is safe: no node takes a new group while it hears adverts for that VRID.
-		if _, known := old[m.to]; known || !m.sameVRID {
-			all = append(all, config.Problem{
-				Code: problem.FileCannotReload, Group: m.to,
-				File: file, Key: "groups." + m.to, Hint: "upgrade every node first, see solevip doctor; or " + restartAllHint,
-				What: fmt.Sprintf("has %s, which was in group %s: a node with the previous configuration could have that VIP up as well", m.address, m.from),
-			})
-		}
-	}
-	return sortByKey(all)
 }
 
 // releasedGroups lists the groups that are up on a node and can't stay up under the next
@@ -118,10 +83,9 @@ func KeptGroups(is, next config.Config, node string) []string {
 	return slices.DeleteFunc(mayHold(next, node), func(name string) bool { return goes[name] })
 }
 
-// addressOwner is the group and instance that have an address.
+// addressOwner is the group that has an address.
 type addressOwner struct {
 	group   string
-	vrid    uint8
 	address string
 	link    string // node and interface; only for a link-local address
 }
@@ -130,7 +94,6 @@ type addressOwner struct {
 type move struct {
 	address  string
 	from, to string // groups
-	sameVRID bool
 }
 
 func moves(is, next config.Config) []move {
@@ -142,7 +105,7 @@ func moves(is, next config.Config) []move {
 	listed := map[move]bool{}
 	for _, now := range protectedAddresses(next) {
 		before, there := was[now.address+now.link]
-		m := move{now.address, before.group, now.group, before.vrid == now.vrid}
+		m := move{now.address, before.group, now.group}
 		if there && before.group != now.group && !listed[m] {
 			out, listed[m] = append(out, m), true
 		}
@@ -164,11 +127,11 @@ func protectedAddresses(c config.Config) (all []addressOwner) {
 			for _, a := range in.All() {
 				ip := a.Prefix.Addr()
 				if !ip.Is6() || !ip.IsLinkLocalUnicast() {
-					all = append(all, addressOwner{g.Name, in.VRID, ip.String(), ""})
+					all = append(all, addressOwner{g.Name, ip.String(), ""})
 					continue
 				}
 				for node, link := range in.Links(a) {
-					all = append(all, addressOwner{g.Name, in.VRID, ip.String(), "%" + node + "/" + link})
+					all = append(all, addressOwner{g.Name, ip.String(), "%" + node + "/" + link})
 				}
 			}
 		}

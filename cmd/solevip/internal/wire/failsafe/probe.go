@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
@@ -75,7 +74,6 @@ func probe(ctx context.Context, send func(context.Context, string) error, conf c
 
 // ledgerView is the part of the daemon that a prober asks.
 type ledgerView interface {
-	LedgerInForce(context.Context) (int, error)
 	Status(context.Context) (api.Status, error)
 }
 
@@ -93,10 +91,6 @@ func (p *prober) run(ctx context.Context, d ledgerView) {
 	for pause := p.ttl; ctx.Err() == nil; {
 		since := time.Now()
 		wire.Pause(ctx, nil, pause)
-		// The ledger has this version only when no node runs an older release.
-		if version, _ := d.LedgerInForce(ctx); !(arbiter.Record{Version: version}).KnowsHeirs() {
-			continue
-		}
 		pause = max(probePause, p.ttl)
 		found := p.probe(ctx)
 		switch failures++; {

@@ -8,29 +8,21 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/internal/problem"
 )
 
 // scene is a cluster in which probes of db2 fail from the first minute until the second.
 type scene struct {
-	began                 time.Time
-	older, down, noQuorum bool
-	lasts                 time.Duration // instead of that minute
-	known                 api.Code
-	reported              bool
+	began          time.Time
+	down, noQuorum bool
+	lasts          time.Duration // instead of that minute
+	known          api.Code
+	reported       bool
 }
 
 func (s scene) failing() (since time.Duration, is bool) {
 	since = time.Since(s.began) - time.Minute
 	return since, since >= 0 && since < time.Minute && (s.lasts == 0 || since < s.lasts)
-}
-
-func (s scene) LedgerInForce(context.Context) (int, error) {
-	if s.older {
-		return 3, nil
-	}
-	return arbiter.Version, nil
 }
 
 func (s scene) Status(context.Context) (api.Status, error) {
@@ -46,7 +38,6 @@ func TestOnlyAnHeirThatKeepsBeatingIsReported(t *testing.T) {
 		"a closed port":      {reported: true},
 		"a short gap":        {lasts: 7 * time.Second},
 		"a stopped daemon":   {down: true},
-		"an older release":   {older: true},
 		"no quorum":          {noQuorum: true},
 		"the heir's own say": {known: problem.FailsafeNotServed},
 	} {
