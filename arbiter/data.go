@@ -102,10 +102,7 @@ func (r Record) MayWrite(group, node, life string) error {
 func (d Data) mayWrite(group, node, life string) error {
 	switch {
 	case d.Writer == "" && d.Former != "":
-		return problem.Problem{
-			Code: problem.WriterUnknown, What: "solevip's cluster state was restored from a backup in which " + d.Former + " was the primary, but another node may have been promoted since",
-			Remedy: "name the node with the newest data: solevip db accept-loss " + group + " --to NODE --reason TEXT",
-		}
+		return problem.NewPrimaryUnknown(group, d.Former)
 	case d.Writer == "":
 		// It is no Command: on the wrong node it names an empty database.
 		return problem.Problem{Code: problem.NotSetUp, What: "no primary has been chosen yet", Remedy: "on the node that has the data, run: " + problem.Solevip("db", "init", group)}

@@ -82,7 +82,8 @@ func (m *Machine) whyNot(now time.Duration) reason {
 	case m.suspectedBefore() && m.rec.AwaitsHeir(m.from):
 		return because(problem.ReasonFormerBoot, self+" has rebooted; waiting for another member to confirm that its previous lease has expired").ifFormerOff(self)
 	case m.suspectedBefore():
-		return m.withTrouble(becausef(problem.ReasonFormerBoot, "%s has rebooted; the group stays down until its previous boot is confirmed stopped, because a second copy of that virtual machine could still be running", self).then(m.orElse(), confirm(self)))
+		why := because(problem.ReasonFormerBoot, problem.NewBootNotProvedOff(self).What)
+		return m.withTrouble(why.then(m.orElse(), confirm(self)))
 	case m.from.Suspect.Node == self:
 		return m.withTrouble(because(problem.ReasonSuspected, "this node is the previous holder, and is not confirmed stopped: it must release the group, or another node must take over"))
 	case m.service != demoted:

@@ -64,9 +64,6 @@ func WhyNoExpiry(g arbiter.Group) problem.Problem {
 	if g.Protection != arbiter.ProtectLease || g.Holder.IsZero() || !g.SuspectMayCommit() {
 		return problem.Problem{}
 	}
-	node := g.Suspect.Node
-	return problem.Problem{
-		Code: problem.NotProvedOff, Node: node, What: "the database server on " + node + " may still acknowledge commits, because " + g.Holder.Node + " is not taking over as its synchronous standby",
-		Remedy: "start solevip on " + node + "; or power off that machine, and then", Command: confirm(node),
-	}
+	return problem.NewServerNotProvedOff(g.Suspect.Node,
+		"acknowledge commits, because "+g.Holder.Node+" is not taking over as its synchronous standby")
 }

@@ -38,14 +38,6 @@ type Arbiter interface {
 // Abilities is what only some kinds of ledger can do.
 type Abilities = ledger.Abilities
 
-// abilities is zero without a ledger.
-func (o *Options) abilities() Abilities {
-	if o.Ledger == nil {
-		return Abilities{}
-	}
-	return o.Ledger.Abilities()
-}
-
 func connectionOf(a Arbiter, grace time.Duration) claim.Connection {
 	c := claim.Connection{Grace: grace}
 	if a != nil {

@@ -2,12 +2,10 @@ package doctor
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/status/verdict"
 )
 
 // Contact is how far a trial got at another node. The furthest of all its paths counts.
@@ -79,7 +77,7 @@ func (o Other) Judge(s api.Status) Standing {
 	case known && !absent && n.Standby == "", !known && (o.Contact == NotTried || o.Contact >= PortAccepts):
 		return Standing{Node: o.Name, Findings: slices.Concat(o.Paths, o.fence())}
 	case known && !absent:
-		return o.running(o.line(Warning, said(s, standby(n))))
+		return o.running(o.line(Warning, said(s, problem.NewNodeOnStandby(n.Name, n.Standby))))
 	case o.Contact == DaemonAnswers:
 		return o.running(o.apart(n))
 	case o.Contact == PortAccepts:
@@ -89,7 +87,7 @@ func (o Other) Judge(s api.Status) Standing {
 	case o.Contact >= MachineAnswers:
 		sum = o.stopped(n, known)
 	case n.PoweredOn && !o.Fence.Off:
-		sum = o.line(Problem, verdict.PoweredOn(o.Name, ""))
+		sum = o.line(Problem, problem.NewNodePoweredOn(o.Name, ""))
 	case n.Fenced:
 		sum = o.line(Problem, fenced(s, o.Name))
 	case known:
@@ -130,15 +128,15 @@ func (o Other) running(sum Finding) Standing {
 func fenced(s api.Status, node string) api.Problem {
 	i := slices.IndexFunc(s.Fences, func(f api.Fence) bool { return f.Target == node && f.State == "off" })
 	if i < 0 {
-		return said(s, verdict.Fenced(node, ""))
+		return said(s, problem.NewNodeFenced(node, ""))
 	}
 	f := s.Fences[i]
 	by := f.By
 	if f.Operator != "" {
 		by = "operator " + f.Operator
 	}
-	p := verdict.Fenced(node, "by "+by+": "+cmp.Or(f.Reason, "the node stopped responding"))
-	p.Remedy = verdict.Fenced(node, f.Reason).Remedy
+	p := problem.NewNodeFenced(node, "by "+by+": "+cmp.Or(f.Reason, "the node stopped responding"))
+	p.Remedy = problem.NewNodeFenced(node, f.Reason).Remedy
 	return p
 }
 
@@ -150,16 +148,9 @@ func said(s api.Status, p api.Problem) api.Problem {
 	return p
 }
 
-func standby(n api.Machine) api.Problem {
-	return api.Problem{
-		Code: problem.NodeOnStandby, Node: n.Name, What: fmt.Sprintf("%s is out of service (set by %s)", n.Name, n.Standby),
-		Remedy: "to put the node back in service", Command: problem.Solevip("node", "online", n.Name),
-	}
-}
-
 // resting is a node on standby that does not beat. An operator took it out, so it is no problem.
 func (o Other) resting(n api.Machine) Finding {
-	p := standby(n)
+	p := problem.NewNodeOnStandby(n.Name, n.Standby)
 	p.What, p.Remedy = p.What+", and is not responding", "when the work is done, start the machine and its daemon, then"
 	if o.Contact >= MachineAnswers {
 		p.Remedy = "when the work is done, start its daemon, then"
@@ -203,7 +194,7 @@ func (o Other) stopped(n api.Machine, known bool) Finding {
 
 // silent is a node that does not beat, and of which nothing else was heard. Nothing proves it off.
 func (o Other) silent(n api.Machine) Finding {
-	p, level := verdict.Silent(o.Name), Problem
+	p, level := problem.NewNodeSilent(o.Name), Problem
 	if n.BeatAgeMS < 0 {
 		p.What = o.Name + " has never joined the cluster"
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/status/verdict"
 )
 
 // seenFrom is the status of db1, which has a quorum and holds group db.
@@ -127,18 +126,24 @@ func TestVerdictsAndProblemsAreSaidOnce(t *testing.T) {
 		says(t, Daemon(s, "1", nil), daemon, "ok group a and 2 more: a and 2 more are up on db1; db2 can take over", "problem group d: d is down: the hook fails; mend it")
 	})
 	t.Run("a node that is off has its own line", func(t *testing.T) {
-		off := verdict.Fenced("db2", "")
+		off := problem.NewNodeFenced("db2", "")
 		s := with(seenFrom(api.Machine{Fenced: true}), stuck(off), "a")
-		s.Problems = []api.Problem{off, own(verdict.CannotFence("db1", "db2", "dead"), "a"), own(api.Problem{Code: problem.FenceUnverified, Node: "db2", What: "test it"}, "")}
+		s.Problems = []api.Problem{
+			off, own(problem.NewCannotFence("db1", "db2", "dead"), "a"),
+			own(api.Problem{Code: problem.FenceUnverified, Node: "db2", What: "test it"}, ""),
+		}
 		others := []Standing{Other{Name: "db2", Contact: NoAnswer}.Judge(s)}
 		says(t, Cluster(s, "1", nil, others), daemon, "warning group a: a is up on db1; no failover is possible: see peer db2")
 		says(t, Daemon(s, "1", nil)[:2], daemon, "warning group a: a is up on db1; no failover is possible: db2 was fenced or confirmed dead, and has not rejoined; find out...")
 	})
 	t.Run("a fence path is a problem only where it is needed", func(t *testing.T) {
-		broken := verdict.CannotFence("db2", "db1", "dead")
+		broken := problem.NewCannotFence("db2", "db1", "dead")
 		broken.ReportedBy = "db2"
-		s := with(well, stuck(verdict.CannotFence("db2", "db1", "")), "a", "b")
-		s.Problems = []api.Problem{broken, own(verdict.CannotFence("db1", "db2", "dead"), "a"), own(verdict.CannotFence("db1", "db2", "dead"), "b")}
+		s := with(well, stuck(problem.NewCannotFence("db2", "db1", "")), "a", "b")
+		s.Problems = []api.Problem{
+			broken, own(problem.NewCannotFence("db1", "db2", "dead"), "a"),
+			own(problem.NewCannotFence("db1", "db2", "dead"), "b"),
+		}
 		says(t, Daemon(s, "1", nil), daemon,
 			"warning group a and 1 more: a and 1 more are up on db1; no failover is possible: db2 can't fence db1",
 			"problem group a and 1 more: db1 can't fence db2 (dead); repair the fence device of db2, then: solevip fence test db2",

@@ -144,16 +144,17 @@ type Fence struct {
 // Judge says whether its groups could be taken over.
 func (f Fence) Judge() Finding {
 	about, found := "fence "+f.Node, strings.Join(f.Found, ", ")
-	p := api.Problem{Code: problem.FencePathBroken, Node: f.Node, Command: problem.Solevip("fence", "test", f.Node)}
 	switch {
 	case f.Works && f.Fails:
-		p.Code, p.What, p.Remedy = problem.FenceDeviceFails, "only some of the fence devices work: "+found, "fix the others before they are needed, and then"
-		return Of(Warning, about, p)
+		return Of(Warning, about, api.Problem{
+			Code: problem.FenceDeviceFails, Node: f.Node, What: "only some of the fence devices work: " + found,
+			Remedy:  "fix the others before they are needed, and then",
+			Command: problem.Solevip("fence", "test", f.Node),
+		})
 	case f.Works:
 		return passed(about, found).of(f.Node)
 	}
-	p.What, p.Remedy = "no fencing level works: "+found, "no failover from that node is possible: fix a fence device, and then"
-	return Of(Problem, about, p)
+	return Of(Problem, about, problem.NewFenceLevelsFail(f.Node, found))
 }
 
 // Watchdog judges a device that the node is to arm, and that nobody has opened.

@@ -43,7 +43,8 @@ func Cluster(s api.Status, command string, told []string, others []Standing) []F
 		}
 	}
 	if s.Version != command {
-		out = append(out, fault(Warning, problem.OtherRelease, about, fmt.Sprintf("is version %s, and this command %s", s.Version, command), "solevip reload, on one node after the other"))
+		what := fmt.Sprintf("is version %s, and this command %s", s.Version, command)
+		out = append(out, fault(Warning, problem.OtherRelease, about, what, problem.ReloadInTurn))
 	}
 	if u := s.Upgrade; u != nil && len(u.WaitsFor) > 0 {
 		out = append(out, fault(Warning, problem.UpgradeWaits, "ledger",

@@ -1,7 +1,6 @@
 package raftnode
 
 import (
-	"fmt"
 	"path/filepath"
 	"time"
 
@@ -63,11 +62,7 @@ func (s *stallNotifier) problem() problem.Problem {
 	case full.Device == "" && !s.monitor.Hangs():
 		return problem.Problem{}
 	}
-	return problem.Problem{
-		Code: problem.LedgerDiskStalled, Node: s.cfg.Self,
-		What:   fmt.Sprintf("%s's disk is stalled, so it doesn't vote until the write returns", s.cfg.Self),
-		Remedy: "if no snapshot or backup is running, check the storage of the state directory",
-	}
+	return problem.NewVoterDiskStalled(s.cfg.Self)
 }
 
 // logChange logs the beginning and the end of a stall. Only one goroutine calls it.

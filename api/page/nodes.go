@@ -7,6 +7,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/status/tasks"
+	"github.com/solevip/solevip/internal/status/verdict"
 )
 
 // NodeState is how a node stands, as far as the node that was asked can know. Without a quorum no beat
@@ -62,29 +63,33 @@ func responding(s api.Status) string {
 
 // spareVote reports whether the quorum would outlast the loss of one more voter.
 func spareVote(s api.Status) (spare, known bool) {
-	voters, running := 0, 0
+	var voters, running []string
 	for _, n := range s.Nodes {
 		if n.Findings != nil && len(n.Findings.NoQuorumWithout) > 0 {
 			return false, true
 		}
 		if n.Voter != nil && *n.Voter {
-			voters++
+			voters = append(voters, n.Name)
 			if tasks.Running(n) {
-				running++
+				running = append(running, n.Name)
 			}
 		}
+	}
+	isNeeded := func(lost string) bool {
+		_, kept := verdict.QuorumWithout(voters, lost, func(node string) bool { return slices.Contains(running, node) })
+		return !kept
 	}
 	switch {
 	case slices.ContainsFunc(s.Groups, func(g api.Group) bool { return g.Verdict.Cause.Code == problem.NoSpareVote }):
 		return false, true
-	case voters > 0 && 2*(running-1) <= voters:
+	case slices.ContainsFunc(voters, isNeeded):
 		return false, true
 	case slices.ContainsFunc(s.Problems, missesVoter):
 		return false, false
 	}
 	// Where the ledger is kept elsewhere, only a verdict vouches for it.
 	ready := func(g api.Group) bool { return g.Protection != "vrrp" && g.Verdict.State == api.StateReady }
-	return true, voters > 0 || slices.ContainsFunc(s.Groups, ready)
+	return true, len(voters) > 0 || slices.ContainsFunc(s.Groups, ready)
 }
 
 // missesVoter reports whether a problem takes a vote away that the beats of the nodes don't show.

@@ -98,7 +98,8 @@ func failedOver() api.Status {
 	db1, g := &s.Nodes[0], &s.Groups[0]
 	db1.BeatAgeMS, db1.Silent, db1.Fenced, db1.Findings = 25_000, true, true, nil
 	db1.Watchdog = &api.Watchdog{Armed: true, Evidence: true, TimeoutMS: 2000}
-	g.Holder, g.Previous, g.Role, g.Since, g.Verdict = "db2", "db1", "holder", ago(20*time.Second), alone("db2", verdict.Fenced("db1", ""))
+	g.Holder, g.Previous, g.Role, g.Since = "db2", "db1", "holder", ago(20*time.Second)
+	g.Verdict = alone("db2", problem.NewNodeFenced("db1", ""))
 	return s
 }
 

@@ -92,10 +92,7 @@ func (l *Ledger) warnings() []problem.Problem {
 			}
 			all = append(all, p)
 		} else if v.lit && v.beacon.Stalled {
-			all = append(all, problem.Problem{
-				Code: problem.LedgerDiskStalled, Device: p.address, Remedy: "if no snapshot or backup is running, check that arbiter's storage",
-				What: fmt.Sprintf("the disk of arbiter %s is stalled, so it doesn't vote until the write returns", p.address),
-			})
+			all = append(all, problem.NewArbiterDiskStalled(p.address))
 		}
 		if v.heartbeat > 0 && slow.IsZero() {
 			slow = tooSlow(l.o.TTL, v.heartbeat)

@@ -201,12 +201,8 @@ func (l *Ledger) noteAgreed(cmd arbiter.Command, sent time.Time) {
 
 // strainProblems say what each level means for this cluster.
 var strainProblems = map[wire.Strain]problem.Problem{
-	wire.Busy: {
-		Code: problem.ArbitersOverloaded, Remedy: "move some clusters to other arbiters",
-		What: "the arbiters are at their capacity, so a failover can take a quarter of the ttl longer",
-	},
-	wire.Overloaded: {
-		Code: problem.ArbitersOverloaded, Remedy: "move some clusters to other arbiters",
-		What: "the arbiters are overloaded, so leases are renewed half as often and may expire during a leader election",
-	},
+	wire.Busy: problem.NewArbitersOverloaded(
+		"the arbiters are at their capacity, so a failover can take a quarter of the ttl longer"),
+	wire.Overloaded: problem.NewArbitersOverloaded(
+		"the arbiters are overloaded, so leases are renewed half as often and may expire during a leader election"),
 }

@@ -79,7 +79,7 @@ func TestDBStatusDoesNotRepeatOneOfSeveralCauses(t *testing.T) {
 }
 
 func TestDBStatusGivesOneNextStepForAFencedVoter(t *testing.T) {
-	g, fenced := threeMembers(), verdict.Fenced("db3", "")
+	g, fenced := threeMembers(), problem.NewNodeFenced("db3", "")
 	cause := api.Problem{Code: problem.NoSpareVote, Node: "db3", What: fenced.What + ", so there is no spare vote", Remedy: fenced.Remedy}
 	g.Verdict = api.Verdict{State: api.StateNoFailover, UpOn: "db1", Cause: cause}
 	g.Candidates[2].Obstacle = fenced
@@ -106,7 +106,7 @@ func TestDBStatusGivesAStalledReplicaACodeAndANextStep(t *testing.T) {
 		if got := dbStatusOn("db1", g); !strings.HasSuffix(got, code.Tag()+"\n    next: for details: solevip db status orders  # on db3\n") {
 			t.Error(got)
 		}
-		g.Verdict = api.Verdict{State: api.StateDown, Cause: verdict.Fenced("db1", "")}
+		g.Verdict = api.Verdict{State: api.StateDown, Cause: problem.NewNodeFenced("db1", "")}
 		if got := dbStatusOn("db2", g); strings.Contains(got, code.Tag()) {
 			t.Errorf("a replica is blamed for a primary that is down:\n%s", got)
 		}

@@ -91,10 +91,9 @@ func (pr *probe) forgetLogReset() {
 func (b binlog) problems(f facts) []dbstate.Problem {
 	out := mysqlbase.LogFilters(b.status, f.writable())
 	if b.off {
+		off := problem.NewBinaryLogOff()
 		p := dbstate.Problem{
-			Code:   problem.NoLog,
-			Text:   "the database server turned its binary log off after an error: commits are no longer replicated",
-			Remedy: "fix the cause shown in the server's error log, and restart the server",
+			Code: off.Code, Text: off.What + ": commits are no longer replicated", Remedy: off.Remedy,
 			Breaks: true, Gap: f.replica == nil,
 		}
 		if f.set["log_bin"] != "ON" {

@@ -175,8 +175,9 @@ func (pr *probe) replicaProblems(f facts) []dbstate.Problem {
 		Text: "replication was stopped before the relay log was applied", Breaks: true,
 		Remedy: "solevip resumes replication, or applies the relay log in a promotion; START SLAVE would discard it"})
 	add(f.waitsAsReplica(), dbstate.Problem{
-		Code: problem.NotApplying,
-		Text: "the replica's SQL thread is blocked: it waits for a semi-sync acknowledgement, as only a primary should", Remedy: "SET GLOBAL rpl_semi_sync_master_enabled = OFF", Breaks: true, Mendable: true})
+		Code:   problem.NotApplying,
+		Text:   problem.ApplierAwaitsAck,
+		Remedy: "SET GLOBAL rpl_semi_sync_master_enabled = OFF", Breaks: true, Mendable: true})
 	for _, other := range f.others {
 		add(other.receives() || other.applies(), dbstate.Problem{
 			Code:   problem.OtherSource,

@@ -126,8 +126,8 @@ func (p *probe) problems(f facts) []dbstate.Problem {
 // logProblems finds a log that was switched off after an error, or leaves databases out.
 func (f facts) logProblems() (out []dbstate.Problem) {
 	if f.logKnown && f.log == nil && f.on("log_bin") {
-		out = append(out, either(f.on("read_only"), breaks, gap).problem(problem.NoLog,
-			"the database server turned its binary log off after an error", "fix the cause shown in the server's error log, and restart the server"))
+		off := problem.NewBinaryLogOff()
+		out = append(out, either(f.on("read_only"), breaks, gap).problem(off.Code, off.What, off.Remedy))
 	}
 	return append(out, mysqlbase.LogFilters(f.log, !f.on("read_only"))...)
 }
@@ -211,7 +211,7 @@ func (p *probe) replicaProblems(f facts) []dbstate.Problem {
 			"SOURCE_DELAY is " + delay + " s: a failover to this replica would take at least that long",
 			"on the delayed replica: STOP REPLICA SQL_THREAD; CHANGE REPLICATION SOURCE TO SOURCE_DELAY = 0; START REPLICA"},
 		{f.on("rpl_semi_sync_source_enabled"), problem.NotApplying, warns, true,
-			"the replica's SQL thread is blocked: it waits for a semi-sync acknowledgement, as only a primary should", "SET GLOBAL rpl_semi_sync_source_enabled = OFF"},
+			problem.ApplierAwaitsAck, "SET GLOBAL rpl_semi_sync_source_enabled = OFF"},
 		{f.applierPauses(), problem.NotApplying, noted, true, "the replication SQL thread was stopped, or was started with UNTIL", "STOP REPLICA SQL_THREAD; START REPLICA SQL_THREAD"},
 		{f.displaced(), problem.Stranger, warns, true, "a clone of this replica has connected to the primary with the same server_uuid", "remove auto.cnf from the clone, and restart the clone"},
 		{!f.on("super_read_only"), problem.WritableReplica, noted, false,

@@ -38,10 +38,10 @@ const (
 
 // Errors that callers tell apart.
 var (
-	ErrAuth        = problem.Mark(problem.FenceLoginRefused, errors.New("the BMC refuses the user name, password or privilege"))
-	ErrUnreachable = problem.Mark(problem.FenceNoAnswer, errors.New("no answer from the BMC"))
+	ErrAuth        = fence.ErrBMCLogin
+	ErrUnreachable = fence.ErrBMCSilent
 	ErrCipher      = problem.Mark(problem.FenceNoCipher, errors.New("the BMC accepts none of the cipher suites"))
-	ErrStarting    = problem.Mark(problem.FenceStarting, errors.New("the BMC reports off, but it is still starting and may be wrong"))
+	ErrStarting    = fence.ErrBMCStarting
 	ErrFull        = problem.Mark(problem.FenceNoSession, errors.New("the BMC has no free session; other programs are using them all"))
 	// ErrNotAuthentic means that answers came inside the session, and all of them failed its checks.
 	ErrNotAuthentic = errors.New("no authentic answer from the BMC")

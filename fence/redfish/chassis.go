@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/internal/problem"
 )
 
 // chassis is what matters here of a Chassis resource.
@@ -71,7 +70,7 @@ func (e *errand) power(s system) (fence.PowerState, error) {
 }
 
 // ErrStarting says that the BMC may not know the power yet.
-var ErrStarting = problem.Mark(problem.FenceStarting, errors.New("the BMC reports off, but it is still starting and may be wrong"))
+var ErrStarting = fence.ErrBMCStarting
 
 // started is nil unless the BMC says that it starts. OpenBMC calls system and chassis off until it has found
 // out. A BMC that doesn't show its state is one that has none to show.

@@ -39,8 +39,8 @@ const (
 
 // Errors that callers tell apart.
 var (
-	ErrAuth        = problem.Mark(problem.FenceLoginRefused, errors.New("the BMC refuses the user name, password or privilege"))
-	ErrUnreachable = problem.Mark(problem.FenceNoAnswer, errors.New("no answer from the BMC"))
+	ErrAuth        = fence.ErrBMCLogin
+	ErrUnreachable = fence.ErrBMCSilent
 	ErrUntrusted   = problem.Mark(problem.FenceUntrusted, errors.New("the BMC's certificate isn't trusted"))
 	// ErrSystem says that the machine that is meant isn't behind this BMC, or can't be told from others.
 	ErrSystem = problem.Mark(problem.FenceOtherMachine, errors.New("wrong Redfish system"))

@@ -4,6 +4,8 @@
 // The codes are listed in the files codes_*.go. Each has a line in docs/problems.md, and a [Row] that
 // says how severe it is, when it is reported, and what ends it. [Tracker] and [WithoutSuperseded]
 // apply those rows for the log, the status, metrics and notifications. The package finds no problem.
+//
+// A problem that several packages report has one constructor, in the files new_*.go.
 package problem
 
 import (

@@ -261,9 +261,7 @@ func otherFile(found []string, self, node string) api.Problem {
 	if extra := len(found) - maxListed; extra > 0 {
 		found, more = found[:maxListed], fmt.Sprintf("; and %d more", extra)
 	}
-	return api.Problem{
-		Code: problem.OtherFile, Node: node,
-		What:   fmt.Sprintf("configuration mismatch: %s was started with another file than %s: %s%s", node, self, strings.Join(found, "; "), more),
-		Remedy: "copy the same configuration file to every node, then run on each in turn", Command: problem.Solevip("reload"),
-	}
+	return problem.NewFilesDiffer(problem.OtherFile, node, fmt.Sprintf(
+		"configuration mismatch: %s was started with another file than %s: %s%s",
+		node, self, strings.Join(found, "; "), more))
 }

@@ -109,7 +109,7 @@ func linkFault(now time.Duration, routers []snapshot.Router) string {
 // Standby says that an operator took a node out of service, or is "".
 func Standby(r arbiter.Record, node string) string {
 	if why := r.Nodes[node].Standby; why != "" {
-		return fmt.Sprintf("%s is out of service (set by %s)", node, why)
+		return problem.NewNodeOnStandby(node, why).What
 	}
 	return ""
 }
@@ -176,7 +176,7 @@ func FailsReaders(s snapshot.Server, maxLag time.Duration) bool {
 // Obstacle is [verdict.Node.Ineligible] for a node's entry in the ledger, or "".
 func Obstacle(cl *snapshot.Cluster, g *snapshot.Group, node string) string {
 	if cl.Record.Sealed() {
-		return verdict.Sealed().What
+		return problem.NewLedgerSealed().What
 	}
 	n := cl.Record.Nodes[node]
 	facts := verdict.Node{Standby: n.Standby, Barred: n.Barred, Unfit: map[string]string{g.Name: n.WhyUnfit(g.Name)}}

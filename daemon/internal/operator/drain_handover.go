@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/status/drain"
 )
 
@@ -19,7 +20,7 @@ func refuseDrain(snap *snapshot.Snapshot) *api.Error {
 	cl := snap.Cluster
 	if voters := cl.Health.Voters; len(voters) < 3 && slices.Contains(voters, cl.Self) {
 		return &api.Error{
-			What: "without " + cl.Self + " there would be no quorum",
+			What: problem.NewNoSpareVote(cl.Self).What,
 			Hint: "a drain needs three voting nodes; add an arbiter",
 		}
 	}

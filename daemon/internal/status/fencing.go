@@ -35,10 +35,7 @@ func unconfirmed(cl *snapshot.Cluster, g *snapshot.Group) api.Problem {
 	if !restored || g.Config.Protection != arbiter.ProtectLease || node == "" || !cl.Silent(node) {
 		return api.Problem{}
 	}
-	return api.Problem{
-		Code: problem.NotProvedOff, Node: node, What: "the database server on " + node + " may still accept writes",
-		Remedy: "start solevip on " + node + "; or power off that machine, and then", Command: problem.Solevip("fence", "confirm", node),
-	}
+	return problem.NewServerNotProvedOff(node, "accept writes")
 }
 
 // unprotected has one problem for each peer from which this node could not take a group over.
@@ -80,11 +77,7 @@ func UnprotectedFrom(cl *snapshot.Cluster, g *snapshot.Group, node string) api.P
 			What: fmt.Sprintf("no fence device for %s is configured on %s", node, cl.Self), Remedy: "add one under fencing." + node,
 		}
 	case causes != "":
-		first := causes.First()
-		return api.Problem{
-			Code: problem.FencePathBroken, Node: node, Device: first.Device, What: fmt.Sprintf("no fence device of %s works (%v)", node, causes),
-			Remedy: cmp.Or(first.Remedy(node), "repair the device") + ", then", Command: problem.Solevip("fence", "test", node), RunOn: cl.Self,
-		}
+		return problem.NewFenceDevicesFail(cl.Self, node, causes)
 	}
 	return api.Problem{}
 }

@@ -65,8 +65,7 @@ func (j *judge) addHandoverData(m *verdict.Member, g *snapshot.Group) {
 		m.Synchronous = m.Name == cmp.Or(data.Partner, fitness.Proof(j.cl, db).Side(data.Writer).Nominee)
 		m.HandoverData = verdict.Cause{Passing: v.Level == proof.Unproved, Problem: problem.Problem{
 			Code: v.Code, Group: g.Name, Node: cmp.Or(v.Node, m.Name), What: v.Why,
-			Remedy: "to see the state of each server", Command: problem.Solevip("db", "status", g.Name),
-		}}
+		}.WithServerStates(g.Name)}
 	} else if why := Unrehearsed(j.cl, g, m.Name); why.Passing {
 		m.HandoverData, m.Synchronous = why, true
 	} else { // a primary that stops would still hand over

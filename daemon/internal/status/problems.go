@@ -9,7 +9,6 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
-	"github.com/solevip/solevip/daemon/internal/fitness"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/status/lasterror"
@@ -169,10 +168,7 @@ func ledgerHalted(cl *snapshot.Cluster) []api.Problem {
 func barred(cl *snapshot.Cluster) (out []api.Problem) {
 	for _, n := range cl.Nodes {
 		if cl.Record.Nodes[n.Name].Barred {
-			out = append(out, api.Problem{
-				Code: problem.NodeBarred, Node: n.Name, What: n.Name + " has rejoined after being fenced, and needs an operator's approval to take over",
-				Remedy: "check the node, then", Command: problem.Solevip("fence", "unfence", n.Name),
-			})
+			out = append(out, problem.NewNodeBarred(n.Name))
 		}
 	}
 	return out
@@ -181,12 +177,13 @@ func barred(cl *snapshot.Cluster) (out []api.Problem) {
 // onStandby names the nodes that were taken out of service, so that none is forgotten there.
 func onStandby(snap *snapshot.Snapshot) (out []api.Problem) {
 	for _, n := range snap.Cluster.Nodes {
-		if why := fitness.Standby(snap.Cluster.Record, n.Name); why != "" {
-			kept, remedy := keptOn(snap, n.Name), "to put the node back in service"
-			if kept != "" {
-				remedy = "don't stop " + n.Name + " yet, and wait or remove that obstacle; or, " + remedy
+		if by := snap.Cluster.Record.Nodes[n.Name].Standby; by != "" {
+			p := problem.NewNodeOnStandby(n.Name, by)
+			if kept := keptOn(snap, n.Name); kept != "" {
+				p.What += kept
+				p.Remedy = "don't stop " + n.Name + " yet, and wait or remove that obstacle; or, " + p.Remedy
 			}
-			out = append(out, api.Problem{Code: problem.NodeOnStandby, Node: n.Name, What: why + kept, Remedy: remedy, Command: problem.Solevip("node", "online", n.Name)})
+			out = append(out, p)
 		}
 	}
 	return out

@@ -56,7 +56,8 @@ func lackedItem(holder, m memberServices) verdict.Cause {
 		needed := item.Kind != service.KindAddresses && item.State == service.Running && item.Pending != service.Removed
 		if needed && nodes[m.node].Shared != nodes[holder.node].Shared && ItemOf(m.Report, item.Name).Kind == "" {
 			p := m.about(item, problem.OtherFile, "%s has a different configuration, without %s", m.node, item.Name)
-			p.Remedy, p.Command, p.RunOn = "use the same configuration on every node, then", problem.Solevip("reload"), m.node
+			other := problem.NewOtherFile(m.node, p.What)
+			p.Remedy, p.Command, p.RunOn = other.Remedy, other.Command, other.RunOn
 			return verdict.Cause{Problem: p}
 		}
 	}

@@ -30,10 +30,7 @@ var brokenStatement = []uint16{
 func (h *Host) testLogin(ctx context.Context) dbstate.Logins {
 	l, _, err := h.connectHere(ctx)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED) {
-		return dbstate.Logins{
-			Result: dbstate.LoginFails, Why: "the socket " + h.o.Socket + " was deleted or replaced",
-			Remedy: "restart the database server, which creates the socket again; clients that use TCP are not affected",
-		}
+		return dbstate.NewSocketGone("the socket " + h.o.Socket)
 	} else if err != nil {
 		return dbstate.Logins{}
 	}

@@ -9,6 +9,14 @@ type Logins struct {
 	Why, Remedy string
 }
 
+// NewSocketGone is the result of a login at a removed socket, which is named in words.
+func NewSocketGone(socket string) Logins {
+	return Logins{
+		Result: LoginFails, Why: socket + " was deleted or replaced",
+		Remedy: "restart the database server, which creates the socket again; clients that use TCP are not affected",
+	}
+}
+
 // LoginResult is ordered: each result from [LoginFails] on implies the one before it.
 type LoginResult int
 

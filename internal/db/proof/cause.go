@@ -216,10 +216,7 @@ func (c Case) successor() (node string, why cause) {
 	case verdict.Level == Proved: // by the ledger's word alone
 		return "", routine(c.lookAt(problem.ServerClosed, data.Writer, data.Writer+"'s database server is read-only"))
 	case verdict.Code == problem.FencePathBroken:
-		return partner.Node, cause{Problem: problem.Problem{
-			Code: verdict.Code, Node: data.Writer, What: fmt.Sprintf("%s can't fence %s", partner.Node, data.Writer),
-			Remedy: "repair the fence device, then", Command: problem.Solevip("fence", "test", data.Writer), RunOn: partner.Node,
-		}}
+		return partner.Node, cause{Problem: problem.NewCannotFence(partner.Node, data.Writer, "")}
 	case verdict.Level == Complete && verdict == partner.unrehearsed():
 		return partner.Node, cause{Problem: partner.rehearsalProblem()}
 	case verdict.Level == Complete:
@@ -264,9 +261,9 @@ func (c Case) unable(s Side) cause {
 	data := c.group().Data
 	switch told, _ := c.Record.Nodes[s.Node].Server(c.Group); {
 	case c.off(s.Node):
-		return cause{Problem: problem.Problem{Code: problem.NodeFenced, Node: s.Node, What: s.Node + " is powered off", Remedy: "find out why it failed, then power it on"}}
+		return cause{Problem: problem.NewNodeOff(s.Node)}
 	case c.gone(s.Node):
-		return cause{Problem: problem.Problem{Code: problem.NodeSilent, Node: s.Node, What: s.Node + " is not responding", Remedy: "check the machine, and start solevip there"}}
+		return cause{Problem: problem.NewNodeSilent(s.Node)}
 	case s.FullDisk != "" || s.Stopped || s.LockedOut && !s.Up:
 		return cause{Problem: c.unusable(s)}
 	case s.Logins.Code != "":

@@ -91,7 +91,7 @@ func (k Known) verdict(node string, judge func(Pair) Verdict) Verdict {
 	case serves:
 		return judge(Pair{Writer: writer, Partner: side, Serial: in.Data.Serial, Life: in.Data.Life, Obstacle: k.Obstacle(node)})
 	case k.Record.Sealed(): // the writer may go on by another ledger
-		return Verdict{Unproved, Reason{problem.LedgerSealed, "", "the ledger is sealed for a migration, so no node takes over"}}
+		return Verdict{Unproved, Reason{problem.LedgerSealed, "", problem.NewLedgerSealed().What}}
 	case !k.Fresh(node): // it is gone as well; or this node is cut off, and its record is old
 		return Verdict{Unproved, side.stale()}
 	case side.Reports && !side.Up: // its life outlasts a few missed looks

@@ -76,10 +76,7 @@ func (c Case) unreported(s Side) problem.Problem {
 // Unnamed is the problem of a ledger that names no writer.
 func (c Case) Unnamed() problem.Problem {
 	if former := c.group().Data.Former; former != "" {
-		return problem.Problem{
-			Code: problem.WriterUnknown, What: fmt.Sprintf("solevip's cluster state was restored from a backup in which %s was the primary, but another node may have been promoted since", former),
-			Remedy: "choose the node with the newest data: " + c.acceptLoss(),
-		}
+		return problem.NewPrimaryUnknown(c.Name, former)
 	}
 	// The command has no place to run, so it isn't one to paste: on the wrong node it names an empty database.
 	return problem.Problem{
@@ -88,10 +85,7 @@ func (c Case) Unnamed() problem.Problem {
 	}
 }
 
-// acceptLoss is never a problem's Command: it gives up writes.
-func (c Case) acceptLoss() string {
-	return problem.Solevip("db", "accept-loss", c.Name) + " --to NODE --reason TEXT"
-}
+func (c Case) acceptLoss() string { return problem.AcceptLoss(c.Name) }
 
 // Outdated is the problem of a writer whose data lack acknowledged writes.
 func (c Case) Outdated(s Side) problem.Problem {

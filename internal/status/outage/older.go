@@ -14,7 +14,7 @@ import (
 func (p planner) olderCandidates(g api.Group) []api.Candidate {
 	cluster := verdict.Cluster{Nodes: map[string]verdict.Node{}}
 	if p.Sealed {
-		cluster.Halted = verdict.Sealed()
+		cluster.Halted = problem.NewLedgerSealed()
 	}
 	facts := verdict.Group{Name: g.Name, VRRP: g.Protection == vrrp, Readers: g.Reads != ""}
 	if cause := g.Verdict.Cause; cause.Code == problem.ServiceStray || cause.Code == problem.ServiceStuck {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/status/verdict"
 )
 
 // Change is what a command does to a node.
@@ -230,20 +231,18 @@ func (p planner) quorumAfter() (kept, unheard bool) {
 	if v := p.machine(p.change.Node).Voter; !p.change.Off || !p.Quorum || v == nil || !*v {
 		return true, false
 	}
-	var voters, alive, heard int
+	var voters []string
 	for _, n := range p.Nodes {
-		if n.Voter == nil || !*n.Voter {
-			continue
-		}
-		voters++
-		if n.Name == p.change.Node || n.Failsafe || p.whyDead(n.Name) != "" {
-			continue
-		}
-		if alive++; p.isHeard(n.Name) {
-			heard++
+		if n.Voter != nil && *n.Voter {
+			voters = append(voters, n.Name)
 		}
 	}
-	return 2*alive > voters, 2*heard <= voters && heard < alive
+	isAlive := func(node string) bool { return !p.machine(node).Failsafe && p.whyDead(node) == "" }
+	dead, kept := verdict.QuorumWithout(voters, p.change.Node, isAlive)
+	deadOrUnheard, certain := verdict.QuorumWithout(voters, p.change.Node, func(node string) bool {
+		return isAlive(node) && p.isHeard(node)
+	})
+	return kept, !certain && len(deadOrUnheard) > len(dead)
 }
 
 // isHeard reports whether a node has beaten since the question, as far as beats are seen at all.

@@ -31,8 +31,7 @@ func lastResort(g api.Group, earlier []api.Problem) api.Problem {
 	}
 	return api.Problem{ // without a Command, because it gives up writes
 		Code: problem.DatabaseWriterGone, Group: g.Name, Node: d.Writer,
-		What: fmt.Sprintf("only %s is known to have all committed writes, and its database server is down", d.Writer),
-		Remedy: "repair that server; as a last resort, if it can't be started: " +
-			problem.Solevip("db", "accept-loss", g.Name) + " --to NODE --reason TEXT",
+		What:   fmt.Sprintf("only %s is known to have all committed writes, and its database server is down", d.Writer),
+		Remedy: "repair that server; as a last resort, if it can't be started: " + problem.AcceptLoss(g.Name),
 	}
 }

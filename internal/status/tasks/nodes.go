@@ -53,14 +53,14 @@ func fencePaths(s api.Status) []api.Problem {
 	var out []api.Problem
 	for _, target := range s.Nodes {
 		if target.FencePathOK != nil && !*target.FencePathOK && mustFence(s, s.Node) {
-			out = append(out, verdict.CannotFence(s.Node, target.Name, whyBroken(target.FencePaths)))
+			out = append(out, problem.NewCannotFence(s.Node, target.Name, whyBroken(target.FencePaths)))
 		}
 		for _, n := range s.Nodes {
 			if n.Findings == nil || !Running(n) {
 				continue
 			}
 			if can, checked := n.Findings.CanFence[target.Name]; checked && !can && mustFence(s, n.Name) {
-				out = append(out, verdict.CannotFence(n.Name, target.Name, ""))
+				out = append(out, problem.NewCannotFence(n.Name, target.Name, ""))
 			}
 		}
 	}
@@ -98,14 +98,14 @@ func absent(s api.Status) []api.Problem {
 			out = append(out, verdict.HeldWithoutLedger(n.Name))
 		case n.Name == s.Node || Running(n):
 		case n.PoweredOn:
-			out = append(out, verdict.PoweredOn(n.Name, fencedFor(s, n.Name)))
+			out = append(out, problem.NewNodePoweredOn(n.Name, fencedFor(s, n.Name)))
 		case n.Fenced && n.PowerOwed:
-			out = append(out, verdict.AwaitsPower(n.Name, fencedFor(s, n.Name)))
+			out = append(out, problem.NewNodeAwaitsPower(n.Name, fencedFor(s, n.Name)))
 		case n.Fenced:
-			out = append(out, verdict.Fenced(n.Name, fencedFor(s, n.Name)))
+			out = append(out, problem.NewNodeFenced(n.Name, fencedFor(s, n.Name)))
 		case !s.Quorum: // no beat is agreed, so every node seems silent
 		case FencerOf(s, n.Name) == "" || len(BlockedBy(s, n.Name)) > 0:
-			out = append(out, verdict.Silent(n.Name))
+			out = append(out, problem.NewNodeSilent(n.Name))
 		}
 	}
 	return out

@@ -9,7 +9,6 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/status/verdict"
 )
 
 // cluster is three groups that are well on db1, as db2 sees them.
@@ -52,8 +51,8 @@ func TestComplete(t *testing.T) {
 		}, nil},
 		"a silent node is one task for all groups": {func(s *api.Status) {
 			s.Nodes[0].Silent = true
-			judge(s, 0, api.StateNoFailover, verdict.Silent("db1"))
-			judge(s, 1, api.StateNoFailover, verdict.Silent("db1"))
+			judge(s, 0, api.StateNoFailover, problem.NewNodeSilent("db1"))
+			judge(s, 1, api.StateNoFailover, problem.NewNodeSilent("db1"))
 		}, []string{`node-silent [] by "": db1 is not responding`}},
 		"a silent arbiter is not also a missing vote": {func(s *api.Status) {
 			s.Nodes[2].Silent = true

@@ -10,62 +10,14 @@ import (
 
 // These are the words for what keeps a member from a group. None names the group.
 
-// Silent is the problem of a node that does not beat.
-func Silent(node string) problem.Problem {
-	return problem.Problem{
-		Code: problem.NodeSilent, Node: node, What: node + " is not responding",
-		Remedy: "check that the machine is up and reachable, then start solevip", Command: problem.Command("systemctl", "start", "solevip"), RunOn: node,
-	}
-}
-
-// Fenced is the problem of a node that was proved off. The reason may be "".
-func Fenced(node, why string) problem.Problem {
-	p := problem.Problem{Code: problem.NodeFenced, Node: node, What: node + " was fenced or confirmed dead, and has not rejoined", Remedy: "find out why " + node + " failed, then power it on"}
-	if why != "" {
-		p.What, p.Remedy = p.What+" ("+why+")", "power the node on, and fix the cause"
-	}
-	return p
-}
-
-// AwaitsPower is [Fenced] for a node that solevip is going to switch on again.
-func AwaitsPower(node, why string) problem.Problem {
-	p := Fenced(node, why)
-	p.Remedy = "solevip will power " + node + " on again; find out why it failed"
-	return p
-}
-
-// PoweredOn is the problem of a fenced node whose machine has power again. The reason may be "".
-func PoweredOn(node, why string) problem.Problem {
-	p := problem.Problem{
-		Code: problem.NodeFenced, Node: node, What: node + " was fenced and is powered on again, but has not rejoined",
-		Remedy: "wait until " + node + " has booted; if it doesn't rejoin, check its console, and that solevip starts there",
-	}
-	if why != "" {
-		p.What += " (" + why + ")"
-	}
-	return p
-}
-
 func (n Node) fenced(name string) problem.Problem {
 	if n.PoweredOn {
-		return PoweredOn(name, n.FencedFor)
+		return problem.NewNodePoweredOn(name, n.FencedFor)
 	}
 	if n.PowerOwed {
-		return AwaitsPower(name, n.FencedFor)
+		return problem.NewNodeAwaitsPower(name, n.FencedFor)
 	}
-	return Fenced(name, n.FencedFor)
-}
-
-// CannotFence is the problem of a member whose check of another's fence devices failed. The reason may be "".
-func CannotFence(node, target, why string) problem.Problem {
-	p := problem.Problem{
-		Code: problem.FencePathBroken, Node: target, What: node + " can't fence " + target,
-		Remedy: "repair the fence device of " + target + ", then", Command: problem.Solevip("fence", "test", target), RunOn: node,
-	}
-	if why != "" {
-		p.What += " (" + why + ")"
-	}
-	return p
+	return problem.NewNodeFenced(name, n.FencedFor)
 }
 
 // OutOfReach is the cause for addresses that are up where clients get no answer, from the holder's problem.
@@ -87,7 +39,7 @@ func MayNotOpen(group, node string, refusal error) Cause {
 	p := problem.Of(refusal, problem.NoPartner)
 	p.Group, p.Node = group, node
 	if p.Advice() == "" {
-		p.Remedy, p.Command = "to see the state of each server", problem.Solevip("db", "status", group)
+		p = p.WithServerStates(group)
 	}
 	return Cause{Problem: p}
 }
@@ -96,8 +48,7 @@ func MayNotOpen(group, node string, refusal error) Cause {
 func Asynchronous(group, node, standby string) Cause {
 	p := problem.Problem{
 		Code: problem.MayLackWrites, Group: group, Node: node, What: node + " is not the synchronous standby",
-		Remedy: "to see the state of each server", Command: problem.Solevip("db", "status", group),
-	}
+	}.WithServerStates(group)
 	if standby != "" {
 		p.Remedy, p.Command = "to make "+node+" the synchronous standby, and then the primary", problem.Solevip("switchover", group, "--to", node)
 	}
@@ -112,11 +63,6 @@ func AlwaysAsynchronous(group, node string) Cause {
 	}}
 }
 
-// Sealed is the problem of a ledger that gives no group to another node.
-func Sealed() problem.Problem {
-	return problem.Problem{Code: problem.LedgerSealed, What: "the ledger is sealed for a migration, so no node takes over"}
-}
-
 func noQuorum(self string) Cause {
 	return Cause{Problem: problem.Problem{
 		Code: problem.NoQuorum, Node: self, What: self + " has no quorum",
@@ -124,25 +70,8 @@ func noQuorum(self string) Cause {
 	}}
 }
 
-func onStandby(node, why string) Cause {
-	return Cause{Problem: problem.Problem{
-		Code: problem.NodeOnStandby, Node: node, What: fmt.Sprintf("%s is out of service (set by %s)", node, why),
-		Remedy: "to put the node back in service", Command: problem.Solevip("node", "online", node),
-	}}
-}
-
-func barred(node string) Cause {
-	return Cause{Problem: problem.Problem{
-		Code: problem.NodeBarred, Node: node, What: node + " has rejoined after being fenced, and needs an operator's approval to take over",
-		Remedy: "check the node, then", Command: problem.Solevip("fence", "unfence", node),
-	}}
-}
-
 func otherFile(node string) Cause {
-	return Cause{Problem: problem.Problem{
-		Code: problem.OtherFile, Node: node, What: node + " is not a member of the group in its own configuration",
-		Remedy: "use the same configuration on every node, then", Command: problem.Solevip("reload"), RunOn: node,
-	}}
+	return Cause{Problem: problem.NewOtherFile(node, node+" is not a member of the group in its own configuration")}
 }
 
 func onlyMember(g *Group) Cause {
@@ -177,24 +106,18 @@ func unreleased(g *Group) Cause {
 	if g.AwaitsHeir {
 		return underWay(g, node, node+" has rebooted, and waits for its previous lease to expire")
 	}
-	return Cause{Problem: problem.Problem{
-		Code: problem.NotProvedOff, Node: node, What: node + " has rebooted; the group stays down until its previous boot is confirmed stopped, because a second copy of that virtual machine could still be running",
-		Remedy: "another member does that automatically, so start one if none is running; or, if no other instance of " + node + " is running", Command: problem.Solevip("fence", "confirm", node),
-	}}
+	return Cause{Problem: problem.NewBootNotProvedOff(node)}
 }
 
 func (c *Cluster) noSpareVote(holder string, missing []string) Cause {
-	p := problem.Problem{
-		Code: problem.NoSpareVote, What: "without " + holder + " there would be no quorum",
-		Remedy: "failover needs three voting nodes: add an arbiter to the configuration, and give it a vote with solevip cluster add",
-	}
+	p := problem.NewNoSpareVote(holder)
 	if len(missing) == 0 {
 		return Cause{Problem: p}
 	}
 	if i := slices.IndexFunc(missing, func(node string) bool { return c.Nodes[node].Presence == IsAwaited }); i >= 0 {
 		return awaited(missing[i])
 	}
-	absent := Silent(missing[0])
+	absent := problem.NewNodeSilent(missing[0])
 	if n := c.Nodes[missing[0]]; n.Presence == IsFenced {
 		absent = n.fenced(missing[0])
 	} else if n.Failsafe {

@@ -42,15 +42,15 @@ func (n Node) againstHolding(g *Group, m Member) obstacle {
 	case n.Failsafe:
 		return obstacle{stage: stagePresence, Cause: noQuorum(m.Name)}
 	case n.Presence == IsSilent:
-		return obstacle{stage: stagePresence, Cause: Cause{Problem: Silent(m.Name)}}
+		return obstacle{stage: stagePresence, Cause: Cause{Problem: problem.NewNodeSilent(m.Name)}}
 	case n.Presence == IsAwaited:
 		return obstacle{stage: stagePresence, Cause: awaited(m.Name)}
 	case n.Standby != "" && m.Asynchronous: // putting it back in service would not be enough
-		return obstacle{stage: stageReplica, Cause: onStandby(m.Name, n.Standby)}
+		return obstacle{stage: stageReplica, Cause: Cause{Problem: problem.NewNodeOnStandby(m.Name, n.Standby)}}
 	case n.Standby != "":
-		return obstacle{stage: stageOperator, Cause: onStandby(m.Name, n.Standby)}
+		return obstacle{stage: stageOperator, Cause: Cause{Problem: problem.NewNodeOnStandby(m.Name, n.Standby)}}
 	case n.Barred && !g.VRRP:
-		return obstacle{stage: stageOperator, Cause: barred(m.Name)}
+		return obstacle{stage: stageOperator, Cause: Cause{Problem: problem.NewNodeBarred(m.Name)}}
 	case m.OtherFile:
 		return obstacle{stage: stageOperator, Cause: otherFile(m.Name)}
 	case !m.NoHeir.IsZero():
@@ -125,7 +125,7 @@ func (c *Cluster) againstClaiming(g *Group, m Member) obstacle {
 	case can || g.Watched || !g.Fence:
 		return obstacle{}
 	case checked:
-		return obstacle{stage: stageFence, Cause: Cause{Problem: CannotFence(m.Name, g.Holder, "")}}
+		return obstacle{stage: stageFence, Cause: Cause{Problem: problem.NewCannotFence(m.Name, g.Holder, "")}}
 	case c.Nodes[g.Holder].Watchdog:
 		return obstacle{stage: stageFence, Cause: unarmed(g.Holder, m.Name)}
 	case m.Doubt.Code == problem.FencePathBroken: // a standby under protection lease has no device to check

@@ -91,11 +91,8 @@ func (f *Follower) compare(now time.Duration, r arbiter.Record) {
 			continue
 		}
 		if now >= f.agreedAt+differTime {
-			f.differs.Store(&problem.Problem{
-				Code: problem.FileDoubtful, Command: problem.Solevip("reload"),
-				What:   fmt.Sprintf("ledger.ttl is %v on %s and %v on %s", f.turn.ttl, self, n.TTL(), node),
-				Remedy: "copy the same configuration file to every node, then run on each in turn",
-			})
+			what := fmt.Sprintf("ledger.ttl is %v on %s and %v on %s", f.turn.ttl, self, n.TTL(), node)
+			f.differs.Store(new(problem.NewFilesDiffer(problem.FileDoubtful, "", what)))
 		}
 		return
 	}

@@ -101,10 +101,7 @@ func (p *Probe) judge(err error) dbstate.Logins {
 		return p.rejected.Logins
 	case p.refusals < refusedEnough:
 	case errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED):
-		return dbstate.Logins{
-			Result: dbstate.LoginFails, Why: "the Unix socket was deleted or replaced",
-			Remedy: "restart the database server, which creates the socket again; clients that use TCP are not affected",
-		}
+		return dbstate.NewSocketGone("the Unix socket")
 	case kept.Fault(err) != "":
 		return dbstate.Logins{Result: dbstate.LoginFails, Why: kept.Fault(err), Remedy: "read the server's log"}
 	}
