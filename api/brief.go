@@ -9,9 +9,6 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// FenceCause is why one level of fence devices proved nothing: the device, a code, and a few words.
-type FenceCause = problem.FenceCause
-
 // FenceCauses lists one [FenceCause] for each level that failed. Its method All returns them.
 type FenceCauses = problem.FenceCauses
 

@@ -188,11 +188,6 @@ type DatabaseProblem struct {
 	Command string `json:"command,omitempty"`
 }
 
-// Advice is the remedy with its command.
-func (p DatabaseProblem) Advice() string {
-	return Problem{Remedy: p.Remedy, Command: p.Command}.Advice()
-}
-
 // RebuildRequest asks for a new copy of a group's data.
 type RebuildRequest struct {
 	Group string `json:"group"`

@@ -22,11 +22,6 @@ func Rival(from netip.Addr, vrid uint8, addresses []netip.Addr) Problem {
 	}
 }
 
-// RivalText is the sentence of [Rival].
-func RivalText(from netip.Addr, vrid uint8, addresses []netip.Addr) string {
-	return Rival(from, vrid, addresses).String()
-}
-
 // NetworkProblems are all the reasons in the network why clients may not reach the group. Each has
 // its remedy behind a semicolon.
 func (g Group) NetworkProblems() []string {

@@ -334,12 +334,6 @@ func (s *Session) WhyEnded() problem.Problem { return s.end }
 // End is the sentence of [Session.WhyEnded], or "".
 func (s *Session) End() string { return s.end.String() }
 
-// Reason is the rule that matched last, in words.
-func (s *Session) Reason() string { return s.reason.String() }
-
-// ReasonCode is the code of [Session.Reason].
-func (s *Session) ReasonCode() problem.Code { return s.reason.code }
-
 // Wake is when the session wants to be [Ticked] next, if nothing happens before.
 func (s *Session) Wake() (time.Duration, bool) {
 	at := s.beatAt

@@ -35,21 +35,16 @@ func LockMemory() error { return host.LockMemory() }
 // scheduling policy. Call it before the process runs any program.
 func TakeRealTime() error { return host.TakeRealTime() }
 
-// Identity returns the node's boot: the kernel's boot id (or kernel, if that isn't empty) and the
-// incarnation in the state directory, which is created if there is none. Call it with the state
-// directory locked: two processes with one incarnation must never run.
-func Identity(node, stateDir, kernel string) (arbiter.Boot, error) {
-	return Home{State: stateDir}.Identity(node, kernel)
-}
-
 // Home is the directories in which a daemon keeps state for later ones.
 type Home struct {
 	State string // survives a reboot
 	Run   string // does not survive one; "" if there is none
 }
 
-// Identity is [Identity] for a daemon with a run directory. A state directory gets a new
-// incarnation if it was copied, or is now used in another network namespace.
+// Identity returns the node's boot: the kernel's boot id (or kernel, if that isn't empty) and the
+// incarnation in the state directory. That directory gets a new incarnation if it has none, was
+// copied, or is now used in another network namespace. Call it with the state directory locked: two
+// processes with one incarnation must never run.
 func (h Home) Identity(node, kernel string) (arbiter.Boot, error) {
 	return identity.Home(h).Identity(node, kernel)
 }

@@ -9,25 +9,25 @@ import (
 
 func TestIdentityOutlivesTheProcessAndNotTheState(t *testing.T) {
 	dir := t.TempDir()
-	first, err := Identity("db1", dir, "boot-1")
+	first, err := Home{State: dir}.Identity("db1", "boot-1")
 	if err != nil {
 		t.Fatal(err)
 	}
-	again, err := Identity("db1", dir, "boot-1")
+	again, err := Home{State: dir}.Identity("db1", "boot-1")
 	if err != nil || again != first {
 		t.Errorf("a restart is %v, %v, want %v", again, err, first)
 	}
-	other, err := Identity("db1", t.TempDir(), "boot-1")
+	other, err := Home{State: t.TempDir()}.Identity("db1", "boot-1")
 	if err != nil || other == first || other.Kernel != "boot-1" {
 		t.Errorf("with another state directory it is %v, %v", other, err)
 	}
-	if real, err := Identity("db1", dir, ""); err != nil || real.Kernel == "" {
+	if real, err := (Home{State: dir}).Identity("db1", ""); err != nil || real.Kernel == "" {
 		t.Errorf("the kernel's own: %v, %v", real, err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "incarnation.json"), []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Identity("db1", dir, ""); err == nil || !strings.Contains(err.Error(), "delete it") {
+	if _, err := (Home{State: dir}).Identity("db1", ""); err == nil || !strings.Contains(err.Error(), "delete it") {
 		t.Errorf("a damaged file: %v", err)
 	}
 }

@@ -10,12 +10,8 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// Daemon judges what the node's daemon knows of the cluster. The command is of a version, too, and has told some warnings already.
-func Daemon(s api.Status, command string, told []string) []Finding {
-	return Cluster(s, command, told, nil)
-}
-
-// Cluster is [Daemon] without what the standings of the other nodes say.
+// Cluster judges what the node's daemon knows of the cluster, without what the standings of the
+// other nodes say. The command has a version, too, and has printed some warnings already.
 func Cluster(s api.Status, command string, told []string, others []Standing) []Finding {
 	const about = "daemon"
 	var rest []Finding

@@ -230,12 +230,3 @@ func (e Event) KeepalivedLines() []string {
 	}
 	return lines
 }
-
-// Instance returns the virtual router of a name.
-func (e Event) Instance(name string) (api.Instance, bool) {
-	i := slices.IndexFunc(e.Instances, func(in api.Instance) bool { return in.Name == name })
-	if i < 0 {
-		return api.Instance{}, false
-	}
-	return e.Instances[i], true
-}

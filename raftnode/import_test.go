@@ -23,7 +23,7 @@ func imported(t *testing.T, c *cluster) arbiter.Record {
 	for _, name := range []string{"a", "b", "c"} {
 		c.stop(name)
 	}
-	former, err := Import(filepath.Join(c.dir, "a"), "a", "orders", arbiter.Restored(backup))
+	former, err := Import(filepath.Join(c.dir, "a"), "a", "orders", arbiter.Restored(backup), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,7 +136,8 @@ func TestASnapshotDoesNotEndTheWaitOfAnImportedLedger(t *testing.T) {
 
 func TestInvitedNodesJoinAnImportedLedgerByThemselves(t *testing.T) {
 	virtual(t, func(t *testing.T, c *cluster) {
-		if _, err := ImportAndInvite(filepath.Join(c.dir, "a"), "a", "orders", arbiter.Record{Index: 7}, []string{"b", "c"}); err != nil {
+		_, err := Import(filepath.Join(c.dir, "a"), "a", "orders", arbiter.Record{Index: 7}, []string{"b", "c"})
+		if err != nil {
 			t.Fatal(err)
 		}
 		c.start("a")
@@ -182,7 +183,7 @@ func TestTwoLedgersStayApartWhileNodesMove(t *testing.T) {
 		c.tuneup = func(o *Options) { o.Left = left }
 		c.stop("a")
 		next := arbiter.Record{Index: sealed.Index + 1e6, Version: 3, Origin: arbiter.Origin{ID: "i1"}}
-		if _, err := ImportAndInvite(filepath.Join(c.dir, "a"), "a", "orders", next, []string{"b", "c", "d", "e"}); err != nil {
+		if _, err := Import(filepath.Join(c.dir, "a"), "a", "orders", next, []string{"b", "c", "d", "e"}); err != nil {
 			t.Fatal(err)
 		}
 		for i, name := range []string{"b", "c", "d"} {

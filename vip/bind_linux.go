@@ -22,7 +22,7 @@ import (
 
 // Bind keeps the groups' addresses up until their permits end. For a group that is already up, it
 // moves that end. It arms the guard in one transaction for all groups, reads it back, and only then
-// adds the addresses. It announces nothing. [FailedGroups] names the groups that failed; the others
+// adds the addresses. It announces nothing. [ByGroup] names the groups that failed; the others
 // are up.
 func (k *Kernel) Bind(permits ...claim.Permit) error {
 	k.mu.Lock()
@@ -53,7 +53,7 @@ func (k *Kernel) Bind(permits ...claim.Permit) error {
 }
 
 // Unbind takes groups down, whatever their state. It closes the guard, then deletes the addresses,
-// then destroys their connections. Anything that is already gone is no error. [FailedGroups] names
+// then destroys their connections. Anything that is already gone is no error. [ByGroup] names
 // the groups that failed; their guard has closed, or closes by itself when the permit ends.
 func (k *Kernel) Unbind(names ...string) error {
 	k.mu.Lock()

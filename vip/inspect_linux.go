@@ -49,14 +49,8 @@ func try(ports ...guard.NodePort) (owned bool, err error) {
 	return owned, err
 }
 
-// Unroutable says for each address why this node could not reply to clients in its network, or "".
-func Unroutable(addresses []Address) ([]string, error) {
-	reasons, err := WhyUnroutable(addresses)
-	return problem.Texts(reasons), err
-}
-
-// WhyUnroutable is [Unroutable] with codes and remedies. An address without a problem gets the zero
-// value.
+// WhyUnroutable says for each address why this node could not reply to clients in its network.
+// An address without a problem gets the zero value.
 func WhyUnroutable(addresses []Address) ([]problem.Problem, error) {
 	conn, err := rtnl.Dial()
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -114,7 +115,7 @@ func TestInterfaceIsMadeAnew(t *testing.T) {
 	s.bind(k, "db", time.Minute)
 	within(t, patience, "the address is up and nothing is wrong", func() bool {
 		found := survey()
-		return len(found.Moved) == 0 && len(found.Unreachable) == 0
+		return len(found.Moved) == 0 && len(found.Problems) == 0
 	})
 	s.onNode("ip", "link", "del", "vlan")
 	if _, err := k.Reconcile(); err == nil {
@@ -134,7 +135,8 @@ func TestInterfaceIsMadeAnew(t *testing.T) {
 	var unreachable string
 	within(t, patience, "the group has moved", func() bool {
 		found := survey()
-		moved, unreachable = append(moved, found.Moved...), strings.Join(found.Unreachable["db"], "\n")
+		moved = append(moved, found.Moved...)
+		unreachable = strings.Join(problem.Texts(found.Problems["db"]), "\n")
 		return len(moved) > 0
 	})
 	if !slices.Equal(moved, []string{"db"}) || !strings.Contains(unreachable, "10.99.0.100 is up on vlan, which has 198.51.100.3/24") {
@@ -142,7 +144,7 @@ func TestInterfaceIsMadeAnew(t *testing.T) {
 	}
 	s.onNode("ip", "addr", "add", "10.99.0.3/24", "dev", "vlan")
 	s.reconcile(k)
-	if found := survey(); len(found.Moved)+len(found.Unreachable) > 0 {
+	if found := survey(); len(found.Moved)+len(found.Problems) > 0 {
 		t.Errorf("all is well again, and found: %+v", found)
 	}
 	// Under another name the guard doesn't know the link-local address, so it goes.

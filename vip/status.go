@@ -74,8 +74,6 @@ type Survey struct {
 	// Moved lists the groups that must be announced again. An address was gone for a moment, its
 	// link was recreated or got another MAC, its carrier is back, or the gateway has not learnt it.
 	Moved []string
-	// Unreachable says, by group, which addresses clients can't reach, and why.
-	Unreachable map[string][]string
-	// Problems are the same, with codes.
+	// Problems say, by group, which addresses clients can't reach, and why.
 	Problems map[string][]problem.Problem
 }

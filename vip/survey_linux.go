@@ -68,7 +68,7 @@ type surveyor struct {
 }
 
 func (s surveyor) survey(up []*group, now time.Duration) (Survey, error) {
-	out := Survey{Unreachable: map[string][]string{}, Problems: map[string][]problem.Problem{}}
+	out := Survey{Problems: map[string][]problem.Problem{}}
 	if len(up) > 0 && s.prober.Due(now) {
 		out.Moved = s.prober.Round(now, s.unverified(up), s.routes)
 	}
@@ -89,7 +89,7 @@ func (s surveyor) survey(up []*group, now time.Duration) (Survey, error) {
 }
 
 func (s Survey) add(group string, why problem.Problem) {
-	s.Unreachable[group], s.Problems[group] = append(s.Unreachable[group], why.String()), append(s.Problems[group], why)
+	s.Problems[group] = append(s.Problems[group], why)
 }
 
 // unverified lists the addresses that still need gateway pings.

@@ -21,7 +21,11 @@ type memoryLedger struct {
 	feed   *feed.Feed
 }
 
-func newMemoryLedger() *memoryLedger { return &memoryLedger{feed: feed.Open()} }
+func newMemoryLedger() *memoryLedger {
+	l := &memoryLedger{feed: feed.New()}
+	l.feed.Confirmed(arbiter.Record{})
+	return l
+}
 
 // Propose returns the current record, also when it refuses the command.
 func (l *memoryLedger) Propose(_ context.Context, c arbiter.Command) (arbiter.Record, error) {

@@ -28,12 +28,9 @@ const maxReplaced = 32
 // It agrees on a new id for the ledger. Whoever held a group, or held it last, as the ledger or this
 // node's memory has it (the higher epoch counts), becomes its suspect ([arbiter.Restored]): it releases
 // the group by its own word, or is fenced. A node that remembers a higher epoch still refuses, and asks for a confirmation there.
-func (l *Ledger) Confirm(ctx context.Context, operator, reason string) error {
-	return l.ConfirmGroups(ctx, operator, reason, nil)
-}
-
-// ConfirmGroups is [Ledger.Confirm] with the groups of the file, which the ledger may not know.
-func (l *Ledger) ConfirmGroups(ctx context.Context, operator, reason string, groups []string) error {
+//
+// The groups are those of the file, which the ledger may not know.
+func (l *Ledger) Confirm(ctx context.Context, operator, reason string, groups []string) error {
 	if operator == "" || reason == "" {
 		return fmt.Errorf("confirm the ledger: an operator and a reason are needed: %w", arbiter.ErrNotProposed)
 	}

@@ -86,7 +86,7 @@ func confirm(t *testing.T, e *members, l *Ledger, reason string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	err := l.Confirm(ctx, "ops", reason)
+	err := l.Confirm(ctx, "ops", reason, nil)
 	if err == nil {
 		return
 	}
@@ -95,7 +95,7 @@ func confirm(t *testing.T, e *members, l *Ledger, reason string) {
 	}
 	e.until("confirmed after: "+err.Error(), func(context.Context) bool {
 		_, err := l.Read(ctx)
-		return err == nil || l.Confirm(ctx, "ops", reason) == nil
+		return err == nil || l.Confirm(ctx, "ops", reason, nil) == nil
 	})
 }
 
@@ -156,7 +156,7 @@ func TestARestoredLedgerIsRefusedUntilConfirmed(t *testing.T) {
 		t.Errorf("the watch shows index %d after %d", shown.Index, r.Index)
 	}
 	must(t, ls["b"], arbiter.Release{Group: "mysql", Boot: b, Epoch: g.Epoch})
-	if err := ls["a"].Confirm(t.Context(), "ops", "once more"); err == nil {
+	if err := ls["a"].Confirm(t.Context(), "ops", "once more", nil); err == nil {
 		t.Error("a sound ledger was confirmed")
 	}
 }

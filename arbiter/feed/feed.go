@@ -27,9 +27,6 @@ type Feed struct {
 // New is a feed that is shut.
 func New() *Feed { return &Feed{watchers: map[chan arbiter.Record]struct{}{}} }
 
-// Open is a feed of records that need no confirmation.
-func Open() *Feed { return &Feed{open: true, watchers: map[chan arbiter.Record]struct{}{}} }
-
 // Confirmed takes a record that was committed, or read through a commit, in this life of the node.
 func (f *Feed) Confirmed(r arbiter.Record) { f.offer(r, true) }
 

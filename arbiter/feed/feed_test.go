@@ -42,7 +42,8 @@ func TestFeedIsShutUntilARecordIsConfirmed(t *testing.T) {
 }
 
 func TestFeedNeverGoesBack(t *testing.T) {
-	f := feed.Open()
+	f := feed.New()
+	f.Confirmed(arbiter.Record{})
 	w, end := f.Watch()
 	defer end()
 	next(t, w) // the empty record of an open feed

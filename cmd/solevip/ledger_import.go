@@ -216,7 +216,7 @@ func (i *importer) intoRaft(out io.Writer, r arbiter.Record) error {
 			}
 		}
 	}
-	former, err := raftnode.ImportAndInvite(dir, i.node, i.conf.Cluster.Name, r, invited)
+	former, err := raftnode.Import(dir, i.node, i.conf.Cluster.Name, r, invited)
 	if err == nil {
 		err = lineage.JoinImported(dir, i.note.Seeing(i.place, "", r))
 	}

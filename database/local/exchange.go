@@ -144,12 +144,9 @@ func (e Exchange) eachFresh(do func(confine.Tree, string) error) error {
 	}))
 }
 
-// Adopt claims the new data, and copies the files that aren't part of the data, such as
-// certificates. See [Exchange.Claim].
-func (e Exchange) Adopt() error { return e.adopt(e.Claim) }
-
-// AdoptOwned is [Exchange.Adopt] for data that their owner has written. Root gives nothing away, so
-// the owner gains nothing by moving a file of root's among them.
+// AdoptOwned takes new data that their owner has written, and copies the files that aren't part of
+// the data, such as certificates. Root gives nothing away, so the owner gains nothing by moving a
+// file of root's among them.
 func (e Exchange) AdoptOwned() error { return e.adopt(e.Sync) }
 
 func (e Exchange) adopt(secure func() error) error {

@@ -33,13 +33,6 @@ func (u User) ReadFile(path string) ([]byte, error) { return u.confined.ReadFile
 // WriteFile replaces a file durably by one that only the user reads.
 func (u User) WriteFile(path string, text []byte) error { return u.confined.WriteFile(path, text) }
 
-// Replace replaces a file that the server reads, and gives it the mode of another. A link stays one.
-// In a folder that the user may not change, root writes, unless the user could choose that folder.
-// So the path must not be one that the server has named.
-func (u User) Replace(path string, text []byte, like string) error {
-	return u.confined.Replace(path, text, like, true)
-}
-
 // Remove removes a file, or a link itself. One that isn't there is no error.
 func (u User) Remove(path string) error { return u.confined.Remove(path) }
 

@@ -118,11 +118,6 @@ func (u User) RemoveAll(path string) error {
 	return err
 }
 
-// Rename renames a file or a directory.
-func (u User) Rename(from, to string) error {
-	return u.Do(func() error { return os.Rename(from, to) })
-}
-
 // Dial connects to a unix socket that the user may write to. The other end still sees this
 // process's own user, so the caller must check who listens before it sends anything.
 func (u User) Dial(ctx context.Context, socket string) (net.Conn, error) {

@@ -52,7 +52,7 @@ func (*memSink) ID() string { return "test" }
 func (*memSink) Cancel() error { return nil }
 
 func TestTenantsAreIsolated(t *testing.T) {
-	m := newMachine("a", arbiter.Version, feed.Open(), failOn(t))
+	m := newMachine("a", arbiter.Version, openFeed(), failOn(t))
 	register, beat := arbiter.Register{Boot: boot("db1")}, arbiter.Beat{Boot: boot("db1")}
 	m.Apply(entry(t, 5, in("shop", register)))
 	m.Apply(entry(t, 6, in("bank", register), in("shop", beat), in("shop", beat)))
@@ -74,7 +74,7 @@ func TestTenantsAreIsolated(t *testing.T) {
 }
 
 func TestASnapshotHoldsEveryCluster(t *testing.T) {
-	m := newMachine("a", arbiter.Version, feed.Open(), failOn(t))
+	m := newMachine("a", arbiter.Version, openFeed(), failOn(t))
 	m.Apply(entry(t, 1, in(proposal.Own, arbiter.Register{Boot: boot("arb1")}), in("shop", arbiter.Register{Boot: boot("db1")})))
 	img, err := m.Snapshot()
 	if err != nil {
@@ -84,7 +84,7 @@ func TestASnapshotHoldsEveryCluster(t *testing.T) {
 	if err := img.Persist(sink); err != nil {
 		t.Fatal(err)
 	}
-	other := newMachine("a", arbiter.Version, feed.Open(), failOn(t))
+	other := newMachine("a", arbiter.Version, openFeed(), failOn(t))
 	other.Apply(entry(t, 1, in("gone", arbiter.Register{Boot: boot("x")})))
 	if err := other.Restore(io.NopCloser(&sink.Buffer)); err != nil {
 		t.Fatal(err)
@@ -121,7 +121,7 @@ func TestAnEntryOfANewerVersionStopsTheReplica(t *testing.T) {
 func TestAReplicaStopsWhereANewerVersionComesIntoForce(t *testing.T) {
 	var failed []error
 	machineOf := func(knows int) *Machine {
-		return newMachine("a", knows, feed.Open(), func(err error) { failed = append(failed, err) })
+		return newMachine("a", knows, openFeed(), func(err error) { failed = append(failed, err) })
 	}
 	log := entry(t, 1, in(proposal.Own, arbiter.Register{Boot: boot("a"), Knows: newer, Nodes: []string{"a"}}))
 	upgraded, old := machineOf(newer), machineOf(arbiter.Version)
@@ -148,7 +148,7 @@ func TestAReplicaStopsWhereANewerVersionComesIntoForce(t *testing.T) {
 }
 
 func TestATenantUsesNoVersionThatItsArbitersDoNotKnow(t *testing.T) {
-	m := newMachine("arb", newer, feed.Open(), failOn(t))
+	m := newMachine("arb", newer, openFeed(), failOn(t))
 	register := in("shop", arbiter.Register{Boot: boot("db1"), Knows: newer + 1, Nodes: []string{"db1"}})
 	m.Apply(entry(t, 1, register))
 	if v := m.Record("shop").Version; v != 0 {
@@ -162,7 +162,7 @@ func TestATenantUsesNoVersionThatItsArbitersDoNotKnow(t *testing.T) {
 
 func TestTenantsListsThoseWithARecordAndTheirLastBeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMachine("a", arbiter.Version, feed.Open(), failOn(t))
+		m := newMachine("a", arbiter.Version, openFeed(), failOn(t))
 		register, then := arbiter.Register{Boot: boot("db1")}, time.Now()
 		m.Apply(entry(t, 1, in("shop", register), in(proposal.Own, register), in("bank", register)))
 		m.Record("only asked for")
@@ -179,9 +179,15 @@ func TestTenantsListsThoseWithARecordAndTheirLastBeats(t *testing.T) {
 }
 
 func TestTheSnapshotOfAnEarlierReleaseIsRestored(t *testing.T) {
-	m := newMachine("a", arbiter.Version, feed.Open(), failOn(t))
+	m := newMachine("a", arbiter.Version, openFeed(), failOn(t))
 	err := m.Restore(io.NopCloser(strings.NewReader(`{"format":2,"spaces":{"":{"index":4},"shop":{"index":5}}}`)))
 	if err != nil || m.Own().Index != 4 || m.Record("shop").Index != 5 {
 		t.Errorf("%+v, %+v, %v", m.Own(), m.Record("shop"), err)
 	}
+}
+
+func openFeed() *feed.Feed {
+	f := feed.New()
+	f.Confirmed(arbiter.Record{})
+	return f
 }

@@ -80,7 +80,7 @@ func leave(t *testing.T, dir string, places ...Place) {
 		path := filepath.Join(dir, map[string]string{Raft: raftLog, Etcd: etcdFile, Remote: remoteFile}[p.Backend])
 		switch p.Backend {
 		case Raft:
-			_, err := raftnode.Import(dir, "db1", p.Cluster, arbiter.Record{})
+			_, err := raftnode.Import(dir, "db1", p.Cluster, arbiter.Record{}, nil)
 			must(t, err)
 		case Etcd:
 			must(t, os.WriteFile(path, []byte(`{"format":1,"ledger":"L","cluster":"`+p.Cluster+`","prefix":"`+p.Prefix+`"}`), 0o600))

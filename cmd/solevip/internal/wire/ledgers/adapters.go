@@ -59,7 +59,7 @@ func (l etcdLedger) Status() daemon.LedgerStatus {
 }
 
 func (l etcdLedger) Abilities() daemon.Abilities {
-	return daemon.Abilities{Clean: l.clean, Confirm: l.ConfirmGroups}
+	return daemon.Abilities{Clean: l.clean, Confirm: l.Confirm}
 }
 
 func (l etcdLedger) clean(ctx context.Context, nodes, groups []string) (removed, kept []string, err error) {
