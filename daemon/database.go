@@ -248,7 +248,7 @@ func (g *group) refuseClients(log *slog.Logger) {
 func keeperInput(cl *snapshot.Cluster, g *snapshot.Group, peers []dbstate.Peer) dbstate.Standing {
 	in := cl.Record.Groups[g.LedgerName]
 	s := dbstate.Standing{Self: cl.Self, Group: g.LedgerName, Data: in.Data, Maintenance: cl.Record.Maintenance.On, Sealed: cl.Record.Sealed()}
-	s.KnowsCopies, s.Heartbeat = cl.Record.KnowsCopies(), cl.Record.NewestHeartbeat(g.LedgerName)
+	s.Heartbeat = cl.Record.NewestHeartbeat(g.LedgerName)
 	s.CutOff, s.Failsafe = cl.CutOff(), cl.Failsafe(cl.Self)
 	if in.Holder == cl.Boot {
 		s.Epoch = in.Epoch

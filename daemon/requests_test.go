@@ -685,7 +685,7 @@ func TestDeviceOfANodeThatIsOffIsHealthy(t *testing.T) {
 
 // switchable is a database server that is only open or closed.
 type switchable struct {
-	database.Server
+	database.Driver
 	writable atomic.Bool
 }
 
@@ -696,6 +696,25 @@ func (s *switchable) Complete(ctx context.Context) (dbstate.State, error) { retu
 func (s *switchable) Open(context.Context, bool) error                    { s.writable.Store(true); return nil }
 func (s *switchable) Close(context.Context, bool) error                   { s.writable.Store(false); return nil }
 func (s *switchable) Follow(context.Context, dbstate.Peer, bool) error    { return nil }
+
+func (s *switchable) CommitHeartbeat(context.Context, dbstate.Heartbeat) (string, error) {
+	return "", errors.ErrUnsupported
+}
+func (s *switchable) LastHeartbeat(context.Context) (dbstate.Heartbeat, error) {
+	return dbstate.Heartbeat{}, nil
+}
+func (s *switchable) Progress(context.Context) (database.Progress, error) {
+	return database.Progress{}, errors.ErrUnsupported
+}
+func (s *switchable) Backlog(context.Context) (dbstate.Backlog, error) {
+	return dbstate.Backlog{}, errors.ErrUnsupported
+}
+func (s *switchable) Abilities() database.Abilities   { return database.Abilities{} }
+func (s *switchable) Expect(dbstate.Expected)         {}
+func (s *switchable) Stopped() dbstate.Stop           { return dbstate.Stop{} }
+func (s *switchable) AwaitExit(context.Context) error { return errors.ErrUnsupported }
+func (s *switchable) TestDisks(context.Context) error { return nil }
+func (s *switchable) Drain(context.Context) error     { return nil }
 
 // entrust says on db2 that a node has the data, or forgets the database.
 func (c *cluster) entrust(to string) {

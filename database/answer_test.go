@@ -13,7 +13,7 @@ import (
 
 // busy is a server that answers no look until some time.
 type busy struct {
-	Server
+	Driver
 	until time.Time
 	state dbstate.State
 	done  []string
@@ -108,7 +108,11 @@ func TestAPlannedMoveDoesNotKillABusyWriter(t *testing.T) {
 				b.after(row.before)
 				began := time.Now()
 				err := b.Demote(t.Context(), 2*time.Second, true)
-				if kept := errors.Is(err, ErrKept); kept != (row.silent < time.Hour) || time.Since(began) > min(row.downAfter, control.LeastTolerance)+control.CheckEvery {
+				kept, limit := errors.Is(err, ErrKept), min(row.downAfter, control.LeastTolerance)
+				if kept { // it waits for the server's response, and then for the demotion that hangs
+					limit = row.silent + killLimit
+				}
+				if kept != (row.silent < time.Hour) || time.Since(began) > limit+control.CheckEvery {
 					t.Errorf("after %v: %v", time.Since(began), err)
 				}
 				want(t, b.tape.take(), row.done...)

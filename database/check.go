@@ -15,14 +15,14 @@ func (k *Keeper) check(ctx context.Context) dbstate.State {
 	defer cancel()
 	e := control.Observed{Observe: k.send(control.CheckBegan{}).(control.Observe)}
 	s := k.o.Server.Look(ctx)
-	if e.State = s; k.prover != nil && e.IsReplica(e.State) {
+	if e.State = s; e.IsReplica(e.State) {
 		e.Reading = k.readHeartbeats(ctx, e.Primary())
 	}
 	if ctx.Err() != nil && errors.Is(context.Cause(ctx), context.Canceled) {
 		return s // the end of this process says nothing about the server
 	}
-	if server, can := k.o.Server.(Killable); can && !s.Up && s.Process == dbstate.ProcessRuns {
-		e.KillCommand = server.KillCommand()
+	if !s.Up && s.Process == dbstate.ProcessRuns {
+		e.KillCommand = k.o.Server.KillCommand()
 	}
 	e.Stop = k.stopped() // last, because a stop is noted before the server ends
 	k.readNote(ctx, s)
@@ -50,31 +50,22 @@ func (k *Keeper) checkPatiently(ctx context.Context) dbstate.State {
 func (k *Keeper) readHeartbeats(ctx context.Context, primary proof.Side) control.Reading {
 	ctx, cancel := context.WithTimeout(ctx, control.SlowHeartbeat)
 	defer cancel()
-	row, err := k.prover.LastHeartbeat(ctx)
+	row, err := k.o.Server.LastHeartbeat(ctx)
 	out := control.Reading{Applied: row, Received: row.Number, Err: err}
 	if err != nil || primary.Position == "" || primary.Applied <= row.Number {
 		return out
 	}
-	has, err := k.prover.HasReceived(ctx, primary.Position)
+	has, err := k.o.Server.HasReceived(ctx, primary.Position)
 	if out.Err = err; has {
 		out.Received = primary.Applied
 	}
 	return out
 }
 
-func (k *Keeper) stopped() dbstate.Stop {
-	if server, can := k.o.Server.(Stoppable); can {
-		return server.Stopped()
-	}
-	return dbstate.Stop{}
-}
+func (k *Keeper) stopped() dbstate.Stop { return k.o.Server.Stopped() }
 
 func (k *Keeper) testDisks(ctx context.Context) error {
-	server, can := k.o.Server.(DiskTester)
-	if !can {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, k.view().Tolerance())
 	defer cancel()
-	return server.TestDisks(ctx)
+	return k.o.Server.TestDisks(ctx)
 }

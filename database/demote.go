@@ -74,7 +74,7 @@ func (k *Keeper) demote(ctx context.Context, limit time.Duration, s *switchover)
 	return k.forceReadOnly(ctx)
 }
 
-// makeReadOnly is the only caller of [Server.Close], so that upkeep always ends first.
+// makeReadOnly is the only caller of [RoleChanger.Close], so that upkeep always ends first.
 func (k *Keeper) makeReadOnly(ctx context.Context, patient bool) error {
 	k.endUpkeep(ctx)
 	return k.o.Server.Close(ctx, patient)

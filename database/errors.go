@@ -57,3 +57,17 @@ func errantIn(err error) *Extra {
 	errant, _ := errors.AsType[*Extra](err)
 	return errant
 }
+
+// Errors of [RoleChanger.CommitHeartbeat].
+var (
+	ErrNotLogged   = errors.New("the server commits writes without recording them in its replication log")
+	ErrUnconfirmed = errors.New("the synchronous standby did not acknowledge the commit before the wait was cancelled")
+)
+
+// ErrNotSetUp says that a server has no account for replication. It gets one from db init: the
+// first server by a statement, the others with their copy.
+var ErrNotSetUp = errors.New("the replication account doesn't exist on this server yet; run solevip db init on the primary first, then on each replica")
+
+// ErrNotInForce says that [Replication.Pair] has set the wait, and that the server hasn't applied it yet.
+// The wait stays set, so that a later Pair finds it in force.
+var ErrNotInForce = errors.New("synchronous replication takes effect when the running checkpoint has finished")

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"log"
 	"net/netip"
 	"sync"
@@ -21,7 +20,7 @@ var (
 	db2 = dbstate.Peer{Node: "db2", Address: netip.MustParseAddrPort("192.0.2.12:5432")}
 )
 
-// This example runs the keeper of node db1 over a server of your own. The keeper promotes the
+// This example runs the keeper of node db1 over a driver without data. The keeper promotes the
 // server, makes db2 its synchronous standby, and demotes it again. The output shows the order that
 // keeps commits safe: the ledger comes first for a promotion, and the server for a new standby.
 func Example() {
@@ -123,10 +122,13 @@ func standing(record arbiter.Record) dbstate.Standing {
 	return s
 }
 
-// memoryServer is a [database.Server] without data. A real one sends statements to a database.
+// memoryServer is a [database.Driver] without data. A real one sends statements to a database.
 type memoryServer struct {
+	database.Driver // nil: this example reaches none of the other methods
+
 	mu    sync.Mutex
 	state dbstate.State
+	row   dbstate.Heartbeat
 }
 
 func (m *memoryServer) Look(context.Context) dbstate.State {
@@ -185,8 +187,25 @@ func (m *memoryServer) Follow(_ context.Context, primary dbstate.Peer, synchrono
 	})
 }
 
-func (m *memoryServer) ReadNote(context.Context) ([]byte, error) { return nil, nil }
-func (m *memoryServer) WriteNote(context.Context, []byte) error  { return nil }
+func (m *memoryServer) CommitHeartbeat(_ context.Context, row dbstate.Heartbeat) (string, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.row = row
+	return fmt.Sprint(row.Number), nil
+}
 
-func (m *memoryServer) Send(context.Context, io.Writer) error    { return errors.ErrUnsupported }
-func (m *memoryServer) Replace(context.Context, io.Reader) error { return errors.ErrUnsupported }
+func (m *memoryServer) LastHeartbeat(context.Context) (dbstate.Heartbeat, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.row, nil
+}
+
+func (m *memoryServer) Progress(context.Context) (database.Progress, error) {
+	return database.Progress{}, errors.ErrUnsupported
+}
+
+func (m *memoryServer) Abilities() database.Abilities   { return database.Abilities{} }
+func (m *memoryServer) Expect(dbstate.Expected)         {}
+func (m *memoryServer) Stopped() dbstate.Stop           { return dbstate.Stop{} }
+func (m *memoryServer) AwaitExit(context.Context) error { return errors.ErrUnsupported }
+func (m *memoryServer) TestDisks(context.Context) error { return nil }

@@ -19,7 +19,7 @@ const heartbeatGrace = 200 * time.Millisecond
 func (k *Keeper) runHeartbeats(ctx context.Context) {
 	tick := time.NewTicker(proof.Every)
 	defer tick.Stop()
-	for commits := ""; k.prover != nil && ctx.Err() == nil; {
+	for commits := ""; ctx.Err() == nil; {
 		onlyHeartbeats := commits != "" && k.commitsOnFullDisk(ctx) == commits
 		k.record(control.DiskTested{Exhausted: onlyHeartbeats && k.disksRefuse(ctx)})
 		k.heartbeatIfDue(ctx)
@@ -52,7 +52,7 @@ func (k *Keeper) commitHeartbeat(ctx context.Context) {
 	row, err := k.lastRow(ctx)
 	if err == nil {
 		row = dbstate.Heartbeat{Data: cmp.Or(row.Data, rand.Text()), Number: row.Number + 1}
-		position, err = k.prover.CommitHeartbeat(ctx, row)
+		position, err = k.o.Server.CommitHeartbeat(ctx, row)
 	}
 	if err != nil && ctx.Err() != nil {
 		err = context.Canceled
@@ -65,7 +65,7 @@ func (k *Keeper) commitHeartbeat(ctx context.Context) {
 // lastRow returns the row that the next heartbeat continues, or rejects the server's data.
 func (k *Keeper) lastRow(ctx context.Context) (dbstate.Heartbeat, error) {
 	m := k.view() // before the row is read, because a heartbeat may end meanwhile
-	row, err := k.prover.LastHeartbeat(ctx)
+	row, err := k.o.Server.LastHeartbeat(ctx)
 	if err != nil {
 		return row, err
 	}

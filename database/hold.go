@@ -57,10 +57,9 @@ const (
 	quickRetries = 3
 )
 
-// replyHold polls a writable server, and has the guard do what package hold decides. Its methods do
-// nothing on nil.
+// replyHold polls a writable server, and has the guard do what package hold decides.
 type replyHold struct {
-	meter  Meter
+	probe  Probe
 	guard  Guard // nil if the polls only measure the standby
 	view   func() *control.Machine
 	clock  func() time.Duration
@@ -94,15 +93,10 @@ type replyHold struct {
 	askedFor string         // the standby at that time
 }
 
-// newReplyHold is nil unless the server is a [Meter] with a guard, or a [BacklogMeter].
 func newReplyHold(k *Keeper) *replyHold {
 	o := k.o
-	meter, can := o.Server.(Meter)
-	if _, measures := meter.(BacklogMeter); !can || o.Guard == nil && !measures {
-		return nil
-	}
 	return &replyHold{
-		meter: meter, guard: o.Guard, view: k.view, clock: o.Clock, log: o.Log,
+		probe: o.Server, guard: o.Guard, view: k.view, clock: o.Clock, log: o.Log,
 		record: k.record, slow: k.checkNow.send, heartbeat: k.heartbeatNow.send,
 		wake: newSignal(), discardFailed: newSignal(), turn: make(chan struct{}, 1),
 	}
@@ -118,9 +112,6 @@ func (h *replyHold) lock() (unlock func()) {
 
 // begin starts to watch a server that is writable. A hold that is in place goes on.
 func (h *replyHold) begin() {
-	if h == nil {
-		return
-	}
 	defer h.lock()()
 	if h.watching {
 		return
@@ -134,7 +125,7 @@ func (h *replyHold) begin() {
 // awaitRelease gives held replies a chance to reach their clients before a planned demotion discards
 // them. The standby may have confirmed the last commit since the last poll.
 func (h *replyHold) awaitRelease(ctx context.Context) {
-	if h == nil || h.guard == nil || !h.guard.Holds() {
+	if h.guard == nil || !h.guard.Holds() {
 		return
 	}
 	if poll.Briefly(ctx, releaseWithin, func() (bool, error) { return !h.guard.Holds(), nil }) {
@@ -145,9 +136,6 @@ func (h *replyHold) awaitRelease(ctx context.Context) {
 // end discards what is held. The server must be read-only: otherwise a client could connect again,
 // and repeat its write.
 func (h *replyHold) end() {
-	if h == nil {
-		return
-	}
 	defer h.lock()()
 	watched := h.watching
 	h.watching = false
@@ -191,9 +179,6 @@ func (h *replyHold) discard(watched bool) error {
 
 // run polls while the server is writable, until ctx ends. A hold stays in place then.
 func (h *replyHold) run(ctx context.Context) {
-	if h == nil {
-		return
-	}
 	var retry <-chan time.Time
 	for {
 		select {
@@ -280,16 +265,16 @@ func (h *replyHold) poll(ctx context.Context, stopped []screen.Request, pause bo
 		s.Census = h.takeCensus(ctx, connections)
 	}
 	// The backlog comes before the progress, so that this shows why a session has stopped waiting.
-	if meter, can := h.meter.(BacklogMeter); can && h.behind.Load() && h.view().HoldLedger() == hold.Paired {
+	if h.behind.Load() && h.view().HoldLedger() == hold.Paired {
 		ctx, cancel := context.WithTimeout(ctx, progressWithin)
 		defer cancel()
-		if b, err := meter.Backlog(ctx); err == nil { // otherwise all clients are held
+		if b, err := h.probe.Backlog(ctx); err == nil { // otherwise all clients are held
 			s.Backlog, s.Stream = &b, h.view().StreamToStandby(b.Streams)
 		}
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, progressWithin, errors.New("no response in time"))
 	defer cancel()
-	p, err := h.meter.Progress(ctx)
+	p, err := h.probe.Progress(ctx)
 	if err != nil {
 		return nil // the keeper's check reports a server that doesn't answer
 	}

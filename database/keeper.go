@@ -20,7 +20,7 @@ import (
 type Options struct {
 	Group  string
 	Boot   arbiter.Boot
-	Server Server
+	Server Driver
 	// AloneAfter is how long commits wait for a standby that doesn't acknowledge, until it is
 	// dropped. With Never they keep waiting: no commit ever ends with a single copy.
 	AloneAfter time.Duration
@@ -30,8 +30,7 @@ type Options struct {
 	// DownAfter is how long no commit may end on a primary, because of its server or its storage,
 	// until it hands over to its standby. Zero means 4 s.
 	DownAfter time.Duration
-	// Guard holds back answers to clients while commits wait for a silent standby. It may be nil,
-	// and needs a Server that is a [Meter].
+	// Guard holds back answers to clients while commits wait for a silent standby. It may be nil.
 	Guard Guard
 	// Admission stops new connections during a demotion. It may be nil.
 	Admission Admission
@@ -60,10 +59,9 @@ const defaultDownAfter = 4 * time.Second
 // between it keeps a standby for the primary, or follows the primary. A state machine decides all
 // that; the keeper feeds it events, and performs its actions.
 type Keeper struct {
-	o      Options
-	prover Prover // nil if the server is none
-	lanes  *runner.Runner
-	hold   *replyHold // nil if the server is not polled
+	o     Options
+	lanes *runner.Runner
+	hold  *replyHold
 
 	mu      sync.Mutex
 	machine control.Machine
@@ -100,14 +98,11 @@ func NewKeeper(o Options) *Keeper {
 		k.timers[i] = time.NewTimer(time.Hour)
 		k.timers[i].Stop()
 	}
-	k.prover, _ = o.Server.(Prover)
 	k.hold = newReplyHold(k)
-	_, marksGaps := o.Server.(GapMarker)
-	_, rehearses := o.Server.(Rehearser)
 	k.machine.Config = control.Config{
 		Group: o.Group, AloneAfter: o.AloneAfter, Never: o.Never, Unfenced: o.Unfenced, DownAfter: cmp.Or(o.DownAfter, defaultDownAfter),
-		Heartbeats: k.prover != nil, HoldsReplies: k.hold != nil && o.Guard != nil, MarksGaps: marksGaps,
-		Rebuilds: o.Copy != nil, RebuildOnMissingLog: o.RebuildOnMissingLog, Rehearses: rehearses,
+		HoldsReplies: o.Guard != nil, MarksGaps: o.Server.Abilities().MarksGaps,
+		Rebuilds: o.Copy != nil, RebuildOnMissingLog: o.RebuildOnMissingLog, Rehearses: true,
 	}
 	return k
 }
@@ -154,7 +149,7 @@ func (k *Keeper) dispatch(now time.Duration, e control.Event, start func(control
 		case control.SetTimer:
 			k.timers[a.Timer].Reset(a.After)
 		case control.Expect:
-			k.prover.Expect(a.Expected)
+			k.o.Server.Expect(a.Expected)
 		default:
 			start(a)
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/netip"
 	"slices"
 	"strings"
@@ -43,119 +42,6 @@ func (t *tape) take() []string {
 	return out
 }
 
-// server does what it is told at once, and fails where it is asked to.
-type server struct {
-	*tape
-	mu    sync.Mutex
-	state dbstate.State
-	stop  dbstate.Stop
-	fails map[string]error
-	busy  time.Time // until then each look runs out of time
-	note  []byte
-}
-
-func (s *server) do(ctx context.Context, what string, change func(*dbstate.State)) error {
-	s.add("server: %s", what)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	verb, _, _ := strings.Cut(what, " ")
-	if err := s.fails[verb]; errors.Is(err, errHangs) {
-		s.mu.Unlock()
-		<-ctx.Done()
-		s.mu.Lock()
-		return context.Cause(ctx)
-	} else if err != nil {
-		return err
-	}
-	change(&s.state)
-	return nil
-}
-
-// fail makes every later step with this verb return err.
-func (s *server) fail(verb string, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.fails[verb] = err
-}
-
-var errHangs = errors.New("hangs")
-
-func (s *server) Look(context.Context) dbstate.State {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if time.Now().Before(s.busy) {
-		s.mu.Unlock()
-		time.Sleep(900 * time.Millisecond)
-		s.mu.Lock()
-		return dbstate.State{Process: dbstate.ProcessRuns}
-	}
-	return s.state
-}
-
-// missesLooks has the server answer no look for a while.
-func (s *server) missesLooks(d time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.busy = time.Now().Add(d)
-}
-
-func (s *server) Start(ctx context.Context, r Role) error {
-	return s.do(ctx, fmt.Sprintf("start as %d", r), func(s *dbstate.State) { s.Up, s.Life = true, s.Life+"+" })
-}
-
-func (s *server) Pair(ctx context.Context, p dbstate.Peer) error {
-	return s.do(ctx, "pair with "+p.Node, func(s *dbstate.State) { s.Waits = true })
-}
-
-func (s *server) Unpair(ctx context.Context) error {
-	return s.do(ctx, "unpair", func(s *dbstate.State) { s.Waits = false })
-}
-
-func (s *server) Complete(ctx context.Context) (dbstate.State, error) {
-	err := s.do(ctx, "complete", func(*dbstate.State) {})
-	return s.Look(ctx), err
-}
-
-func (s *server) Open(ctx context.Context, wait bool) error {
-	return s.do(ctx, fmt.Sprintf("open wait=%v", wait), func(s *dbstate.State) { s.Writable, s.Waits = true, wait })
-}
-
-func (s *server) Close(ctx context.Context, patient bool) error {
-	return s.do(ctx, fmt.Sprintf("close patient=%v", patient), func(s *dbstate.State) { s.Writable = false })
-}
-
-func (s *server) Reopen(ctx context.Context) error {
-	return s.do(ctx, "reopen", func(s *dbstate.State) { s.Writable = true })
-}
-
-func (s *server) Kill(ctx context.Context) error {
-	return s.do(ctx, "kill", func(s *dbstate.State) { *s = dbstate.State{Process: dbstate.ProcessGone} })
-}
-
-func (s *server) Follow(ctx context.Context, w dbstate.Peer, partner bool) error {
-	return s.do(ctx, fmt.Sprintf("follow %s partner=%v", w.Node, partner), func(s *dbstate.State) {
-		s.Source, s.Connected, s.Applying, s.Acknowledges = w.Address, true, true, partner
-	})
-}
-
-func (s *server) ReadNote(context.Context) ([]byte, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.note, s.fails["read-note"]
-}
-
-func (s *server) WriteNote(_ context.Context, text []byte) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.fails["write-note"] == nil {
-		s.note = text
-	}
-	return s.fails["write-note"]
-}
-
-func (s *server) Send(context.Context, io.Writer) error    { return errors.ErrUnsupported }
-func (s *server) Replace(context.Context, io.Reader) error { return errors.ErrUnsupported }
-
 var (
 	one = dbstate.Member{Peer: dbstate.Peer{Node: "db1", Address: netip.MustParseAddrPort("10.0.0.5:3306")}, Life: "life1", Alive: true}
 	two = dbstate.Member{Peer: dbstate.Peer{Node: "db2", Address: netip.MustParseAddrPort("10.0.0.6:3306")}, Life: "life2", Alive: true}
@@ -170,11 +56,11 @@ type bench struct {
 }
 
 func newBench(t *testing.T, alone time.Duration, s dbstate.State, g dbstate.Standing) *bench {
-	return newBenchAs(t, alone, s, g, func(s *server) Server { return s })
+	return newBenchAs(t, alone, s, g, func(s *server) Driver { return s })
 }
 
 // newBenchAs gives the keeper a wrapper of the server.
-func newBenchAs(t *testing.T, alone time.Duration, s dbstate.State, g dbstate.Standing, wrap func(*server) Server) *bench {
+func newBenchAs(t *testing.T, alone time.Duration, s dbstate.State, g dbstate.Standing, wrap func(*server) Driver) *bench {
 	b := &bench{tape: &tape{}}
 	b.server = &server{tape: b.tape, state: s, fails: map[string]error{}}
 	began := time.Now()
@@ -445,6 +331,7 @@ func TestADownServerIsAFaultWhereAnotherNodeIsComplete(t *testing.T) {
 		b.server.mu.Lock()
 		b.server.state = dbstate.State{Process: dbstate.ProcessRuns}
 		b.server.fails["start"] = errors.New("recovering")
+		b.server.commit = func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
 		b.server.mu.Unlock()
 		b.after(defaultDownAfter - 2*time.Second)
 		if why := b.Fault(); why != "" {

@@ -1,9 +1,6 @@
 package database
 
-import (
-	"context"
-	"errors"
-)
+import "errors"
 
 // Listening says where a server's settings make it listen. A list has addresses, host names, or "*".
 type Listening struct {
@@ -29,12 +26,3 @@ type Listening struct {
 
 // ErrNoList says that a server can't listen on some list of addresses.
 var ErrNoList = errors.New("the server can't listen on a list of these addresses")
-
-// Listener is a [Server] whose listening addresses solevip can read and limit.
-type Listener interface {
-	// Listening reads the setting. It may be called at any time.
-	Listening(ctx context.Context) (Listening, error)
-	// PlanListening lists the steps after which the server's next start listens on these addresses
-	// only. They don't restart it. It may fail with [ErrNoList].
-	PlanListening(ctx context.Context, addresses []string) ([]Step, error)
-}

@@ -151,10 +151,7 @@ func (k *Keeper) applyReceived(ctx context.Context) (dbstate.State, error) {
 
 // verifyComplete refuses to promote a server that may lack acknowledged writes.
 func (k *Keeper) verifyComplete(ctx context.Context, s dbstate.State) error {
-	if k.prover == nil {
-		return nil
-	}
-	row, err := k.prover.LastHeartbeat(ctx)
+	row, err := k.o.Server.LastHeartbeat(ctx)
 	if err != nil {
 		return fmt.Errorf("last heartbeat: %w", err)
 	}
@@ -204,13 +201,12 @@ func (k *Keeper) promoteOrRestoreStandby(
 
 // prepareSwap reports whether a follower that has all of the log will be able to connect at once.
 func (k *Keeper) prepareSwap(ctx context.Context) bool {
-	server, can := k.o.Server.(Swapper)
-	if !can {
+	if !k.o.Server.Abilities().Swaps {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, swapTime)
 	defer cancel()
-	err := server.PrepareSwap(ctx)
+	err := k.o.Server.PrepareSwap(ctx)
 	if err != nil {
 		k.o.Log.Info("the other members may be slow to connect", "reason", err)
 	}

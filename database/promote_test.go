@@ -29,7 +29,7 @@ func TestWhichFailedPromotionsWereOnlyInterrupted(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			g := follows
 			g.Epoch, g.Holds = 4, false
-			b := newBenchAs(t, 5*time.Second, replica, g, func(s *server) Server {
+			b := newBenchAs(t, 5*time.Second, replica, g, func(s *server) Driver {
 				if c.crashes {
 					return crashingServer{s}
 				}

@@ -17,47 +17,16 @@ import (
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
-// prover is a server with a heartbeat row.
+// prover is a server that can be rebuilt, and records the gaps in its log.
 type prover struct {
 	*server
-	row    dbstate.Heartbeat
-	gaps   []string                    // that were marked
-	commit func(context.Context) error // how a heartbeat ends; nil: in order
+	gaps []string // that were marked
 }
 
-func (p *prover) Expect(dbstate.Expected) {}
-
-func (p *prover) CommitHeartbeat(ctx context.Context, h dbstate.Heartbeat) (string, error) {
-	p.mu.Lock()
-	commit := p.commit
-	p.mu.Unlock()
-	if commit != nil {
-		return "", commit(ctx)
-	}
-	p.set(func() { p.row = h })
-	return "here", nil
-}
-
-func (p *prover) LastHeartbeat(context.Context) (dbstate.Heartbeat, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.row, nil
-}
-
-func (p *prover) HasReceived(context.Context, string) (bool, error) { return true, nil }
-
-func (p *prover) Mend(ctx context.Context) error {
-	return p.do(ctx, "mend", func(s *dbstate.State) { s.Problems = nil })
-}
+func (*prover) Abilities() Abilities { return Abilities{MarksGaps: true} }
 
 func (p *prover) Replace(ctx context.Context, _ io.Reader) error {
 	return p.do(ctx, "replace", func(s *dbstate.State) { s.Copy += "+" })
-}
-
-func (p *prover) set(change func()) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	change()
 }
 
 // proving is the keeper of db1 with a prover, and the ledger's real rules.
@@ -79,14 +48,15 @@ func (b *proving) Tell(g dbstate.Standing) {
 
 // newProving begins with the ledger's data, at epoch 3. Both copies are trusted, and have heartbeat 50.
 func newProving(t *testing.T, alone time.Duration, s dbstate.State, g dbstate.Standing) *proving {
-	return newProvingAs(t, alone, s, g, func(p *prover) Server { return p })
+	return newProvingAs(t, alone, s, g, func(p *prover) Driver { return p })
 }
 
 // newProvingAs gives the keeper a server that can do more than the prover.
-func newProvingAs(t *testing.T, alone time.Duration, s dbstate.State, g dbstate.Standing, more func(*prover) Server) *proving {
+func newProvingAs(t *testing.T, alone time.Duration, s dbstate.State, g dbstate.Standing, more func(*prover) Driver) *proving {
 	b := &proving{bench: &bench{tape: &tape{}}, newest: arbiter.Heartbeat{Data: "D", Epoch: 3, Number: 50}}
 	s.Copy, g.Data.Copies = "c1", "db1=c1 db2=c2"
-	b.prover = &prover{server: &server{tape: b.tape, state: s, fails: map[string]error{}}, row: dbstate.Heartbeat{Data: "D", Number: 50}}
+	b.prover = &prover{server: &server{tape: b.tape, state: s, fails: map[string]error{}}}
+	b.prover.row = dbstate.Heartbeat{Data: "D", Number: 50}
 	if !s.Up { // it stays down until the test says what comes up
 		b.prover.fails["start"] = errors.New("not yet")
 	}
@@ -111,6 +81,8 @@ func newProvingAs(t *testing.T, alone time.Duration, s dbstate.State, g dbstate.
 	t.Cleanup(func() { stop(); running.Wait() })
 	return b
 }
+
+func emptyCopy() (io.ReadCloser, error) { return io.NopCloser(nil), nil }
 
 func bootOf(node string) arbiter.Boot { return arbiter.Boot{Node: node, Kernel: "k", Incarnation: "i"} }
 
@@ -141,7 +113,7 @@ func (b *proving) tell() {
 	defer b.mu.Unlock()
 	in, other := b.record.Groups["orders"], two
 	other.Report.Copy = "c2"
-	g := dbstate.Standing{Self: "db1", Data: in.Data, Holds: in.Writes(), Members: []dbstate.Member{one, other}, KnowsCopies: true, Heartbeat: b.newest}
+	g := dbstate.Standing{Self: "db1", Data: in.Data, Holds: in.Writes(), Members: []dbstate.Member{one, other}, Heartbeat: b.newest}
 	if in.Holder.Node == "db1" {
 		g.Epoch = in.Epoch
 	}
@@ -277,7 +249,7 @@ func TestAPartnerWithAFilterNeedsANewCopy(t *testing.T) {
 		if d := b.data(); d.Partner != "" || d.Trusts("db1", "c1") {
 			t.Errorf("%+v", d)
 		}
-		if err := b.Rebuild(t.Context(), nil); err != nil {
+		if err := b.RebuildFrom(t.Context(), emptyCopy); err != nil {
 			t.Fatal(err)
 		}
 		want(t, b.after(time.Minute), "server: replace", "ledger: arbiter.Trust", "server: follow db2 partner=true")

@@ -37,13 +37,6 @@ type copies struct {
 
 func (c *copies) progress() Copying { return Copying(cmp.Or(c.running.Read(), c.preparing.Read())) }
 
-// Rebuild replaces this node's data by a copy. It refuses on the primary.
-//
-// Deprecated: it can't see a gap in the primary's log that ended after the copy began. Use [Keeper.RebuildFrom].
-func (k *Keeper) Rebuild(ctx context.Context, from io.Reader) error {
-	return k.rebuild(ctx, new(k.view().Standing()), func(ctx context.Context) error { return k.o.Server.Replace(ctx, from) })
-}
-
 // RebuildFrom replaces this node's data by a copy that get begins. It refuses on the primary.
 func (k *Keeper) RebuildFrom(ctx context.Context, get func() (io.ReadCloser, error)) error {
 	if !k.copies.requested.TryLock() {
@@ -176,11 +169,10 @@ func (k *Keeper) CheckRebuild(ctx context.Context, backup bool) (dataDir string,
 	case m.Standing().Sealed || !m.GapMayEnd():
 		err = m.WhyNoCopy()
 	}
-	err = cmp.Or(k.view().WhyNotReplica(), err)
-	if server, can := k.o.Server.(ReplaceChecker); can && err == nil {
-		return server.CheckReplace(ctx)
+	if err = cmp.Or(k.view().WhyNotReplica(), err); err != nil {
+		return "", err
 	}
-	return "", err
+	return k.o.Server.CheckReplace(ctx)
 }
 
 // ErrCopyNotTrusted says that a new copy is in place, and that the ledger refused to trust it.

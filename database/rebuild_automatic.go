@@ -14,10 +14,8 @@ import (
 func (k *Keeper) rebuildAutomatically(ctx context.Context, m *control.Machine) error {
 	ctx, end := gauge.Patient(runner.Automatic(ctx, m.RebuildToken()))
 	defer end()
-	if server, can := k.o.Server.(ReplaceChecker); can {
-		if _, err := server.CheckReplace(ctx); err != nil {
-			return err
-		}
+	if _, err := k.o.Server.CheckReplace(ctx); err != nil {
+		return err
 	}
 	g := m.Standing()
 	return k.replaceData(ctx, &g, func(ctx context.Context) error {
@@ -37,7 +35,7 @@ func (k *Keeper) rebuildAutomatically(ctx context.Context, m *control.Machine) e
 		defer stream.Close()
 		errant := errantIn(m.Errant())
 		if fork := k.forkBefore(errant, m); fork != "" {
-			return k.o.Server.(Renewer).Renew(ctx, stream, *errant, fork)
+			return k.o.Server.Renew(ctx, stream, *errant, fork)
 		}
 		return k.o.Server.Replace(ctx, stream)
 	})
@@ -46,12 +44,11 @@ func (k *Keeper) rebuildAutomatically(ctx context.Context, m *control.Machine) e
 // forkBefore returns the position after which a previous primary has sent all of the errant
 // transactions, or "" if there is none.
 func (k *Keeper) forkBefore(errant *Extra, m *control.Machine) string {
-	server, can := k.o.Server.(Renewer)
-	if !can || errant == nil {
+	if errant == nil {
 		return ""
 	}
 	forks := m.Forks()
-	if i := slices.IndexFunc(forks, func(fork string) bool { return server.IsTail(*errant, fork) }); i >= 0 {
+	if i := slices.IndexFunc(forks, func(fork string) bool { return k.o.Server.IsTail(*errant, fork) }); i >= 0 {
 		return forks[i]
 	}
 	return ""

@@ -46,6 +46,7 @@ func thirdMember(t *testing.T, change func(*dbstate.Standing, *ahead)) (*Keeper,
 	began := time.Now()
 	k := NewKeeper(Options{
 		Server: s, Clock: func() time.Duration { return time.Since(began) + time.Hour },
+		Agree: func(context.Context, arbiter.Command) error { return nil },
 		Copy: func(ctx context.Context, _ string) (io.ReadCloser, error) {
 			select {
 			case <-ctx.Done():

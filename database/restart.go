@@ -2,22 +2,12 @@ package database
 
 import (
 	"context"
-	"errors"
 
 	"github.com/solevip/solevip/database/internal/control"
 )
 
-// shutter is a [Server] that can be stopped without a new login.
-type shutter interface {
-	Shutdown(ctx context.Context) error
-}
-
 // restart stops a server that refuses everybody in order, and starts it read-only.
 func (k *Keeper) restart(ctx context.Context) error {
-	server, can := k.o.Server.(shutter)
-	if !can {
-		return errors.ErrUnsupported
-	}
 	g := k.view().Standing()
 	primary := g.Data.Writer == g.Self
 	if primary {
@@ -34,7 +24,7 @@ func (k *Keeper) restart(ctx context.Context) error {
 		return context.Canceled
 	}
 	k.endUpkeep(ctx)
-	if err := server.Shutdown(ctx); err != nil || primary && g.Epoch == 0 { // its next role isn't known yet
+	if err := k.o.Server.Shutdown(ctx); err != nil || primary && g.Epoch == 0 { // its next role isn't known yet
 		return err
 	}
 	err := k.withPrograms(ctx, k.start)

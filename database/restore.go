@@ -14,15 +14,6 @@ import (
 	"github.com/solevip/solevip/internal/host/sleep"
 )
 
-// Restorer is a [Server] that takes new data from the operator's backup tool.
-type Restorer interface {
-	// Describe says, on the primary, what a backup must fit. The other node gets it as JSON.
-	Describe(ctx context.Context) (any, error)
-	// Restore is [Server.Replace] with a backup. The old data also come back unless
-	// [Backup.Identify] and [Backup.CatchUp] succeed with the new ones.
-	Restore(ctx context.Context, b Backup) error
-}
-
 // RestoreCommand is the operator's program that fills a directory with a backup.
 type RestoreCommand struct {
 	Path string // "" if there is none
@@ -30,12 +21,12 @@ type RestoreCommand struct {
 	User string // "" is the owner of the data
 }
 
-// Backup is what a [Restorer] needs to get a backup, and to prove it.
+// Backup is what [Seeder.Restore] needs to get a backup, and to prove it.
 type Backup struct {
 	Command RestoreCommand
 	Env     []string // for the command, as NAME=value
 	Writer  dbstate.Peer
-	// Describe decodes what [Restorer.Describe] says on the primary now.
+	// Describe decodes what [Seeder.Describe] says on the primary now.
 	Describe func(ctx context.Context, into any) error
 	// Identify fails unless the server has the primary's database. CatchUp has it follow, and returns
 	// when it has the heartbeat that was the newest at the call.
@@ -50,12 +41,8 @@ var (
 )
 
 // Restore replaces this node's data by a backup. The ledger trusts that only after it has followed the
-// primary's log to the present. Describe asks a node for [Restorer.Describe].
+// primary's log to the present. Describe asks a node for [Seeder.Describe].
 func (k *Keeper) Restore(ctx context.Context, c RestoreCommand, describe func(ctx context.Context, node string, into any) error) error {
-	server, can := k.o.Server.(Restorer)
-	if !can || k.prover == nil {
-		return errors.ErrUnsupported
-	}
 	if !k.copies.requested.TryLock() {
 		return errRebuilding
 	}
@@ -73,7 +60,7 @@ func (k *Keeper) Restore(ctx context.Context, c RestoreCommand, describe func(ct
 			return nil
 		})
 		defer stop()
-		return server.Restore(ctx, Backup{
+		return k.o.Server.Restore(ctx, Backup{
 			Command: c, Writer: primary,
 			Env:      []string{"SOLEVIP_GROUP=" + k.o.Group, "SOLEVIP_NODE=" + began.Self, "SOLEVIP_WRITER=" + primary.Node},
 			Describe: func(ctx context.Context, into any) error { return describe(ctx, primary.Node, into) },
@@ -98,7 +85,7 @@ func (k *Keeper) readyForBackup(ctx context.Context) error {
 }
 
 func (k *Keeper) identify(ctx context.Context, g dbstate.Standing) error {
-	switch row, err := k.prover.LastHeartbeat(ctx); {
+	switch row, err := k.o.Server.LastHeartbeat(ctx); {
 	case err != nil:
 		return fmt.Errorf("the backup's heartbeat: %w", err)
 	case row.Data == "":
@@ -119,14 +106,14 @@ const (
 // catchUp leaves a server alone while it advances by itself, as from an archive. Only Follow compares
 // it with the primary, so that must succeed once.
 func (k *Keeper) catchUp(ctx context.Context, primary dbstate.Peer) error {
-	first, _ := k.prover.LastHeartbeat(ctx)
+	first, _ := k.o.Server.LastHeartbeat(ctx)
 	goal := k.view().Standing().Heartbeat
 	gauge.Steps(ctx, "the restored backup is catching up with "+primary.Node, goal.Number-min(first.Number, goal.Number))
 	var position string
 	var failures int
 	for moved := k.o.Clock(); ; {
 		s := k.check(ctx)
-		row, _ := k.prover.LastHeartbeat(ctx)
+		row, _ := k.o.Server.LastHeartbeat(ctx)
 		gauge.Reach(ctx, row.Number-min(first.Number, row.Number))
 		if s.Up && s.Position != position {
 			position, moved, failures = s.Position, k.o.Clock(), 0

@@ -112,9 +112,8 @@ func (k *Keeper) awaitCheck(ctx context.Context, tick <-chan time.Time, soon tim
 
 // watchExits has a check follow each end of the server's process.
 func (k *Keeper) watchExits(ctx context.Context) {
-	server, can := k.o.Server.(ExitWatcher)
-	for can && k.responded.await(ctx) {
-		if server.AwaitExit(ctx) == nil {
+	for k.responded.await(ctx) {
+		if k.o.Server.AwaitExit(ctx) == nil {
 			k.checkNow.send()
 		}
 	}

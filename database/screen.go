@@ -58,7 +58,7 @@ func (h *replyHold) planCensus(stopped []screen.Request) (sessions, connections 
 func (h *replyHold) takeCensus(ctx context.Context, connections bool) *hold.Census {
 	ctx, cancel := context.WithTimeout(ctx, progressWithin)
 	defer cancel()
-	sessions, err := h.meter.Sessions(ctx)
+	sessions, err := h.probe.Sessions(ctx)
 	if err != nil {
 		return nil
 	}

@@ -1,7 +1,5 @@
 package database
 
-import "context"
-
 // Setting is a fact about a server that lives outside its data, so a copy doesn't bring it.
 // Members send it to each other as JSON. Its value may be a secret.
 type Setting struct {
@@ -40,11 +38,12 @@ type Adoption struct {
 	Manual map[string]string
 }
 
-// Configurable is a [Server] whose settings can be compared with those of another one.
-type Configurable interface {
-	// Settings changes nothing, and may be called at any time. It leaves out what it can't know.
-	Settings(ctx context.Context) ([]Setting, error)
-	// PlanAdoption lists the steps that give this server the wanted settings. It changes nothing
-	// itself, and no step restarts the server.
-	PlanAdoption(ctx context.Context, wanted []Setting) (Adoption, error)
+// KeyLoad asks a server to use the files of a copy, now and after each start.
+type KeyLoad struct {
+	// Cert and Key are the paths that [logincheck.Facts.CopyPaths] has returned, or empty if the
+	// certificate stays.
+	Cert, Key string
+	// Restart says that an RSA key pair has changed, which a server reads only at its start. A
+	// writable server must refuse it.
+	Restart bool
 }

@@ -63,31 +63,12 @@ type Content struct {
 	Bytes uint64 `json:"bytes"` // as the server estimates it
 }
 
-// Inspector is a [Server] that shows what an operator should know before a setup. It changes nothing.
-type Inspector interface {
-	// Contents lists the databases by name, without the server's own.
-	Contents(ctx context.Context) ([]Content, error)
-	// Cautions lists what a setup can't fix, and what is lost under solevip.
-	Cautions(ctx context.Context, p Plan) ([]dbstate.Problem, error)
-	// Received is how many bytes of a copy are on this machine's disk, while one is under way.
-	Received() uint64
-}
-
-// Detacher is a [Server] that can be given back as an ordinary one.
-type Detacher interface {
-	// Detach lists what is still to be done until the running server needs solevip no more. It changes
-	// nothing itself. After the steps the primary's server is writable and any other is read-only, also
-	// after a restart, and no commit waits for a replica. No step restarts the server. The ledger must
-	// have agreed before the first one.
-	Detach(ctx context.Context, writer bool) ([]Step, error)
-}
-
 // ErrStillWaits refuses to detach a replica while the primary's commits would wait for it for ever.
 var ErrStillWaits = errors.New("the primary's commits still wait for this server: run solevip db detach on the primary first")
 
-// OpenStep makes the primary writable for a [Detacher]. The server is read-only if nobody held the
+// OpenStep makes the primary writable for [Installer.Detach]. The server is read-only if nobody held the
 // group, or if it was started by hand since.
-func OpenStep(s Server) Step {
+func OpenStep(s Lifecycle) Step {
 	return Step{Text: "make the server writable", Do: func(ctx context.Context) error {
 		switch state := AwaitAnswer(ctx, s); {
 		case !state.Up:
@@ -108,7 +89,7 @@ const answerWithin = 10 * time.Second
 // AwaitAnswer checks a server until it responds, for 10 s at most, and returns the last check. It is for
 // steps that would harm a primary: a single check gives up after a second, and then shows a busy
 // server as not writable.
-func AwaitAnswer(ctx context.Context, s Server) dbstate.State {
+func AwaitAnswer(ctx context.Context, s Probe) dbstate.State {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	for {

@@ -127,8 +127,8 @@ func (k *Keeper) start(ctx context.Context) error {
 	if g.Data.Writer == g.Self {
 		return k.o.Server.Start(ctx, Writer)
 	}
-	if server, can := k.o.Server.(Trimmer); can && g.Data.Fork(g.Self) != "" {
-		if err := server.Trim(ctx, g.Data.Fork(g.Self)); err != nil {
+	if fork := g.Data.Fork(g.Self); fork != "" {
+		if err := k.o.Server.Trim(ctx, fork); err != nil {
 			return err
 		}
 	}
@@ -142,11 +142,8 @@ func (k *Keeper) dropStandby(ctx context.Context, g dbstate.Standing, gap bool) 
 	if err := k.verifyPrimaryData(ctx); err != nil {
 		return err
 	}
-	var seen uint64
-	if g.KnowsCopies {
-		seen = g.Data.Serial
-	}
-	if err := k.o.Agree(ctx, arbiter.Alone{Group: k.o.Group, Boot: k.o.Boot, Epoch: g.Epoch, Gap: gap, Seen: seen}); err != nil {
+	drop := arbiter.Alone{Group: k.o.Group, Boot: k.o.Boot, Epoch: g.Epoch, Gap: gap, Seen: g.Data.Serial}
+	if err := k.o.Agree(ctx, drop); err != nil {
 		return err
 	}
 	failpoint.Reach("keeper.drop-standby.recorded")
@@ -224,10 +221,7 @@ func (k *Keeper) fix(ctx context.Context, s dbstate.State, log *slog.Logger) err
 	} else { // routine, as after a switchover
 		log.Info("solevip is handling a temporary condition on the database server; no action is needed")
 	}
-	if k.prover == nil {
-		return errors.ErrUnsupported
-	}
-	return k.prover.Mend(ctx)
+	return k.o.Server.Mend(ctx)
 }
 
 // withPrograms does a step whose programs start the server or write to its data, unless a killed

@@ -20,7 +20,6 @@ type switchover struct {
 	needsStandby bool          // the operator asked for a move, not for an outage
 
 	control.Handover
-	mover Mover        // nil if the server is none
 	watch PartnerWatch // nil if the standby's server can't be asked
 }
 
@@ -52,7 +51,6 @@ func (k *Keeper) Rest(ctx context.Context, limit time.Duration) error {
 
 func (s *switchover) run(ctx context.Context) error {
 	k := s.k
-	s.mover, _ = k.o.Server.(Mover)
 	err := s.prepare(ctx)
 	if s.watch != nil {
 		defer s.watch.Close()
@@ -94,7 +92,7 @@ func (s *switchover) whyNotKill() error {
 // checkStandby fails if the standby that the switchover has waited for can no longer take over. It
 // may have been dropped since the last poll, or during the wait for the role lane, which the caller holds.
 func (s *switchover) checkStandby() error {
-	if s.forced() || s.mover == nil || s.Standby.Node == "" {
+	if s.forced() || s.Standby.Node == "" {
 		return nil
 	}
 	now := s.k.tick()
@@ -109,7 +107,7 @@ func (s *switchover) checkStandby() error {
 // killed as one that hangs.
 func (s *switchover) lastCheck(ctx context.Context) error {
 	k := s.k
-	if r := k.Report(); !r.Serves || !r.Up && r.Stop.Ordered || !k.checkPatiently(ctx).Up || k.prover == nil {
+	if r := k.Report(); !r.Serves || !r.Up && r.Stop.Ordered || !k.checkPatiently(ctx).Up {
 		return nil
 	}
 	now, m := k.o.Clock(), k.view()
@@ -134,8 +132,8 @@ func (s *switchover) demoteOrUndo(ctx context.Context, epoch uint64) error {
 	err := s.drainAndDemote(ctx)
 	if err == nil {
 		failpoint.Reach("keeper.switchover.demoted")
-		if server, can := k.o.Server.(Swapper); can && s.watch != nil && !s.forced() {
-			server.StepDown(ctx)
+		if s.watch != nil && !s.forced() {
+			k.o.Server.StepDown(ctx)
 		}
 		return nil
 	}
@@ -167,11 +165,8 @@ func (s *switchover) drainAndDemote(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	limit := time.Until(deadline)
-	if s.mover != nil { // the waits are over, and a demotion that times out half-way may be irreversible
-		limit = max(limit, killLimit)
-	}
-	last, cancel := context.WithTimeout(ctx, limit)
+	// The waits are over, and a demotion that times out half-way may be irreversible.
+	last, cancel := context.WithTimeout(ctx, max(time.Until(deadline), killLimit))
 	defer cancel()
 	admission.Close()
 	return s.k.makeReadOnly(last, true)
@@ -182,10 +177,7 @@ func (s *switchover) drain(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, s.limit)
 	defer cancel()
 	s.k.endHeartbeat(limited)
-	if s.mover == nil {
-		return nil
-	}
-	if err := s.mover.Drain(limited); err != nil {
+	if err := s.k.o.Server.Drain(limited); err != nil {
 		return err
 	}
 	failpoint.Reach("keeper.switchover.drained")

@@ -19,7 +19,7 @@ import (
 const (
 	// standbyTime is how long a switchover waits for the standby at least.
 	standbyTime = 5 * time.Second
-	// flushTime is how long it waits for a [Flusher].
+	// flushTime is how long it waits for [RoleChanger.Flush].
 	flushTime = 30 * time.Second
 	// moment is how far behind the standby may be when the primary is demoted.
 	moment = 2 * time.Second
@@ -40,7 +40,7 @@ func (s *switchover) prepare(ctx context.Context) (err error) {
 	defer k.enter(control.Switchover)()
 	poll.Briefly(ctx, standbyTime, func() (bool, error) { return k.view().Nominee() == "", nil }) // no node may take over until then
 	s.Handover, err = k.view().PlanSwitchover(s.forced(), s.needsStandby)
-	if s.mover == nil || s.Standby.Node == "" {
+	if s.Standby.Node == "" {
 		return err
 	}
 	ctx, stop := cancelWhen(ctx, control.CheckEvery/4, func() error {
@@ -104,14 +104,13 @@ func (s *switchover) awaitRewind(ctx context.Context) error {
 // checkNoRewind fails while a rewind reads from this server. A server that can't be asked fails the
 // switchover's other checks.
 func (s *switchover) checkNoRewind(ctx context.Context) error {
-	server, can := s.k.o.Server.(RewindSource)
 	nodes := s.k.view().MayRewind()
-	if !can || len(nodes) == 0 {
+	if len(nodes) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, control.CheckLimit)
 	defer cancel()
-	if feeds, _ := server.FeedsRewind(ctx); !feeds {
+	if feeds, _ := s.k.o.Server.FeedsRewind(ctx); !feeds {
 		return nil
 	}
 	return fmt.Errorf("a switchover would abort the rewind of %s; try again when that has ended", strings.Join(nodes, " or "))
@@ -121,8 +120,8 @@ func (s *switchover) checkNoRewind(ctx context.Context) error {
 func (s *switchover) flush(ctx context.Context, within time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	if server, can := s.k.o.Server.(Flusher); can && s.k.send(control.SwitchoverPrepares{}) == (control.Flush{}) {
-		if err := server.Flush(ctx); err != nil {
+	if s.k.send(control.SwitchoverPrepares{}) == (control.Flush{}) {
+		if err := s.k.o.Server.Flush(ctx); err != nil {
 			s.k.o.Log.Info("checkpoint before the switchover did not finish; continuing", "error", err)
 		}
 	}
@@ -132,13 +131,13 @@ func (s *switchover) flush(ctx context.Context, within time.Duration) {
 func (s *switchover) awaitWork(ctx context.Context, end time.Time) error {
 	ctx, cancel := context.WithDeadline(ctx, end.Add(control.CheckLimit))
 	defer cancel()
-	begun, err := s.mover.Unfinished(ctx)
+	begun, err := s.k.o.Server.Unfinished(ctx)
 	for wait := newBackoff(); err == nil && len(begun) > 0; {
 		if !time.Now().Before(end) || !wait.pause(ctx) {
 			return s.whyUnfinished(begun)
 		}
 		var open []Work
-		open, err = s.mover.Unfinished(ctx)
+		open, err = s.k.o.Server.Unfinished(ctx)
 		begun = slices.DeleteFunc(begun, func(was Work) bool {
 			return !slices.ContainsFunc(open, func(is Work) bool { return is.ID == was.ID })
 		})
@@ -163,7 +162,7 @@ func (s *switchover) whyUnfinished(begun []Work) error {
 // awaitStandby commits heartbeats until the standby has applied one within a moment. Without a new
 // write, an idle standby whose applier is blocked would seem caught up.
 func (s *switchover) awaitStandby(ctx context.Context) error {
-	if watch, err := s.mover.WatchPartner(ctx, s.Standby); err == nil {
+	if watch, err := s.k.o.Server.WatchPartner(ctx, s.Standby); err == nil {
 		s.watch = watch
 	} else {
 		s.k.o.Log.Info("can't query the standby directly; the switchover uses the reports of solevip on that node", "error", err)
@@ -199,7 +198,7 @@ func (s *switchover) heartbeat(ctx context.Context) (number uint64, committed bo
 		after++
 	}
 	for wait, asked := newBackoff(), uint64(0); ; {
-		if number, running = k.view().Heartbeat(); number > after || k.prover == nil || k.stopped().Ordered {
+		if number, running = k.view().Heartbeat(); number > after || k.stopped().Ordered {
 			return number, true
 		}
 		if !running && asked != number+1 { // each heartbeat is asked for once

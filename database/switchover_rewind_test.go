@@ -24,7 +24,7 @@ func (s rewindSource) FeedsRewind(context.Context) (bool, error) { return s.feed
 func newRewindSource(t *testing.T, feeds func(since time.Duration, drained bool) bool) *proving {
 	var b *proving
 	var began time.Time
-	b = newProvingAs(t, 5*time.Second, open, serving, func(p *prover) Server {
+	b = newProvingAs(t, 5*time.Second, open, serving, func(p *prover) Driver {
 		return rewindSource{mover{p, false}, func() bool {
 			b.tape.mu.Lock()
 			defer b.tape.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
-// mover is a prover that can flush and drain, and has no open transaction.
+// mover is a prover that notes each flush and drain.
 type mover struct {
 	*prover
 	blocked bool // its partner applies nothing
@@ -21,8 +21,6 @@ type mover struct {
 
 func (m mover) Flush(ctx context.Context) error { return m.do(ctx, "flush", func(*dbstate.State) {}) }
 func (m mover) Drain(ctx context.Context) error { return m.do(ctx, "drain", func(*dbstate.State) {}) }
-
-func (mover) Unfinished(context.Context) ([]Work, error) { return nil, nil }
 
 func (m mover) WatchPartner(context.Context, dbstate.Peer) (PartnerWatch, error) {
 	return partnerWatch{m.blocked}, nil
@@ -40,7 +38,7 @@ func (w partnerWatch) AwaitApplied(ctx context.Context) error {
 }
 
 func newMoving(t *testing.T, blocked bool) *proving {
-	b := newProvingAs(t, 5*time.Second, open, serving, func(p *prover) Server { return mover{p, blocked} })
+	b := newProvingAs(t, 5*time.Second, open, serving, func(p *prover) Driver { return mover{p, blocked} })
 	b.partnerSays(ready, nil)
 	b.after(1100 * time.Millisecond)
 	return b

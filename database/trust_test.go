@@ -45,7 +45,7 @@ func TestOlderDataThatWaitAreClosedAndKeepThePartner(t *testing.T) {
 func (b *proving) reportOfWriter(f proof.Facts) {
 	writer := two
 	writer.Report, writer.Fresh = arbiter.Served{Copy: "c2", Facts: f.String()}, true
-	b.Tell(dbstate.Standing{Self: "db1", Data: b.data(), Holds: true, Members: []dbstate.Member{one, writer}, KnowsCopies: true})
+	b.Tell(dbstate.Standing{Self: "db1", Data: b.data(), Holds: true, Members: []dbstate.Member{one, writer}})
 }
 
 func TestNobodyFollowsAWriterThatLacksWrites(t *testing.T) {

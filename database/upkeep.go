@@ -2,7 +2,6 @@ package database
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/solevip/solevip/database/internal/control"
@@ -11,7 +10,8 @@ import (
 
 // startUpkeep runs an action in the upkeep lane.
 func (k *Keeper) startUpkeep(ctx context.Context, action control.Action) {
-	task, err := control.MarkGapTask, errors.ErrUnsupported
+	var err error
+	task := control.MarkGapTask
 	if a, is := action.(control.RunTask); is {
 		task = a.Task
 	}
@@ -19,9 +19,9 @@ func (k *Keeper) startUpkeep(ctx context.Context, action control.Action) {
 		ctx, cancel := context.WithTimeout(ctx, control.TaskLimit)
 		defer cancel()
 		if gap, is := action.(control.MarkGap); is {
-			err = k.o.Server.(GapMarker).MarkGap(ctx, fmt.Sprint(k.gapPrefix, gap.Number))
-		} else if server, can := k.o.Server.(Upkeeper); can {
-			err = server.Upkeep(ctx, task)
+			err = k.o.Server.MarkGap(ctx, fmt.Sprint(k.gapPrefix, gap.Number))
+		} else {
+			err = k.o.Server.Upkeep(ctx, task)
 		}
 		if err != nil { // it is repeated, and its cause stays in the status
 			k.o.Log.Debug("a background task on the database server failed", "task", task, "error", err)

@@ -68,7 +68,7 @@ func releaseFilter(ctx context.Context, file, node string, g config.Group) error
 
 // planFilterRelease is [listening.Server.PlanDetach] for the server of a group.
 func planFilterRelease(ctx context.Context, file, node string, g config.Group,
-	server database.Listener) (steps []database.Step, warning string, err error) {
+	server database.Installer) (steps []database.Step, warning string, err error) {
 	conf, err1 := config.Load(file, config.Options{Node: node, Files: config.NeedFiles})
 	at, err2 := databases.Locate(g, locate.Query{})
 	if err := cmp.Or(err1, err2); err != nil {

@@ -6,7 +6,6 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 	"github.com/solevip/solevip/cmd/solevip/internal/journal"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/databases"
-	"github.com/solevip/solevip/internal/db/dbdriver"
 )
 
 func newDBLimits() *cobra.Command {
@@ -28,14 +27,10 @@ func newDBLimits() *cobra.Command {
 			return err
 		}
 		defer own.Stop()
-		server, has := own.(dbdriver.LimitOverrider)
-		switch {
-		case !has:
-			return nil
-		case *started:
-			return server.RestoreLimits(c.Context())
+		if *started {
+			return own.RestoreLimits(c.Context())
 		}
-		return server.OverrideLimits(c.Context())
+		return own.OverrideLimits(c.Context())
 	}
 	return c
 }

@@ -23,7 +23,7 @@ type alignment struct {
 }
 
 // plan returns the steps that take the writer's settings over, and a note for each difference.
-func (a alignment) plan(ctx context.Context, server database.Configurable) (steps []database.Step, notes []string, err error) {
+func (a alignment) plan(ctx context.Context, server database.Installer) (steps []database.Step, notes []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, compareWithin)
 	defer cancel()
 	own, err := server.Settings(ctx)

@@ -29,7 +29,7 @@ type Options struct {
 	Self    string
 	Members []dbstate.Peer // with this node
 	TLS     TLS
-	// Exchange sends a message to the [Admitter] of a member, and returns its answer. Where it is nil
+	// Exchange sends a message to the driver of a member, and returns its answer. Where it is nil
 	// the password stays in a table of the database, with which it reaches the others.
 	Exchange func(ctx context.Context, node string, m Message) (Message, error)
 	// Logins asks a member which certificate its server has. It uses the channel of Exchange.

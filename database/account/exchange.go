@@ -32,12 +32,6 @@ type Message struct {
 	Blocked bool `json:"blocked,omitempty"`
 }
 
-// Admitter is a [database.Server] that lets a member in when that asks.
-type Admitter interface {
-	// Admit answers the message of a node, which came from an address. It may be called at any time.
-	Admit(ctx context.Context, node string, seen netip.Addr, m Message) (Message, error)
-}
-
 // Admit takes a member's message, has the server accept what the file says then, and returns the
 // answer. The member gets the password even if the server is down.
 func (s *Store) Admit(node string, seen netip.Addr, m Message, accept func()) (Message, error) {

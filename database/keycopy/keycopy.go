@@ -19,17 +19,7 @@ import (
 // Server is the database server on this node.
 type Server interface {
 	Logins(ctx context.Context) (logincheck.Facts, error)
-	LoadKeys(ctx context.Context, l Load) error
-}
-
-// Load asks a server to use the files of a copy, now and after each start.
-type Load struct {
-	// Cert and Key are the paths that [logincheck.Facts.CopyPaths] has returned, or empty if the
-	// certificate stays.
-	Cert, Key string
-	// Restart says that an RSA key pair has changed, which a server reads only at its start. A
-	// writable server must refuse it.
-	Restart bool
+	LoadKeys(ctx context.Context, l database.KeyLoad) error
 }
 
 // Copier copies the files of one primary to this node's server.
@@ -87,7 +77,7 @@ func (c Copier) run(ctx context.Context, mayRestart bool) (logincheck.Copy, erro
 }
 
 // install checks all that the primary has sent before it replaces the first file.
-func (c Copier) install(ctx context.Context, found comparison) (load Load, err error) {
+func (c Copier) install(ctx context.Context, found comparison) (load database.KeyLoad, err error) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	bundle, err := c.Bundle(ctx)
@@ -121,8 +111,8 @@ func (c Copier) install(ctx context.Context, found comparison) (load Load, err e
 
 // load succeeds only when the server is seen to serve the new certificate. PostgreSQL reports a
 // failed reload only in its log.
-func (c Copier) load(ctx context.Context, load Load, primary logincheck.Facts) error {
-	if load == (Load{}) {
+func (c Copier) load(ctx context.Context, load database.KeyLoad, primary logincheck.Facts) error {
+	if load == (database.KeyLoad{}) {
 		return nil
 	}
 	if err := c.Server.LoadKeys(ctx, load); err != nil || load.Cert == "" {

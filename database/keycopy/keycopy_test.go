@@ -26,6 +26,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/logincheck"
 	"github.com/solevip/solevip/internal/db/servercert"
 	"github.com/solevip/solevip/internal/problem"
@@ -148,7 +149,7 @@ func (s *server) Logins(context.Context) (logincheck.Facts, error) {
 	return f, nil
 }
 
-func (s *server) LoadKeys(_ context.Context, l Load) error {
+func (s *server) LoadKeys(_ context.Context, l database.KeyLoad) error {
 	if s.ignoresLoad {
 		return nil
 	}

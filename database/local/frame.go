@@ -113,8 +113,3 @@ func ReadHeader(from io.Reader, h any) error {
 
 // ReceivingBackup names the phase in which a stream arrives.
 const ReceivingBackup = "receiving the base backup"
-
-// Receiving is the name of that phase in earlier releases.
-//
-// Deprecated: use [ReceivingBackup].
-const Receiving = "the copy arrives"

@@ -8,6 +8,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/contract"
 	"github.com/solevip/solevip/test/kit/need"
@@ -55,7 +56,7 @@ func newContractMember(t *testing.T, index int) contract.Member {
 	return contractMember{contract.SQLClient{Connector: connector, Table: "shop.orders"}, contract.NewLink(t), n}
 }
 
-func (m contractMember) Driver() contract.Driver { return m.n.Server }
+func (m contractMember) Driver() database.Driver { return m.n.Server }
 func (m contractMember) Peer() dbstate.Peer      { return m.n.peer }
 
 func (m contractMember) Crash(ctx context.Context) error { return contract.Crash(ctx, m.n.host.Find()) }

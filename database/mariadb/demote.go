@@ -19,9 +19,9 @@ type demotion struct {
 	events  bool // the event scheduler ran
 }
 
-// demote kills a server on which a commit waits for an unresponsive replica. Nothing else works:
+// Close kills a server on which a commit waits for an unresponsive replica. Nothing else works:
 // read_only waits for the commit, and KILL would commit it on this server only.
-func (ro *role) demote(ctx context.Context, patient bool) error {
+func (ro *role) Close(ctx context.Context, patient bool) error {
 	if ro.host.Gone() {
 		return nil
 	}
@@ -175,7 +175,7 @@ func (c *session) killSessions(ctx context.Context, which []string) (int, error)
 	return n, nil
 }
 
-func (ro *role) undoDemote(ctx context.Context) error {
+func (ro *role) Reopen(ctx context.Context) error {
 	return ro.db.withFacts(ctx, func(c *session, f facts) error {
 		ro.mu.Lock()
 		demoted := ro.demoted

@@ -15,8 +15,8 @@ import (
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
-// detach removes the drop-in last: while it exists, the package can't be removed.
-func (in *installer) detach(ctx context.Context, server database.Server, primary bool) ([]database.Step, error) {
+// Detach removes the drop-in last: while it exists, the package can't be removed.
+func (in *installer) Detach(ctx context.Context, primary bool) ([]database.Step, error) {
 	f, err := in.db.readFacts(ctx)
 	if err != nil {
 		return nil, err
@@ -36,7 +36,7 @@ func (in *installer) detach(ctx context.Context, server database.Server, primary
 		steps = append(steps, database.Step{Text: "turn semi-synchronous replication off: commits no longer wait for a replica", Do: off})
 	}
 	if opens {
-		steps = append(steps, database.OpenStep(server))
+		steps = append(steps, database.OpenStep(in.server))
 	}
 	if resumes || opens || f.hasOwnStatements() { // those two steps may add some
 		steps = append(steps, database.Step{

@@ -8,8 +8,8 @@ import (
 	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
-// fix stops both threads of a replica only for a new login, or other TLS settings.
-func (re *replication) fix(ctx context.Context) error {
+// Mend stops both threads of a replica only for a new login, or other TLS settings.
+func (re *replication) Mend(ctx context.Context) error {
 	return re.db.withFacts(ctx, func(c *session, f facts) (err error) {
 		if f.replica.refused() { // also during a maintenance, so nothing else is changed
 			return c.startApplier(ctx, "START SLAVE SQL_THREAD")
@@ -79,5 +79,5 @@ func (re *replication) fixAccount(ctx context.Context, c *session, f facts) erro
 	if err != nil || !f.replica.receives() || f.replica["seconds_behind_master"] != "0" {
 		return err
 	}
-	return re.follow(ctx, dbstate.Peer{Node: "the primary", Address: f.replica.source()}, f.set["rpl_semi_sync_slave_enabled"] == "ON")
+	return re.Follow(ctx, dbstate.Peer{Node: "the primary", Address: f.replica.source()}, f.set["rpl_semi_sync_slave_enabled"] == "ON")
 }

@@ -30,8 +30,8 @@ const flushEngine = "FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS"
 // errOwnPending says that replication must be set up again, beginning with a refetch.
 var errOwnPending = errors.New("the primary has transactions of this server that it lacks")
 
-// follow restarts the server only if that is the way to commits that the primary has lost.
-func (re *replication) follow(ctx context.Context, primary dbstate.Peer, standby bool) error {
+// Follow restarts the server only if that is the way to commits that the primary has lost.
+func (re *replication) Follow(ctx context.Context, primary dbstate.Peer, standby bool) error {
 	if err := re.followInPlace(ctx, primary, standby); !errors.Is(err, errRelayLogNeeded) {
 		return err
 	}
@@ -87,7 +87,7 @@ func (re *replication) followAsIs(ctx context.Context, c *session, primary dbsta
 		return err
 	}
 	if f.set["read_only"] == "OFF" || f.set["event_scheduler"] == "ON" {
-		if err := re.role.demote(ctx, false); err != nil {
+		if err := re.role.Close(ctx, false); err != nil {
 			return err
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
-func (ro *role) commitHeartbeat(ctx context.Context, h dbstate.Heartbeat) (string, error) {
+func (ro *role) CommitHeartbeat(ctx context.Context, h dbstate.Heartbeat) (string, error) {
 	c, err := ro.db.forWriting(ctx, ro.host.Heartbeats)
 	if err != nil {
 		return "", err

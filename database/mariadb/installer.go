@@ -26,6 +26,7 @@ import (
 type installer struct {
 	o           *Options
 	host        *mysqlbase.Host
+	server      database.Lifecycle
 	db          *connections
 	optionFile  *optionFile
 	replication *replication
@@ -61,7 +62,7 @@ func settings(id uint32) []setting {
 	}
 }
 
-func (in *installer) setup(ctx context.Context, server database.Server, p Plan) ([]database.Step, error) {
+func (in *installer) Setup(ctx context.Context, p Plan) ([]database.Step, error) {
 	c, err := in.db.session(ctx)
 	if err != nil {
 		return nil, err
@@ -121,7 +122,7 @@ func (in *installer) setup(ctx context.Context, server database.Server, p Plan) 
 	} else {
 		write = append(write, setup.Lasting(unit)...)
 	}
-	apply, err := in.apply(server, p, write, want, f)
+	apply, err := in.apply(in.server, p, write, want, f)
 	return slices.Concat(in.host.DisableSocket(ctx), apply, format, account, last), err
 }
 
@@ -228,7 +229,7 @@ func (in *installer) unitSteps(ctx context.Context, p Plan) ([]database.Step, er
 }
 
 // apply puts into effect the settings that the write steps store. It restarts only if necessary.
-func (in *installer) apply(server database.Server, p Plan, write []database.Step, want []setting, f facts) ([]database.Step, error) {
+func (in *installer) apply(server database.Lifecycle, p Plan, write []database.Step, want []setting, f facts) ([]database.Step, error) {
 	var change, restart []string
 	for _, set := range want {
 		now, known := f.set[set.name]
@@ -293,7 +294,7 @@ ExecStartPre=+/bin/sh -c 'mkdir -p %[2]s && { mv -f %[5]s %[1]s 2>/dev/null || e
 	return in.host.Unit().Text(p, unit.Parts{Start: start, Asks: true})
 }
 
-func (in *installer) cautions(ctx context.Context, p database.Plan) ([]dbstate.Problem, error) {
+func (in *installer) Cautions(ctx context.Context, p database.Plan) ([]dbstate.Problem, error) {
 	tables, err := in.host.MemoryTables(ctx, p)
 	if unfit := in.host.Rebuilder.FitsCopy(ctx); unfit != nil {
 		tables = append(tables, dbstate.Problem{Code: problem.CannotCopy, Text: "this server can't be rebuilt, which may be necessary after a crash: " + unfit.Error()})

@@ -8,15 +8,15 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
-// listening reads the setting. MariaDB binds with IP_FREEBIND.
-func (in *installer) listening(ctx context.Context) (database.Listening, error) {
+// Listening reads the setting. MariaDB binds with IP_FREEBIND.
+func (in *installer) Listening(ctx context.Context) (database.Listening, error) {
 	l, err := in.host.Listening(ctx, in.optionFile.path())
 	l.BindsAny = true
 	return l, err
 }
 
-// planListening writes a list. bind_address takes a list since 10.11.
-func (in *installer) planListening(ctx context.Context, addresses []string) ([]database.Step, error) {
+// PlanListening writes a list. bind_address takes a list since 10.11.
+func (in *installer) PlanListening(ctx context.Context, addresses []string) ([]database.Step, error) {
 	f, err := in.db.readFacts(ctx)
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/internal/db/logincheck"
 	"github.com/solevip/solevip/internal/db/servercert"
@@ -14,7 +15,7 @@ import (
 // Without LOCAL, a replica would log the statement as an errant transaction.
 const reloadTLS = "FLUSH LOCAL SSL"
 
-func (in *installer) logins(ctx context.Context) (logincheck.Facts, error) {
+func (in *installer) Logins(ctx context.Context) (logincheck.Facts, error) {
 	c, err := in.host.Watch(ctx)
 	if err != nil {
 		return logincheck.Facts{}, err
@@ -47,8 +48,8 @@ func (in *installer) logins(ctx context.Context) (logincheck.Facts, error) {
 	return f, err
 }
 
-// loadKeys changes no setting, because a copy replaces the files that the server uses.
-func (in *installer) loadKeys(ctx context.Context) error {
+// LoadKeys changes no setting, because a copy replaces the files that the server uses.
+func (in *installer) LoadKeys(ctx context.Context, _ database.KeyLoad) error {
 	_, err := mysqlbase.Once(ctx, in.host.Session, reloadTLS)
 	return err
 }

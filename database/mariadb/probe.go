@@ -253,11 +253,11 @@ func (pr *probe) logPosition(f facts) *lag.Position {
 	return mysqlbase.ReplicaPosition(f.position().String(), f.replica)
 }
 
-func (pr *probe) progress(ctx context.Context) (database.Progress, error) {
+func (pr *probe) Progress(ctx context.Context) (database.Progress, error) {
 	return pr.host.Progress(ctx, "Rpl_semi_sync_master_")
 }
 
-func (pr *probe) hasReceived(ctx context.Context, at string) (bool, error) {
+func (pr *probe) HasReceived(ctx context.Context, at string) (bool, error) {
 	want, err := parsePosition(at)
 	if err != nil || len(want) == 0 {
 		return false, fmt.Errorf("%q is not a valid heartbeat position", at)
@@ -268,4 +268,14 @@ func (pr *probe) hasReceived(ctx context.Context, at string) (bool, error) {
 	}
 	received, err := parsePosition(r["gtid_io_pos"])
 	return received.reaches(want), err
+}
+
+// Look implements [database.Probe].
+func (pr *probe) Look(ctx context.Context) dbstate.State {
+	return pr.host.Observe(func() dbstate.State { return pr.observe(ctx) })
+}
+
+// Unfinished implements [database.Probe].
+func (pr *probe) Unfinished(ctx context.Context) ([]database.Work, error) {
+	return pr.db.mover().Unfinished(ctx)
 }

@@ -47,13 +47,13 @@ func (ps *process) options(role database.Role) []string {
 	return all
 }
 
-// environment replaces the unit's own MYSQLD_OPTS, except for the options that locate the server.
-func (ps *process) environment(role database.Role) string {
+// Environment replaces the unit's own MYSQLD_OPTS, except for the options that locate the server.
+func (ps *process) Environment(role database.Role) string {
 	files, place := locate.Arguments(setsOptions.FindString(ps.host.Unit().Property(context.Background(), "Environment")))
 	return `MYSQLD_OPTS="` + strings.Join(slices.Concat(files, place, ps.options(role)), " ") + `"` + "\n"
 }
 
-func (ps *process) start(ctx context.Context, role database.Role) error {
+func (ps *process) Start(ctx context.Context, role database.Role) error {
 	if p := ps.host.Find(); p == (local.Process{}) {
 		if err := ps.data.exchange().Mend(); err != nil {
 			return fmt.Errorf("restore the old data directory after an interrupted rebuild: %w", err)
@@ -99,7 +99,7 @@ func (ps *process) launch(ctx context.Context, role database.Role) error {
 	if ps.o.Control != "" {
 		if trimmed := ps.trimmed.Swap(false); role == database.Replica && !trimmed { // a unit does it in db role
 			defer ps.trimmed.Store(false)
-			if err := ps.trim(ctx, ""); err != nil {
+			if err := ps.Trim(ctx, ""); err != nil {
 				return err
 			}
 		}
@@ -108,7 +108,7 @@ func (ps *process) launch(ctx context.Context, role database.Role) error {
 	if err := os.MkdirAll(filepath.Dir(ps.o.RoleFile), 0o755); err != nil {
 		return err
 	}
-	if err := os.WriteFile(ps.o.RoleFile, []byte(ps.environment(role)), 0o644); err != nil {
+	if err := os.WriteFile(ps.o.RoleFile, []byte(ps.Environment(role)), 0o644); err != nil {
 		return err
 	}
 	return ps.host.Launch(ctx)
@@ -125,7 +125,7 @@ func (ps *process) reachedServer() bool {
 // launchUntruncated starts the server with its whole log, whichever role the ledger gives its unit.
 func (ps *process) launchUntruncated(ctx context.Context) error {
 	if ps.o.Control == "" {
-		if err := os.WriteFile(keepFile(ps.o), []byte(ps.environment(database.Writer)), 0o644); err != nil {
+		if err := os.WriteFile(keepFile(ps.o), []byte(ps.Environment(database.Writer)), 0o644); err != nil {
 			return err
 		}
 		defer os.Remove(keepFile(ps.o))
@@ -136,7 +136,7 @@ func (ps *process) launchUntruncated(ctx context.Context) error {
 // keepFile is taken by the unit once instead of the ledger's answer.
 func keepFile(o *Options) string { return o.RoleFile + ".keep" }
 
-func (ps *process) testDisks(ctx context.Context) error {
+func (ps *process) TestDisks(ctx context.Context) error {
 	return ps.host.TestDisks(ctx, ps.probe.lastSettings())
 }
 
@@ -145,5 +145,5 @@ func (ps *process) diskFault(ctx context.Context) error {
 	if dir := ps.host.FullDisk(ps.probe.lastSettings()); dir != "" {
 		return fmt.Errorf("the disk of %s is full", dir)
 	}
-	return ps.testDisks(ctx)
+	return ps.TestDisks(ctx)
 }

@@ -15,9 +15,9 @@ import (
 	"github.com/solevip/solevip/internal/db/confine"
 )
 
-// trim only saves what crash recovery may remove, and records the crash. A server that starts as a
+// Trim only saves what crash recovery may remove, and records the crash. A server that starts as a
 // replica after a crash truncates its log by itself. The fork may be "".
-func (ps *process) trim(_ context.Context, fork string) error {
+func (ps *process) Trim(_ context.Context, fork string) error {
 	if !ps.host.Gone() {
 		return nil
 	}

@@ -1,9 +1,11 @@
 package mariadb
 
 import (
+	"context"
 	"sync"
 
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // role promotes and demotes the server, and writes the primary's heartbeat.
@@ -21,3 +23,19 @@ type role struct {
 	mu      sync.Mutex
 	demoted demotion
 }
+
+// Complete implements [database.RoleChanger].
+func (ro *role) Complete(ctx context.Context) (dbstate.State, error) {
+	state, err := ro.catchUp(ctx)
+	state.Life = ro.host.Life(state.Life)
+	return state, err
+}
+
+// Shutdown implements [database.Process]. It is here because it begins with a demotion.
+func (ro *role) Shutdown(ctx context.Context) error { return ro.host.Shutdown(ctx, ro.Close) }
+
+// StepDown has nothing to do, because this server can follow at once.
+func (*role) StepDown(context.Context) {}
+
+// PrepareStop has nothing to do: see [database.Abilities.PreparesStop].
+func (*role) PrepareStop(context.Context) error { return nil }

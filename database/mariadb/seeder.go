@@ -32,11 +32,12 @@ import (
 
 // seeder sends base backups, and replaces the data with one.
 type seeder struct {
-	o     *Options
-	host  *mysqlbase.Host
-	db    *connections
-	data  *dataDir
-	probe *probe
+	o      *Options
+	host   *mysqlbase.Host
+	server database.Lifecycle
+	db     *connections
+	data   *dataDir
+	probe  *probe
 }
 
 // header precedes a base backup.
@@ -51,7 +52,7 @@ type header struct {
 	Upgraded map[string]string `json:"Upgraded"` // see upgradeNotes
 }
 
-func (se *seeder) send(ctx context.Context, to io.Writer) error {
+func (se *seeder) Send(ctx context.Context, to io.Writer) error {
 	program, err := exec.LookPath("mariadb-backup")
 	if err != nil {
 		return errNoBackupProgram
@@ -129,7 +130,7 @@ func optionValue(text string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(text) + `"`
 }
 
-func (se *seeder) replace(ctx context.Context, server database.Server, from io.Reader) error {
+func (se *seeder) Replace(ctx context.Context, from io.Reader) error {
 	swap := se.beginExchange(ctx)
 	var h header
 	fill := func() (err error) {
@@ -144,7 +145,7 @@ func (se *seeder) replace(ctx context.Context, server database.Server, from io.R
 			return cmp.Or(dropLinks(dir), noteOrigin(dir, h.State, h.Before), writeUpgradeNotes(dir, h.Upgraded))
 		})
 	}
-	err := mysqlbase.NameVersions(ctx, se.host, &h.Version, func() error { return se.host.Rebuilder.Replace(ctx, server, swap, fill) })
+	err := mysqlbase.NameVersions(ctx, se.host, &h.Version, func() error { return se.host.Rebuilder.Replace(ctx, se.server, swap, fill) })
 	return mysqlbase.NameKeys(err, h.HasKeys, "the primary's key file and key management options")
 }
 
@@ -291,14 +292,14 @@ func tailBegins(errant database.Extra, fork string) (first position) {
 	return first.unique()
 }
 
-func (se *seeder) renew(ctx context.Context, server database.Server, from io.Reader, errant database.Extra, fork string) error {
+func (se *seeder) Renew(ctx context.Context, from io.Reader, errant database.Extra, fork string) error {
 	for _, first := range tailBegins(errant, fork) {
 		se.host.Rebuilder.KeepTail(ctx, "STOP SLAVE", func(t logfile.Transaction) bool { return gtidOf(t) == first })
 	}
-	return se.replace(ctx, server, from)
+	return se.Replace(ctx, from)
 }
 
-func (se *seeder) describe(ctx context.Context) (any, error) {
+func (se *seeder) Describe(ctx context.Context) (any, error) {
 	se.db.admitMembers(ctx)
 	row, err := mysqlbase.Once(ctx, se.host.Session, "SELECT @@global.gtid_binlog_state AS state, @@log_bin_index AS logs")
 	if err != nil {
@@ -315,7 +316,7 @@ func (se *seeder) describe(ctx context.Context) (any, error) {
 	return se.host.Rebuilder.Describe(ctx, row["state"], oldest["at"])
 }
 
-func (se *seeder) restore(ctx context.Context, server database.Server, b database.Backup) error {
+func (se *seeder) Restore(ctx context.Context, b database.Backup) error {
 	swap := se.beginExchange(ctx)
 	ready := func(dir *os.Root, o mysqlbase.Origin) error {
 		if mysqlbase.Unprepared(dir) {
@@ -328,7 +329,7 @@ func (se *seeder) restore(ctx context.Context, server database.Server, b databas
 	stop := func(ctx context.Context) error {
 		return se.db.withSession(ctx, func(c *session) error { return c.Do(ctx, "STOP SLAVE", flushEngine) })
 	}
-	return se.host.Rebuilder.Restore(ctx, server, swap, b, mysqlbase.Restoring{Ready: ready, Compare: se.compareBackup, Stop: stop})
+	return se.host.Rebuilder.Restore(ctx, se.server, swap, b, mysqlbase.Restoring{Ready: ready, Compare: se.compareBackup, Stop: stop})
 }
 
 // compareBackup can't detect a transaction that the primary lacks while it has later ones of the
@@ -347,4 +348,12 @@ func (se *seeder) compareBackup(ctx context.Context, o mysqlbase.Origin) error {
 		return database.ErrNoAncestor
 	}
 	return nil
+}
+
+// Received implements [database.Seeder].
+func (se *seeder) Received() uint64 { return se.data.exchange().Received() }
+
+// IsTail implements [database.Seeder].
+func (*seeder) IsTail(errant database.Extra, fork string) bool {
+	return tailBegins(errant, fork) != nil
 }

@@ -154,9 +154,9 @@ func (of *optionFile) removeRelaySync() error {
 
 const variablesQuery = "SELECT variable_name FROM information_schema.system_variables WHERE "
 
-// settings doesn't count expire_logs_days as set, because binlog_expire_logs_seconds has its value.
+// Settings doesn't count expire_logs_days as set, because binlog_expire_logs_seconds has its value.
 // Nor does it count the binlog_format that solevip has set, which no file may get.
-func (in *installer) settings(ctx context.Context) ([]database.Setting, error) {
+func (in *installer) Settings(ctx context.Context) ([]database.Setting, error) {
 	const explicit = variablesQuery + "global_value_origin IN ('CONFIG', 'COMMAND-LINE', 'SQL') " +
 		"AND variable_name <> 'EXPIRE_LOGS_DAYS' AND NOT (" + formatIsSet + ")"
 	all, err := in.host.Settings(ctx, explicit)
@@ -169,9 +169,9 @@ func (in *installer) settings(ctx context.Context) ([]database.Setting, error) {
 	return all, err
 }
 
-// planAdoption sets the values on the running server first. A value that it refuses must not reach
+// PlanAdoption sets the values on the running server first. A value that it refuses must not reach
 // its option file, or it wouldn't start again.
-func (in *installer) planAdoption(ctx context.Context, wanted []database.Setting) (database.Adoption, error) {
+func (in *installer) PlanAdoption(ctx context.Context, wanted []database.Setting) (database.Adoption, error) {
 	can, manual, err := in.host.Adoptable(ctx, variablesQuery+"command_line_argument IS NOT NULL", wanted)
 	if err != nil || len(can) == 0 {
 		return database.Adoption{Manual: manual}, err

@@ -30,8 +30,8 @@ func (db *connections) mover() mysqlbase.Mover {
 	}
 }
 
-// drain leaves the server read-only.
-func (ro *role) drain(ctx context.Context) error {
+// Drain leaves the server read-only.
+func (ro *role) Drain(ctx context.Context) error {
 	ro.tasks.suspend()
 	return ro.db.withFacts(ctx, func(c *session, f facts) error {
 		if err := ro.beginDemotion(ctx, c, f); err != nil {
@@ -41,7 +41,7 @@ func (ro *role) drain(ctx context.Context) error {
 	})
 }
 
-func (ro *role) watchStandby(ctx context.Context, standby dbstate.Peer) (database.PartnerWatch, error) {
+func (ro *role) WatchPartner(ctx context.Context, standby dbstate.Peer) (database.PartnerWatch, error) {
 	there, err := ro.host.Dial(ctx, standby)
 	if err != nil {
 		return nil, err
@@ -54,6 +54,6 @@ func (ro *role) watchStandby(ctx context.Context, standby dbstate.Peer) (databas
 	}}, nil
 }
 
-func (ro *role) prepareSwap(ctx context.Context) error {
+func (ro *role) PrepareSwap(ctx context.Context) error {
 	return ro.host.PrepareSwap(ctx, "SHOW MASTER STATUS")
 }

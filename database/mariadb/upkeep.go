@@ -53,8 +53,8 @@ var (
 	errUnidentified = errors.New("a foreign or unidentified replica acknowledges commits")
 )
 
-// upkeep gives each task new facts, by which it checks its precondition again.
-func (re *replication) upkeep(ctx context.Context, task dbstate.Task) error {
+// Upkeep gives each task new facts, by which it checks its precondition again.
+func (re *replication) Upkeep(ctx context.Context, task dbstate.Task) error {
 	perform := map[dbstate.Task]func(context.Context, facts) error{
 		dbstate.Evict:          re.evict,
 		dbstate.Confirm:        re.confirm,

@@ -15,9 +15,9 @@ var errWaits = errors.New("commits are waiting for a semi-sync acknowledgement, 
 // heartbeatGrace is how long a demotion waits for the standby to acknowledge a heartbeat.
 const heartbeatGrace = 100 * time.Millisecond
 
-// demote must kill a server on which a client's commit waits in vain: super_read_only waits for
+// Close must kill a server on which a client's commit waits in vain: super_read_only waits for
 // that commit, and KILL only disconnects its client.
-func (r *role) demote(ctx context.Context, patient bool) error {
+func (r *role) Close(ctx context.Context, patient bool) error {
 	return r.host.CloseOrKill(ctx, patient, r.demoteGracefully)
 }
 
@@ -46,7 +46,7 @@ func (r *role) demoteGracefully(ctx context.Context, patient bool) error {
 	})
 }
 
-// beginDemotion records the process for [role.undoDemote], and releases a waiting heartbeat.
+// beginDemotion records the process for [role.Reopen], and releases a waiting heartbeat.
 func (r *role) beginDemotion(ctx context.Context, c session, f facts) (facts, error) {
 	if !f.on("read_only") {
 		r.mu.Lock()
@@ -74,9 +74,9 @@ func (r *role) disconnectClients(ctx context.Context, c session, f facts) error 
 	return nil
 }
 
-// prepareStop demotes or kills the server, because an orderly stop acknowledges waiting commits.
+// PrepareStop demotes or kills the server, because an orderly stop acknowledges waiting commits.
 // Clients stay locked out until the next start, even if the daemon promotes the server before that.
-func (r *role) prepareStop(ctx context.Context) error {
+func (r *role) PrepareStop(ctx context.Context) error {
 	return r.host.CloseOrKill(ctx, false, func(ctx context.Context, patient bool) error {
 		// Demote first: offline_mode also disconnects the standby, which commits may need.
 		if err := r.demoteGracefully(ctx, patient); err != nil {
@@ -89,7 +89,7 @@ func (r *role) prepareStop(ctx context.Context) error {
 	})
 }
 
-func (r *role) undoDemote(ctx context.Context) error {
+func (r *role) Reopen(ctx context.Context) error {
 	return r.db.with(ctx, func(c session, f facts) error {
 		r.mu.Lock()
 		demoted := r.demoted

@@ -12,21 +12,21 @@ import (
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
-// detach removes the drop-in last: while it exists, the package can't be removed.
-func (i *installer) detach(ctx context.Context, server database.Server, primary bool) (steps []database.Step, err error) {
+// Detach removes the drop-in last: while it exists, the package can't be removed.
+func (i *installer) Detach(ctx context.Context, primary bool) (steps []database.Step, err error) {
 	var f facts
 	if err := i.db.with(ctx, func(_ session, now facts) error { f = now; return nil }); err != nil {
 		return nil, err
 	}
 	if !primary && f.replica["replica_io_running"] == "No" {
-		steps = mysqlbase.ResumeSteps(f.source(), "run RESET REPLICA ALL", i.replication.follow)
+		steps = mysqlbase.ResumeSteps(f.source(), "run RESET REPLICA ALL", i.replication.Follow)
 	}
 	semiSync := f.on("rpl_semi_sync_source_enabled") || f.on("rpl_semi_sync_replica_enabled")
 	if len(steps) > 0 || semiSync || f.set["rpl_semi_sync_source_timeout"] != "" && !f.timesOut() {
 		steps = append(steps, database.Step{Text: "turn semi-synchronous replication off: commits no longer wait for a replica", Do: i.endSemiSync})
 	}
 	if primary && f.on("read_only") {
-		steps = append(steps, database.OpenStep(server))
+		steps = append(steps, database.OpenStep(i.server))
 	}
 	err = i.db.with(ctx, func(c session, _ facts) error {
 		persisted, err := c.persisted(ctx)

@@ -1,4 +1,4 @@
-// Package mysql drives the MySQL server on this machine, 8.0.27 or later, as a [database.Server].
+// Package mysql drives the MySQL server on this machine, 8.0.27 or later, as a [database.Driver].
 // It owns the statements, their order within a step, and their time limits. It doesn't decide when
 // a step comes, and knows nothing of leases.
 //

@@ -135,7 +135,7 @@ func (c session) filters(ctx context.Context) (out []string, err error) {
 
 func (f facts) isReplica() bool { return f.replica != nil && f.on("read_only") }
 
-// byOurAccount reports whether replication is set up as [replication.follow] does it.
+// byOurAccount reports whether replication is set up as [replication.Follow] does it.
 func (f facts) byOurAccount() bool {
 	return f.replica["auto_position"] == "1" && f.replica["source_user"] == mysqlbase.Account
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/solevip/solevip/database/local"
 )
 
-// fix evicts foreign replicas first, because they may acknowledge commits meanwhile.
-func (r *replication) fix(ctx context.Context) error {
+// Mend evicts foreign replicas first, because they may acknowledge commits meanwhile.
+func (r *replication) Mend(ctx context.Context) error {
 	if temporary, missed := r.files.missedShutdown(); missed {
 		return temporary.Signal(syscall.SIGTERM)
 	}
@@ -35,7 +35,7 @@ func (r *replication) fix(ctx context.Context) error {
 func (r *replication) fixReplica(ctx context.Context, c session, f facts, outdated bool) error {
 	outdated = outdated && f.replica["seconds_behind_source"] == "0"
 	if primary, member := r.replicas.member(f.source()); member && f.replica["replica_io_running"] != "No" && (outdated || !f.byOurAccount()) {
-		return r.follow(ctx, primary, f.on("rpl_semi_sync_replica_enabled"))
+		return r.Follow(ctx, primary, f.on("rpl_semi_sync_replica_enabled"))
 	}
 	var statements []string
 	if f.on("rpl_semi_sync_source_enabled") { // on a replica only the applier waits
@@ -58,7 +58,7 @@ func (f facts) displaced() bool {
 }
 
 // applierPauses reports whether the applier was stopped, or started with UNTIL. If the receiver is
-// stopped too, the replica is left to [replication.follow], which compares GTIDs first.
+// stopped too, the replica is left to [replication.Follow], which compares GTIDs first.
 func (f facts) applierPauses() bool {
 	r := f.replica
 	return r["replica_io_running"] != "No" && r["last_sql_error"] == "" && (r["replica_sql_running"] == "No" || r["until_condition"] != "None")

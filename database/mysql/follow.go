@@ -18,13 +18,13 @@ const needsRebuild = "the primary's binary logs don't have the transactions that
 // errSourceLog is the receiver's error number when the source can't read its binary log for it.
 const errSourceLog = "13114"
 
-func (r *replication) follow(ctx context.Context, primary dbstate.Peer, standby bool) error {
+func (r *replication) Follow(ctx context.Context, primary dbstate.Peer, standby bool) error {
 	return r.db.with(ctx, func(c session, f facts) error {
 		if err := r.files.removeOldData(); err != nil { // the daemon may have exited during a rebuild
 			return err
 		}
 		if !f.on("read_only") {
-			if err := r.role.demote(ctx, false); err != nil {
+			if err := r.role.Close(ctx, false); err != nil {
 				return err
 			}
 		}

@@ -9,9 +9,9 @@ import (
 	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
-// commitHeartbeat returns this server's newest GTID after the commit. A replica receives GTIDs in
+// CommitHeartbeat returns this server's newest GTID after the commit. A replica receives GTIDs in
 // order, so if it has that one, it has the heartbeat.
-func (r *role) commitHeartbeat(ctx context.Context, h dbstate.Heartbeat) (string, error) {
+func (r *role) CommitHeartbeat(ctx context.Context, h dbstate.Heartbeat) (string, error) {
 	conn, err := r.host.Heartbeats(ctx)
 	if err != nil {
 		return "", err

@@ -72,7 +72,7 @@ type replicas struct {
 	mark      uint64 // see [dbstate.Acks.Evicted]
 	markedIn  local.Process
 
-	// Heartbeats and [probe.progress] must judge an acknowledgement between two checks.
+	// Heartbeats and [probe.Progress] must judge an acknowledgement between two checks.
 	bypassedAt  time.Time // the last sign that a commit could end without the standby
 	confirmedAt time.Time // the standby has all that was committed before
 }

@@ -21,14 +21,15 @@ import (
 // installer plans the steps of db init and db detach. Some methods take a server argument for the
 // restart and promotion steps that all kinds share.
 type installer struct {
-	o    *Options
-	host *mysqlbase.Host
-	db   connections
+	o      *Options
+	host   *mysqlbase.Host
+	server database.Lifecycle
+	db     connections
 
 	replication *replication
 }
 
-func (i *installer) cautions(ctx context.Context, p database.Plan) ([]dbstate.Problem, error) {
+func (i *installer) Cautions(ctx context.Context, p database.Plan) ([]dbstate.Problem, error) {
 	tables, err := i.host.MemoryTables(ctx, p)
 	return slices.Concat(missingPrograms(), tables, i.db.cloneRoom(ctx), i.host.AccountCautions(ctx, p)), err
 }
@@ -42,8 +43,8 @@ type installation struct {
 	plugins map[string]string // their status, by name
 }
 
-// setup uses SET PERSIST, which needs no restart and overrides all option files.
-func (i *installer) setup(ctx context.Context, server database.Server, p database.Plan) (steps []database.Step, err error) {
+// Setup uses SET PERSIST, which needs no restart and overrides all option files.
+func (i *installer) Setup(ctx context.Context, p database.Plan) (steps []database.Step, err error) {
 	err = i.db.with(ctx, func(c session, f facts) error {
 		in, err := c.installation(ctx, f)
 		if err != nil {
@@ -54,7 +55,7 @@ func (i *installer) setup(ctx context.Context, server database.Server, p databas
 		}
 		account, err1 := i.accountSteps(ctx, c, p)
 		unit, err2 := i.host.WriteDropIn(ctx, p, dropIn(i.host.Unit(), p))
-		listen, err3 := i.listenSteps(server, p, f)
+		listen, err3 := i.listenSteps(i.server, p, f)
 		readOnly, err4 := i.readOnlyStartSteps(ctx, c, in)
 		readOnly = slices.Concat(readOnly, i.schedulerSteps(f), unit)
 		// A writable server is set to start read-only last, so an aborted db init leaves it usable.
@@ -218,7 +219,7 @@ func (i *installer) accountSteps(ctx context.Context, c session, p database.Plan
 
 // listenSteps let other machines connect. Debian's and Ubuntu's packages only listen on loopback,
 // and bind_address can't be persisted. Files are read in the order of their names.
-func (i *installer) listenSteps(server database.Server, p database.Plan, f facts) ([]database.Step, error) {
+func (i *installer) listenSteps(server database.Lifecycle, p database.Plan, f facts) ([]database.Step, error) {
 	addresses := strings.Split(f.set["bind_address"], ",")
 	if len(slices.DeleteFunc(addresses, mysqlbase.Loopback)) > 0 && !p.Widen {
 		return nil, nil
@@ -257,7 +258,7 @@ func settingsDir(etc string) string {
 
 // restoreWritable returns a function that makes a restarted server writable again. It returns nil
 // if the server was read-only, or if the daemon will promote it.
-func (i *installer) restoreWritable(server database.Server, p database.Plan, f facts) func(context.Context) error {
+func (i *installer) restoreWritable(server database.Lifecycle, p database.Plan, f facts) func(context.Context) error {
 	if p.Managed || f.on("read_only") {
 		return nil
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
-// listening takes "::" for the wildcard of both families, as the server does.
-func (i *installer) listening(ctx context.Context) (database.Listening, error) {
+// Listening takes "::" for the wildcard of both families, as the server does.
+func (i *installer) Listening(ctx context.Context) (database.Listening, error) {
 	l, err := i.host.Listening(ctx, optionFile(i.o))
 	for _, list := range [][]string{l.Running, l.Own} {
 		if at := slices.Index(list, "::"); at >= 0 {
@@ -19,8 +19,8 @@ func (i *installer) listening(ctx context.Context) (database.Listening, error) {
 	return l, err
 }
 
-// planListening writes a list. The server refuses a wildcard in a list.
-func (i *installer) planListening(_ context.Context, addresses []string) ([]database.Step, error) {
+// PlanListening writes a list. The server refuses a wildcard in a list.
+func (i *installer) PlanListening(_ context.Context, addresses []string) ([]database.Step, error) {
 	if len(addresses) > 1 && (slices.Contains(addresses, "0.0.0.0") || slices.Contains(addresses, "::")) {
 		return nil, database.ErrNoList
 	}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/database/keycopy"
 	"github.com/solevip/solevip/internal/db/logincheck"
 )
 
@@ -21,7 +20,7 @@ const (
 	certificateUsers = "SELECT 1 FROM mysql.user WHERE ssl_type IN ('X509', 'SPECIFIED') LIMIT 1"
 )
 
-func (i *installer) logins(ctx context.Context) (logincheck.Facts, error) {
+func (i *installer) Logins(ctx context.Context) (logincheck.Facts, error) {
 	host, data := i.host, i.o.Data
 	c, err := host.Watch(ctx)
 	if err != nil {
@@ -41,17 +40,17 @@ func (i *installer) logins(ctx context.Context) (logincheck.Facts, error) {
 	return f, cmp.Or(err1, err2)
 }
 
-// loadKeys changes no setting, because a copy replaces the files that the server uses.
-func (i *installer) loadKeys(ctx context.Context, s database.Server, l keycopy.Load) error {
+// LoadKeys changes no setting, because a copy replaces the files that the server uses.
+func (i *installer) LoadKeys(ctx context.Context, l database.KeyLoad) error {
 	if !l.Restart {
 		_, err := mysqlbase.Once(ctx, i.host.Session, reloadTLS)
 		return err
 	}
-	if state := database.AwaitAnswer(ctx, s); !state.Up || state.Writable {
+	if state := database.AwaitAnswer(ctx, i.server); !state.Up || state.Writable {
 		return errors.New("the server is not restarted, because it isn't known to be read-only")
 	}
 	if err := i.host.Stop(ctx); err != nil {
 		return fmt.Errorf("stop the server: %w", err)
 	}
-	return s.Start(ctx, database.Replica)
+	return i.server.Start(ctx, database.Replica)
 }

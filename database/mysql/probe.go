@@ -266,16 +266,16 @@ func (p *probe) logPosition(f facts) *lag.Position {
 	return mysqlbase.ReplicaPosition(partOf(executed, cmp.Or(f.replica["source_uuid"], f.set["server_uuid"])), f.replica)
 }
 
-// metered is what [probe.progress] remembers between two calls.
+// metered is what [probe.Progress] remembers between two calls.
 type metered struct {
 	confirmed uint64 // as it was reported last
 	stalled   bool   // a commit waited then, and none had been acknowledged
 	withheld  bool   // a foreign replica may have ended that wait
 }
 
-// progress corrects the server's counters, which count any replica's acknowledgement. If a foreign
+// Progress corrects the server's counters, which count any replica's acknowledgement. If a foreign
 // replica may have ended a stall, no progress is reported until the standby confirms the commits.
-func (p *probe) progress(ctx context.Context) (database.Progress, error) {
+func (p *probe) Progress(ctx context.Context) (database.Progress, error) {
 	now, err := p.host.Progress(ctx, "Rpl_semi_sync_source_")
 	if err != nil {
 		return now, err
@@ -309,8 +309,18 @@ func (p *probe) checkForeign(ctx context.Context) error {
 	return err
 }
 
-func (p *probe) hasReceived(ctx context.Context, position string) (bool, error) {
+func (p *probe) HasReceived(ctx context.Context, position string) (bool, error) {
 	row, err := mysqlbase.Once(ctx, p.host.Watch, `SELECT GTID_SUBSET(?, CONCAT_WS(',', @@global.gtid_executed,
 		(SELECT received_transaction_set FROM performance_schema.replication_connection_status WHERE channel_name = ''))) AS value`, position)
 	return row["value"] == "1" && position != "", err
+}
+
+// Look implements [database.Probe].
+func (p *probe) Look(ctx context.Context) dbstate.State {
+	return p.host.Observe(func() dbstate.State { return p.observe(ctx) })
+}
+
+// Unfinished implements [database.Probe].
+func (p *probe) Unfinished(ctx context.Context) ([]database.Work, error) {
+	return p.db.mover().Unfinished(ctx)
 }

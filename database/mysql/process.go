@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
@@ -16,7 +17,7 @@ type process struct {
 	probe *probe
 }
 
-func (p *process) start(ctx context.Context) error {
+func (p *process) Start(ctx context.Context, _ database.Role) error {
 	if p.host.Gone() {
 		if err := p.launch(ctx); err != nil {
 			return err
@@ -45,6 +46,9 @@ func (p *process) launch(ctx context.Context) error {
 	return p.host.Launch(ctx, "--super-read-only=ON", "--skip-replica-start=ON")
 }
 
-func (p *process) testDisks(ctx context.Context) error {
+func (p *process) TestDisks(ctx context.Context) error {
 	return p.host.TestDisks(ctx, p.probe.lastFacts().set)
 }
+
+// Environment is empty: the server starts alike in every role, with the settings that it persisted.
+func (*process) Environment(database.Role) string { return "" }

@@ -2,7 +2,7 @@ package mysql
 
 import "github.com/solevip/solevip/database/internal/mysqlbase"
 
-// newRehearsal lists what [role.catchUp] and [role.promote] use.
+// newRehearsal lists what [role.catchUp] and [role.Open] use.
 func newRehearsal(host *mysqlbase.Host) *mysqlbase.Rehearsal {
 	return &mysqlbase.Rehearsal{
 		Host:       host,

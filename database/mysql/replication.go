@@ -1,10 +1,12 @@
 package mysql
 
 import (
+	"context"
 	"log/slog"
 
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/relaysync"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // replication sets the server's source, and controls which replica its commits wait for.
@@ -19,4 +21,12 @@ type replication struct {
 	role      *role
 	evicting  mysqlbase.Mutex // held from the classification of replicas until their eviction
 	order     orderSearch     // only steps use it
+}
+
+// Expect implements [database.Replication].
+func (r *replication) Expect(e dbstate.Expected) { r.replicas.expect(e) }
+
+// Pair implements [database.Replication].
+func (r *replication) Pair(ctx context.Context, standby dbstate.Peer) error {
+	return r.host.Pair(standby, func() error { return r.enableSync(ctx, standby) })
 }

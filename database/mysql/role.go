@@ -1,12 +1,14 @@
 package mysql
 
 import (
+	"context"
 	"log/slog"
 	"sync"
 
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // role promotes and demotes the server, and commits the primary's heartbeat.
@@ -20,5 +22,15 @@ type role struct {
 	steppingDown runner.Lane
 
 	mu      sync.Mutex
-	demoted local.Process // was writable when a demotion began; see [role.undoDemote]
+	demoted local.Process // was writable when a demotion began; see [role.Reopen]
 }
+
+// Complete implements [database.RoleChanger].
+func (r *role) Complete(ctx context.Context) (dbstate.State, error) {
+	state, err := r.catchUp(ctx)
+	state.Life = r.host.Life(state.Life)
+	return state, err
+}
+
+// Shutdown implements [database.Process]. It is here because it begins with a demotion.
+func (r *role) Shutdown(ctx context.Context) error { return r.host.Shutdown(ctx, r.Close) }

@@ -36,6 +36,7 @@ import (
 type seeder struct {
 	o       *Options
 	host    *mysqlbase.Host
+	server  database.Lifecycle
 	db      connections
 	files   dataDir
 	probe   *probe
@@ -45,9 +46,9 @@ type seeder struct {
 // strandedTime is how long a base backup waits for the primary to continue without its standby.
 const strandedTime = 20 * time.Second
 
-// send clones the server into a local directory, and streams that. Unlike a remote CLONE, this
+// Send clones the server into a local directory, and streams that. Unlike a remote CLONE, this
 // works when the receiving server can no longer start.
-func (s *seeder) send(ctx context.Context, to io.Writer) error {
+func (s *seeder) Send(ctx context.Context, to io.Writer) error {
 	if !s.sending.TryLock() {
 		return errors.New("another base backup is being sent; try again when it is done")
 	}
@@ -152,7 +153,7 @@ func (s *seeder) cloneTo(ctx context.Context, c session, dir string) error {
 	return c.Exec(ctx, "CLONE LOCAL DATA DIRECTORY = ?", dir)
 }
 
-func (s *seeder) replace(ctx context.Context, server database.Server, from io.Reader) error {
+func (s *seeder) Replace(ctx context.Context, from io.Reader) error {
 	swap := s.beginExchange(ctx)
 	defer s.probe.tables.Expire()
 	var h header
@@ -173,7 +174,7 @@ func (s *seeder) replace(ctx context.Context, server database.Server, from io.Re
 			return s.files.prepareFirstStart(dir)
 		})
 	}
-	err := mysqlbase.NameVersions(ctx, s.host, &h.Version, func() error { return s.host.Rebuilder.Replace(ctx, server, swap, fill) })
+	err := mysqlbase.NameVersions(ctx, s.host, &h.Version, func() error { return s.host.Rebuilder.Replace(ctx, s.server, swap, fill) })
 	return mysqlbase.NameKeys(err, h.HasKeys, "a current copy of the primary's keyring file")
 }
 
@@ -189,9 +190,9 @@ func (s *seeder) beginExchange(ctx context.Context) local.Exchange {
 	return swap
 }
 
-// checkReplace also estimates the room for an automatic rebuild. The exact size is only known when
+// CheckReplace also estimates the room for an automatic rebuild. The exact size is only known when
 // the primary has made its clone, which it shouldn't do again and again in vain.
-func (s *seeder) checkReplace(ctx context.Context) (string, error) {
+func (s *seeder) CheckReplace(ctx context.Context) (string, error) {
 	dir, err := s.host.Rebuilder.CheckReplace(ctx)
 	if err == nil && runner.AutomaticToken(ctx) != "" {
 		err = mysqlbase.Room(dir, mysqlbase.SizeOf(dir))
@@ -202,23 +203,23 @@ func (s *seeder) checkReplace(ctx context.Context) (string, error) {
 // oneRange matches a GTID set with one server's transactions, without a gap.
 var oneRange = regexp.MustCompile(`^([0-9a-f-]{36}):(\d+)(?:-\d+)?$`)
 
-// isTail allows a gap after the fork: the primary may have accepted its predecessor's last heartbeat.
-func (s *seeder) isTail(errant database.Extra, fork string) bool {
+// IsTail allows a gap after the fork: the primary may have accepted its predecessor's last heartbeat.
+func (s *seeder) IsTail(errant database.Extra, fork string) bool {
 	own, _ := s.files.uuid()
 	m := oneRange.FindStringSubmatch(errant.Positions)
 	return m != nil && m[1] != own && m[1] != s.files.retiredUUID() &&
 		lastOf(fork, m[1]) > 0 && lastOf(m[1]+":"+m[2], m[1]) > lastOf(fork, m[1])
 }
 
-func (s *seeder) renew(ctx context.Context, server database.Server, from io.Reader, errant database.Extra, fork string) error {
+func (s *seeder) Renew(ctx context.Context, from io.Reader, errant database.Extra, fork string) error {
 	former, _, _ := strings.Cut(errant.Positions, ":")
 	first, uuid := lastOf(fork, former)+1, strings.ReplaceAll(former, "-", "")
-	if s.isTail(errant, fork) {
+	if s.IsTail(errant, fork) {
 		s.host.Rebuilder.KeepTail(ctx, "STOP REPLICA", func(t logfile.Transaction) bool {
 			return t.Number == first && hex.EncodeToString(t.UUID[:]) == uuid
 		})
 	}
-	return s.replace(ctx, server, from)
+	return s.Replace(ctx, from)
 }
 
 // header comes before the copy, which is a tar archive.
@@ -274,7 +275,7 @@ func extract(from io.Reader, entry *tar.Header, dir *os.Root) error {
 	return errors.Join(err, file.Sync(), file.Close())
 }
 
-func (s *seeder) describe(ctx context.Context) (any, error) {
+func (s *seeder) Describe(ctx context.Context) (any, error) {
 	if err := s.db.with(ctx, func(c session, _ facts) error { return cmp.Or(c.clonable(ctx), s.refuseLoad(ctx, c)) }); err != nil { // a backup would lack those rows too
 		return nil, err
 	}
@@ -285,7 +286,7 @@ func (s *seeder) describe(ctx context.Context) (any, error) {
 	return s.host.Rebuilder.Describe(ctx, "", row["purged"]) // follow finds errant transactions
 }
 
-func (s *seeder) restore(ctx context.Context, server database.Server, b database.Backup) error {
+func (s *seeder) Restore(ctx context.Context, b database.Backup) error {
 	swap := s.beginExchange(ctx)
 	defer s.probe.tables.Expire()
 	var holds string // per xtrabackup; the data lack the last GTIDs unless the server finds its log
@@ -307,7 +308,7 @@ func (s *seeder) restore(ctx context.Context, server database.Server, b database
 		_, err := mysqlbase.Once(ctx, s.host.Session, "STOP REPLICA")
 		return err
 	}
-	return s.host.Rebuilder.Restore(ctx, server, swap, b, mysqlbase.Restoring{Ready: ready, Compare: compare, Stop: stop})
+	return s.host.Rebuilder.Restore(ctx, s.server, swap, b, mysqlbase.Restoring{Ready: ready, Compare: compare, Stop: stop})
 }
 
 func (c session) compareBackup(ctx context.Context, holds, purged string) error {
@@ -337,3 +338,6 @@ func (s *seeder) refuseLoad(ctx context.Context, c session) error {
 	}
 	return err
 }
+
+// Received implements [database.Seeder].
+func (s *seeder) Received() uint64 { return s.files.exchange().Received() }

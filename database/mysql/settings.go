@@ -11,13 +11,13 @@ import (
 
 const variablesQuery = "SELECT variable_name, '' AS value FROM performance_schema.variables_info"
 
-func (i *installer) settings(ctx context.Context) ([]database.Setting, error) {
+func (i *installer) Settings(ctx context.Context) ([]database.Setting, error) {
 	return i.host.Settings(ctx, variablesQuery+
 		" WHERE variable_source <> 'COMPILED' UNION ALL SELECT * FROM performance_schema.persisted_variables")
 }
 
-// planAdoption persists the settings, because a rebuild keeps this server's persisted settings.
-func (i *installer) planAdoption(ctx context.Context, wanted []database.Setting) (database.Adoption, error) {
+// PlanAdoption persists the settings, because a rebuild keeps this server's persisted settings.
+func (i *installer) PlanAdoption(ctx context.Context, wanted []database.Setting) (database.Adoption, error) {
 	can, manual, err := i.host.Adoptable(ctx, variablesQuery, wanted)
 	if err != nil || len(can) == 0 {
 		return database.Adoption{Manual: manual}, err

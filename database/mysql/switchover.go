@@ -55,8 +55,8 @@ func (db connections) mover() mysqlbase.Mover {
 	return mysqlbase.Mover{Host: db.host, Backup: backupRuns}
 }
 
-// drain leaves the server read-only.
-func (r *role) drain(ctx context.Context) error {
+// Drain leaves the server read-only.
+func (r *role) Drain(ctx context.Context) error {
 	return r.db.with(ctx, func(c session, f facts) error {
 		if _, err := r.beginDemotion(ctx, c, f); err != nil {
 			return err
@@ -65,7 +65,7 @@ func (r *role) drain(ctx context.Context) error {
 	})
 }
 
-func (r *role) watchStandby(ctx context.Context, standby dbstate.Peer) (database.PartnerWatch, error) {
+func (r *role) WatchPartner(ctx context.Context, standby dbstate.Peer) (database.PartnerWatch, error) {
 	there, err := r.host.Dial(ctx, standby)
 	if err != nil {
 		return nil, err
@@ -85,14 +85,14 @@ func (r *role) watchStandby(ctx context.Context, standby dbstate.Peer) (database
 	return &mysqlbase.PartnerWatch{Host: r.host, There: there, Written: "SELECT @@global.gtid_executed AS at", Applied: applied}, nil
 }
 
-func (r *role) prepareSwap(ctx context.Context) error {
+func (r *role) PrepareSwap(ctx context.Context) error {
 	return r.host.PrepareSwap(ctx, r.probe.lastFacts().logStatus())
 }
 
-// stepDown disables semi-sync early, which is safe because a demoted server has no commit under
+// StepDown disables semi-sync early, which is safe because a demoted server has no commit under
 // way. The statement ends only when the thread that reads acknowledgements wakes, once a second
 // (Ack_receiver::run). If it starts now, it ends when the standby disconnects.
-func (r *role) stepDown(ctx context.Context) {
+func (r *role) StepDown(ctx context.Context) {
 	brief, cancel := mysqlbase.Soon(ctx, time.Second/10)
 	defer cancel()
 	c, err := r.host.Switch(brief) // taken here, so that no later switch overtakes it

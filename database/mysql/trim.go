@@ -15,13 +15,13 @@ import (
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
-// trim relies on crash recovery to roll back a prepared transaction that isn't in the binary log.
-// One that InnoDB had committed stays with its GTID, and [replication.follow] then refuses. The
+// Trim relies on crash recovery to roll back a prepared transaction that isn't in the binary log.
+// One that InnoDB had committed stays with its GTID, and [replication.Follow] then refuses. The
 // truncated part is saved beside the data directory, as a binary log.
 //
 // Another replica may have the truncated transactions. So the server loses its UUID first, and
 // never gives their GTIDs to others.
-func (s *seeder) trim(_ context.Context, fork string) error {
+func (s *seeder) Trim(_ context.Context, fork string) error {
 	if !s.host.Gone() {
 		return nil
 	}

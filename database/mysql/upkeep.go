@@ -24,7 +24,7 @@ func (f facts) due(stuck bool) []dbstate.Task {
 	return []dbstate.Task{dbstate.RecordEvents}
 }
 
-func (r *replication) upkeep(ctx context.Context, task dbstate.Task) error {
+func (r *replication) Upkeep(ctx context.Context, task dbstate.Task) error {
 	run, supported := map[dbstate.Task]func(context.Context) error{
 		dbstate.Evict:            r.evict,
 		dbstate.Confirm:          r.confirm,

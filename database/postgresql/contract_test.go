@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/contract"
@@ -28,6 +29,7 @@ func TestContract(t *testing.T) {
 		Traits: map[contract.Trait]string{
 			contract.CloseShutsDown:   "a primary can't become a standby while it runs",
 			contract.SyncsReceivedLog: "a standby acknowledges WAL only after it has flushed it",
+			contract.RenewsNothing:    "Follow removes a tail by a rewind",
 			contract.WaitsByName:      "synchronous_standby_names has one name",
 		},
 		Lab: []string{
@@ -49,7 +51,7 @@ func newContractMember(t *testing.T, index int) contract.Member {
 	return contractMember{contract.NewLink(t), newNode(t, string(rune('a'+index)))}
 }
 
-func (m contractMember) Driver() contract.Driver { return m.n.Server }
+func (m contractMember) Driver() database.Driver { return m.n.Server }
 func (m contractMember) Peer() dbstate.Peer      { return m.n.peer }
 
 func (m contractMember) Crash(ctx context.Context) error {

@@ -81,7 +81,7 @@ func TestAWriteByHandIsFoundWithoutThePrimarysWAL(t *testing.T) {
 	a, b := newPair(t)
 	a.do("ALTER SYSTEM SET max_slot_wal_keep_size = 0", "SELECT pg_reload_conf()")
 	must(t, a.Unpair(a.ctx()))
-	must(t, b.replication.rewinder.process.stop(b.ctx()))
+	must(t, b.replication.rewinder.process.Shutdown(b.ctx()))
 	must(t, os.Remove(b.pg.data().Path(datadir.StandbyFile)))
 	must(t, b.replication.rewinder.process.launch(b.ctx()))
 	b.await("it is writable", func() bool { return b.Look(b.ctx()).Writable })
@@ -98,7 +98,7 @@ func TestAServerThatAwaitsWALNamesItsSource(t *testing.T) {
 	tier.Lab(t)
 	a, b := newPair(t)
 	rw := b.replication.rewinder
-	must(t, rw.process.stop(b.ctx()))
+	must(t, rw.process.Shutdown(b.ctx()))
 	must(t, a.Kill(a.ctx()))
 	control, err := b.pg.programs.Output(b.ctx(), "pg_controldata", b.pg.o.Data)
 	must(t, err)

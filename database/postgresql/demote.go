@@ -22,12 +22,12 @@ const lastCheckpointTime = 3 * time.Second
 // quitTime is how long a server may take to end after that.
 const quitTime = 5 * time.Second
 
-// demote stops a primary, and leaves a standby as it is.
-func (r *role) demote(ctx context.Context, patient bool) error {
+// Close stops a primary, and leaves a standby as it is.
+func (r *role) Close(ctx context.Context, patient bool) error {
 	if r.lifecycle.lingers() || !r.pg.runs() && !pgsql.Listens(r.pg.endpoint().Socket()) {
 		return nil
 	}
-	return demote.OrKill(ctx, r.pg.o.Log, patient, r.shutDown, r.process.kill)
+	return demote.OrKill(ctx, r.pg.o.Log, patient, r.shutDown, r.process.Kill)
 }
 
 func (r *role) shutDown(ctx context.Context, patient bool) error {
@@ -93,8 +93,8 @@ func (c *session) handOver(ctx context.Context) error {
 	return nil
 }
 
-// undoDemote only ends a drain. A shutdown that has begun can't be cancelled.
-func (r *role) undoDemote(ctx context.Context) error {
+// Reopen only ends a drain. A shutdown that has begun can't be cancelled.
+func (r *role) Reopen(ctx context.Context) error {
 	return r.conns.withFacts(ctx, func(c *session, f replstate.Facts) error {
 		if f.Standby() {
 			return errors.New("the server has restarted since it was demoted")

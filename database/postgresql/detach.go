@@ -22,9 +22,9 @@ import (
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
-// detach leaves a standby its standby.signal. It removes the drop-in last, because that keeps the
+// Detach leaves a standby its standby.signal. It removes the drop-in last, because that keeps the
 // package from being removed.
-func (in *installer) detach(ctx context.Context, primary bool, promote database.Step) ([]database.Step, error) {
+func (in *installer) Detach(ctx context.Context, primary bool) ([]database.Step, error) {
 	c, err := in.conns.session(ctx)
 	if err != nil {
 		return nil, err
@@ -40,7 +40,7 @@ func (in *installer) detach(ctx context.Context, primary bool, promote database.
 	var steps []database.Step
 	promotes := primary && f.Standby()
 	if promotes {
-		steps = append(steps, promote)
+		steps = append(steps, database.OpenStep(in.server))
 	}
 	// A promotion sets synchronous_standby_names and makes a slot, so both are undone after it.
 	set, err := c.resetStatements(ctx)
@@ -95,7 +95,7 @@ func (c *session) resetStatements(ctx context.Context) (statements []string, err
 }
 
 // resetSettings ends synchronous replication. It writes the note first, like
-// [replication.disableSync].
+// [replication.Unpair].
 func (c *session) resetSettings(ctx context.Context) error {
 	if err := c.pg.data().WriteNote(c.pg.data().Note().Unpaired()); err != nil {
 		return err

@@ -1,5 +1,5 @@
 // Package postgresql drives the PostgreSQL server on this machine, 13 to 19, as a
-// [database.Server]. It owns the statements, their order within a step, and their time limits. It
+// [database.Driver]. It owns the statements, their order within a step, and their time limits. It
 // doesn't decide when a step runs, and knows nothing of leases.
 //
 // Commits wait for a standby by synchronous_standby_names, which never times out. These properties

@@ -283,7 +283,7 @@ func TestWhatOnlyTheArchiveHas(t *testing.T) {
 	}
 
 	t.Log("a standby that streams at once after a restart gets its restore_command back")
-	must(t, errors.Join(a.process.stop(a.ctx()), a.Start(a.ctx(), database.Replica)))
+	must(t, errors.Join(a.process.Shutdown(a.ctx()), a.Start(a.ctx(), database.Replica)))
 	a.await("there is something to mend", func() bool {
 		return slices.ContainsFunc(a.Look(a.ctx()).Problems, func(p dbstate.Problem) bool { return p.Mendable })
 	})

@@ -25,7 +25,7 @@ func withForeignReplica(t *testing.T) (a, b *node) {
 	must(t, err)
 	must(t, x.pg.data().WritePassword(password))
 	must(t, x.pg.autoconf().Configure(autoconf.Set("primary_conninfo", conninfo(a.peer, b.ownName()))))
-	must(t, b.process.stop(b.ctx()))
+	must(t, b.process.Shutdown(b.ctx()))
 	must(t, x.Start(x.ctx(), database.Replica))
 	a.await("the copy is found", func() bool { return a.acks().Impersonates })
 	return a, b

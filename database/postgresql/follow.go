@@ -30,7 +30,7 @@ func conninfo(primary dbstate.Peer, name string) string {
 		primary.Address.Addr(), primary.Address.Port(), pgrole.Name, datadir.PasswordFile, name)
 }
 
-func (r *replication) follow(ctx context.Context, primary dbstate.Peer, synchronous bool) error {
+func (r *replication) Follow(ctx context.Context, primary dbstate.Peer, synchronous bool) error {
 	f, err := r.role.asStandby(ctx)
 	if err != nil {
 		return err

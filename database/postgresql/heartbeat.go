@@ -25,8 +25,8 @@ const heartbeatRow = "solevip.heartbeat"
 
 var createHeartbeat = []string{"CREATE SCHEMA IF NOT EXISTS solevip", "CREATE SEQUENCE IF NOT EXISTS " + heartbeatRow + " MINVALUE 0"}
 
-// commitHeartbeat cancels the wait of this one commit when ctx ends.
-func (r *role) commitHeartbeat(ctx context.Context, h dbstate.Heartbeat) (string, error) {
+// CommitHeartbeat cancels the wait of this one commit when ctx ends.
+func (r *role) CommitHeartbeat(ctx context.Context, h dbstate.Heartbeat) (string, error) {
 	c, err := r.conns.take(ctx, r.conns.beats)
 	if err != nil {
 		return "", err
@@ -75,7 +75,7 @@ func (c *session) confirmed(ctx context.Context, at string) error {
 	return err
 }
 
-func (p *probe) lastHeartbeat(ctx context.Context) (h dbstate.Heartbeat, err error) {
+func (p *probe) LastHeartbeat(ctx context.Context) (h dbstate.Heartbeat, err error) {
 	err = p.conns.using(ctx, p.conns.beats, func(c *session) error {
 		p.conns.heartbeatPID.CompareAndSwap(0, c.Conn().PID()) // a heartbeat begins with this, and may wait here for a lock
 		defer p.conns.heartbeatPID.CompareAndSwap(c.Conn().PID(), 0)
@@ -90,9 +90,9 @@ func (p *probe) lastHeartbeat(ctx context.Context) (h dbstate.Heartbeat, err err
 	return h, err
 }
 
-// hasReceived also compares timelines. An old primary's WAL may be longer and still lack the
+// HasReceived also compares timelines. An old primary's WAL may be longer and still lack the
 // heartbeat.
-func (p *probe) hasReceived(ctx context.Context, position string) (has bool, err error) {
+func (p *probe) HasReceived(ctx context.Context, position string) (has bool, err error) {
 	first, second, _ := strings.Cut(position, ":")
 	timeline, err1 := strconv.ParseUint(first, 16, 32)
 	at, err2 := wal.ParseLSN(second)

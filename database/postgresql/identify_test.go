@@ -122,7 +122,7 @@ func TestACopyOfThePartner(t *testing.T) {
 	t.Log("with the password it takes the place of a partner that is down, until the next look")
 	password, err := a.conns.password(a.ctx())
 	must(t, err)
-	must(t, b.process.stop(b.ctx()))
+	must(t, b.process.Shutdown(b.ctx()))
 	must(t, x.pg.data().WritePassword(password))
 	must(t, x.pg.autoconf().Configure(autoconf.Set("primary_conninfo", conninfo(a.peer, source["application_name"]))))
 	must(t, x.Start(x.ctx(), database.Replica))
@@ -153,7 +153,7 @@ func TestACopyOfThePartner(t *testing.T) {
 
 	t.Log("a standby that takes only its slot doesn't keep it out")
 	slot := a.slots()
-	must(t, b.process.stop(b.ctx()))
+	must(t, b.process.Shutdown(b.ctx()))
 	x.do("ALTER SYSTEM SET primary_slot_name = "+pgsql.Quote(slot), "SELECT pg_reload_conf()")
 	a.await("the slot is taken", func() bool {
 		return a.get("SELECT count(*) FROM pg_replication_slots JOIN pg_stat_replication ON pid = active_pid") == "1"
@@ -211,7 +211,7 @@ func TestABackupOfAnEarlierReleasesPartner(t *testing.T) {
 	if b.pg.data().Note().Life != life || b.ownName() == old || b.pg.data().PasswordExposed() {
 		t.Fatalf("the partner is %s in the life %s", b.ownName(), b.pg.data().Note().Life)
 	}
-	must(t, b.process.stop(b.ctx()))
+	must(t, b.process.Shutdown(b.ctx()))
 	must(t, x.pg.autoconf().Configure(autoconf.Set("primary_slot_name", ""))) // its slot is gone
 	must(t, x.Start(x.ctx(), database.Replica))
 	x.streams()

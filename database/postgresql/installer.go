@@ -34,11 +34,12 @@ type installer struct {
 	probe    *probe
 	process  *process
 	role     *role
+	server   database.Lifecycle
 	accounts *accounts.Store
 }
 
-// contents includes the database postgres, because people keep tables there.
-func (in *installer) contents(ctx context.Context) ([]database.Content, error) {
+// Contents includes the database postgres, because people keep tables there.
+func (in *installer) Contents(ctx context.Context) ([]database.Content, error) {
 	rows, err := in.conns.rowsIn(ctx, "postgres", "SELECT datname AS name, pg_database_size(oid) AS bytes FROM pg_database WHERE NOT datistemplate ORDER BY 1")
 	var out []database.Content
 	for _, r := range rows {
@@ -48,7 +49,7 @@ func (in *installer) contents(ctx context.Context) ([]database.Content, error) {
 	return out, err
 }
 
-func (in *installer) cautions(ctx context.Context, p database.Plan) ([]dbstate.Problem, error) {
+func (in *installer) Cautions(ctx context.Context, p database.Plan) ([]dbstate.Problem, error) {
 	others, _ := in.pg.others(ctx)
 	out := append(in.pg.programs.Missing(), in.pg.conflicts(others, true)...)
 	if !p.Data {
@@ -88,7 +89,7 @@ func (in *installer) unloggedTables(ctx context.Context) (names []string, first 
 	return names, first, nil
 }
 
-func (in *installer) setup(ctx context.Context, p database.Plan) ([]database.Step, error) {
+func (in *installer) Setup(ctx context.Context, p database.Plan) ([]database.Step, error) {
 	c, err := in.conns.session(ctx)
 	if err != nil {
 		return nil, err
@@ -240,4 +241,9 @@ KillMode=mixed
 func limitLines(p database.Plan) string {
 	command := fmt.Sprintf("%s db limits %s --config %s --node %s", p.Program, p.Group, p.File, p.Node)
 	return "ExecStartPre=-+" + command + "\nExecStartPost=-+" + command + " --started\n"
+}
+
+// Settings implements [database.Installer].
+func (in *installer) Settings(ctx context.Context) ([]database.Setting, error) {
+	return in.conns.readSettings(ctx)
 }

@@ -16,8 +16,8 @@ import (
 const listeningQuery = `SELECT 0 AS seqno, '' AS sourcefile, current_setting('listen_addresses') AS setting
 	UNION ALL SELECT seqno, sourcefile, setting FROM pg_file_settings WHERE lower(name) = 'listen_addresses' ORDER BY 1`
 
-// listening reads the setting. Solevip's value is that of ALTER SYSTEM.
-func (in *installer) listening(ctx context.Context) (database.Listening, error) {
+// Listening reads the setting. Solevip's value is that of ALTER SYSTEM.
+func (in *installer) Listening(ctx context.Context) (database.Listening, error) {
 	_, noDropIn := os.Lstat(unit.Named(in.pg.o.Unit).DropIn())
 	l := database.Listening{Name: "listen_addresses", Shared: in.pg.o.Control != "" || noDropIn != nil}
 	rows, err := in.conns.rowsIn(ctx, "postgres", listeningQuery)
@@ -34,9 +34,9 @@ func (in *installer) listening(ctx context.Context) (database.Listening, error) 
 	return l, err
 }
 
-// planListening writes a list.
-func (in *installer) planListening(ctx context.Context, addresses []string) ([]database.Step, error) {
-	l, err := in.listening(ctx)
+// PlanListening writes a list.
+func (in *installer) PlanListening(ctx context.Context, addresses []string) ([]database.Step, error) {
+	l, err := in.Listening(ctx)
 	if err != nil || l.Written == nil || slices.Equal(l.Written, addresses) {
 		return nil, err
 	}

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/solevip/solevip/database/keycopy"
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 )
@@ -21,7 +21,7 @@ const certificateLines = `SELECT s.setting AS loaded, f.setting, f.sourcefile, f
 	FROM pg_settings AS s LEFT JOIN pg_file_settings AS f ON lower(f.name) = s.name AND applied
 	WHERE s.name IN ('ssl_cert_file', 'ssl_key_file') ORDER BY s.name`
 
-func (in *installer) loadKeys(ctx context.Context, l keycopy.Load) error {
+func (in *installer) LoadKeys(ctx context.Context, l database.KeyLoad) error {
 	return in.conns.with(func(c *session, ctx context.Context) error {
 		lines, err := c.Rows(ctx, certificateLines)
 		if err == nil && filepath.Base(l.Cert) == spareCert && filepath.Base(lines[0]["loaded"]) != spareCert {
@@ -37,7 +37,7 @@ func (in *installer) loadKeys(ctx context.Context, l keycopy.Load) error {
 // nameCertificate changes both settings in one write, because the server doesn't start with the key
 // of another certificate. It prefers the lines that the package wrote: ALTER SYSTEM would override a
 // certificate that the operator names there later.
-func (pg *instance) nameCertificate(l keycopy.Load, certLine, keyLine pgsql.Row) error {
+func (pg *instance) nameCertificate(l database.KeyLoad, certLine, keyLine pgsql.Row) error {
 	if certLine["setting"] != certLine["loaded"] || keyLine["setting"] != keyLine["loaded"] {
 		return errors.New("the server's configuration files don't name the certificate that it has loaded")
 	}

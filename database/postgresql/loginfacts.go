@@ -22,7 +22,7 @@ const loginSettings = `SELECT current_setting('ssl_cert_file') AS cert, current_
 	current_setting('ssl_ca_file') AS ca, current_setting('listen_addresses') AS listen,
 	current_setting('config_file') AS config`
 
-func (in *installer) logins(ctx context.Context) (f logincheck.Facts, err error) {
+func (in *installer) Logins(ctx context.Context) (f logincheck.Facts, err error) {
 	pg := in.pg
 	c, err := in.conns.connect(ctx, "postgres")
 	if err != nil {

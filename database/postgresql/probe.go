@@ -74,7 +74,7 @@ const (
 	errLocked   = "55P03"
 )
 
-func (p *probe) observe(ctx context.Context) dbstate.State {
+func (p *probe) Look(ctx context.Context) dbstate.State {
 	restarting := p.lifecycle.restarting.Load()
 	state := p.check(ctx)
 	if !state.Up && (restarting || p.lifecycle.restarting.Load()) {
@@ -311,15 +311,15 @@ func (p *probe) awaitUp(ctx context.Context) dbstate.State {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	for {
-		if state := p.observe(ctx); state.Up || !sleep.For(ctx, 100*time.Millisecond) {
+		if state := p.Look(ctx); state.Up || !sleep.For(ctx, 100*time.Millisecond) {
 			return state
 		}
 	}
 }
 
-func (p *probe) stopped() dbstate.Stop { return unit.Named(p.pg.o.Unit).Stopped() }
+func (p *probe) Stopped() dbstate.Stop { return unit.Named(p.pg.o.Unit).Stopped() }
 
-func (p *probe) awaitExit(ctx context.Context) error {
+func (p *probe) AwaitExit(ctx context.Context) error {
 	return local.ProcessOf(p.pg.postmaster().ID).AwaitExit(ctx)
 }
 
@@ -342,8 +342,8 @@ const (
 	WHERE wait_event = 'SyncRep' AND (application_name NOT LIKE 'solevip%' OR client_addr IS NOT NULL) LIMIT 1`
 )
 
-// progress measures in WAL positions.
-func (p *probe) progress(ctx context.Context) (database.Progress, error) {
+// Progress measures in WAL positions.
+func (p *probe) Progress(ctx context.Context) (database.Progress, error) {
 	m := &p.meter
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -391,7 +391,7 @@ SELECT x %% 4294967296 AS xid FROM generate_series(%s, pg_snapshot_xmax(pg_curre
 SELECT current_setting('port') AS port, pg_current_snapshot() AS ended, pg_current_wal_flush_lsn() AS written,
 	string_agg(client_port::text, ' ') AS standbys FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum')`
 
-func (p *probe) backlog(ctx context.Context) (b dbstate.Backlog, err error) {
+func (p *probe) Backlog(ctx context.Context) (b dbstate.Backlog, err error) {
 	m := &p.meter
 	m.mu.Lock()
 	defer m.mu.Unlock()

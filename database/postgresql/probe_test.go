@@ -123,7 +123,7 @@ func TestAStandbyThatDoesNotApply(t *testing.T) {
 		t.Error("a pause for a low limit counts as an operator's")
 	}
 
-	must(t, b.process.stop(b.ctx()))
+	must(t, b.process.Shutdown(b.ctx()))
 	must(t, b.pg.autoconf().Configure(autoconf.Set("recovery_target_name", "here")))
 	must(t, b.Start(b.ctx(), database.Replica))
 	if s := b.change(); !named(s, "recovery_target_name is set").Breaks {

@@ -34,9 +34,9 @@ type process struct {
 	lifecycle *lifecycle
 }
 
-// start starts the server as a standby, which keeps all of its WAL whatever its role.
+// Start starts the server as a standby, which keeps all of its WAL whatever its role.
 // [Server.Follow] removes errant transactions.
-func (p *process) start(ctx context.Context, role database.Role) error {
+func (p *process) Start(ctx context.Context, role database.Role) error {
 	// A crashed server ends by itself, and one that has just been started writes its pid file.
 	err := poll.Until(ctx, func() (bool, error) {
 		if p.lifecycle.crashed() || p.lifecycle.lingers() || !p.pg.postmaster().Runs() && p.pg.kernel().Process() == dbstate.ProcessRuns {
@@ -174,13 +174,13 @@ func (p *process) awaitReady(ctx context.Context) error {
 func (p *process) recover(ctx context.Context) error {
 	gauge.Work(ctx, "the rebuilt server is starting and replaying WAL")
 	defer gauge.Watch(ctx, p.pg.diskWork)()
-	return p.start(ctx, database.Replica)
+	return p.Start(ctx, database.Replica)
 }
 
-// stop ends the server in an orderly way, and returns when it has ended. Commits that wait for a
+// Shutdown ends the server in an orderly way, and returns when it has ended. Commits that wait for a
 // replica are never acknowledged. It waits for the last checkpoint, and only briefly for replicas
 // and the archiver.
-func (p *process) stop(ctx context.Context) error { return p.shutdown().Run(ctx) }
+func (p *process) Shutdown(ctx context.Context) error { return p.shutdown().Run(ctx) }
 
 func (p *process) shutdown() postmaster.Shutdown {
 	return postmaster.Shutdown{Postmaster: p.pg.postmaster(), Processes: p.pg.processes, Log: p.pg.o.Log, Clean: func(ctx context.Context) bool {
@@ -189,9 +189,9 @@ func (p *process) shutdown() postmaster.Shutdown {
 	}}
 }
 
-// kill ends all working processes, since one could acknowledge a commit after the postmaster has
+// Kill ends all working processes, since one could acknowledge a commit after the postmaster has
 // died. It doesn't wait until the kernel has freed their memory.
-func (p *process) kill(ctx context.Context) error {
+func (p *process) Kill(ctx context.Context) error {
 	if err := p.killListed(ctx, p.pg.kernel().Working); !errors.Is(err, errUnseen) {
 		return err
 	}
@@ -239,20 +239,20 @@ func (p *process) killListed(ctx context.Context, list func() []local.Process) e
 
 var errUnseen = errors.New("the server listens, but its process isn't seen: does it run in a container of its own?")
 
-// killCommand offers none during a start, which a kill would only prolong.
-func (p *process) killCommand() string {
+// KillCommand offers none during a start, which a kill would only prolong.
+func (p *process) KillCommand() string {
 	if p.pg.kernel().Starting() {
 		return ""
 	}
 	return p.pg.postmaster().KillCommand()
 }
 
-func (p *process) testDisks(ctx context.Context) error {
+func (p *process) TestDisks(ctx context.Context) error {
 	return local.TestDisks(ctx, p.pg.directories())
 }
 
-// environment is empty, because the server always starts as a standby.
-func (p *process) environment(database.Role) string { return "" }
+// Environment is empty, because the server always starts as a standby.
+func (p *process) Environment(database.Role) string { return "" }
 
 // startUnit starts the service. A start that is under way, as at boot, is joined: a restart would
 // kill its server. If that start was for a server that has ended since, another one follows.
@@ -304,10 +304,10 @@ func (p *process) unitState(ctx context.Context) string {
 	return r.LastLine()
 }
 
-// overrideLimits makes the next start use at least the limits that a standby needs. The unit calls
+// OverrideLimits makes the next start use at least the limits that a standby needs. The unit calls
 // it too, so that a manual start and a boot work alike. That start also doesn't read the archive:
 // see [autoconf.NoArchive].
-func (p *process) overrideLimits(ctx context.Context) error {
+func (p *process) OverrideLimits(ctx context.Context) error {
 	if err := p.isolateStart(ctx); err != nil {
 		p.pg.o.Log.Warn("could not turn restore_command off for this start; the server may replay archived WAL before solevip has checked its timeline", "err", err)
 	}
@@ -328,8 +328,8 @@ func (p *process) overrideLimits(ctx context.Context) error {
 	return p.pg.limits().Write(short)
 }
 
-// restoreLimits undoes [Server.OverrideLimits] after the server has read its files.
-func (p *process) restoreLimits(ctx context.Context) error { return p.pg.limits().Restore(ctx) }
+// RestoreLimits undoes [Server.OverrideLimits] after the server has read its files.
+func (p *process) RestoreLimits(ctx context.Context) error { return p.pg.limits().Restore(ctx) }
 
 // launchWithLimits starts the server with at least the limits that a standby needs, and waits until
 // it answers. If it fails for a limit all the same, the error names the setting.
@@ -344,12 +344,12 @@ func (p *process) launchWithLimits(ctx context.Context) error {
 			return p.awaitReady(ctx)
 		}
 	}
-	if err := p.overrideLimits(ctx); err != nil {
+	if err := p.OverrideLimits(ctx); err != nil {
 		return err
 	}
 	err := p.launch(ctx)
 	if err == nil {
-		err = p.restoreLimits(ctx)
+		err = p.RestoreLimits(ctx)
 	} else {
 		err = errors.Join(err, p.pg.limits().Write(nil), p.pg.autoconf().BlockArchive(false))
 	}

@@ -16,9 +16,9 @@ import (
 	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
-// promote kills a server that isn't promoted in time. A promotion can't be cancelled, so the server
+// Open kills a server that isn't promoted in time. A promotion can't be cancelled, so the server
 // would otherwise become writable after the caller has given up.
-func (r *role) promote(ctx context.Context, wait bool) error {
+func (r *role) Open(ctx context.Context, wait bool) error {
 	r.pg.exchange().ShareLostAndFound() // the old primary's rewind reads these directories
 	c, err := r.conns.session(ctx)
 	if err != nil {
@@ -46,7 +46,7 @@ func (r *role) promote(ctx context.Context, wait bool) error {
 	if err := c.promote(ctx); err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		defer cancel()
-		return errors.Join(fmt.Errorf("the promotion did not finish, so the server was killed: %w", err), r.process.kill(ctx))
+		return errors.Join(fmt.Errorf("the promotion did not finish, so the server was killed: %w", err), r.process.Kill(ctx))
 	}
 	failpoint.Reach("postgresql.promote.promoted")
 	if err := errors.Join(fill(), c.resumeArchive(ctx)); err != nil {
@@ -197,7 +197,7 @@ func (r *role) lowerLimits(ctx context.Context, wait bool) error {
 	r.pg.o.Log.Warn("restarting the server once to apply lowered settings")
 	r.lifecycle.restarting.Store(true)
 	defer r.lifecycle.restarting.Store(false)
-	if err := r.process.stop(ctx); err != nil {
+	if err := r.process.Shutdown(ctx); err != nil {
 		return err
 	}
 	brief, cancel := context.WithTimeout(ctx, lowerWithin)
@@ -205,14 +205,14 @@ func (r *role) lowerLimits(ctx context.Context, wait bool) error {
 	if _, err := r.pg.programs.Output(brief, "postgres", append(append([]string{"--single"}, r.pg.programs.ServerArgs()...), "postgres")...); err != nil {
 		r.pg.o.Log.Warn("settings not lowered; the server keeps the higher values", "err", err)
 	}
-	if err := r.process.start(ctx, database.Writer); err != nil {
+	if err := r.process.Start(ctx, database.Writer); err != nil {
 		return err
 	}
 	if err := r.pg.data().Remove(limits.OverrideFile); err != nil { // one attempt is enough
 		return err
 	}
-	if _, err := r.catchUp(ctx); err != nil {
+	if _, err := r.Complete(ctx); err != nil {
 		return err
 	}
-	return r.promote(ctx, wait)
+	return r.Open(ctx, wait)
 }

@@ -42,10 +42,10 @@ func (r *role) endRecovery(ctx context.Context) error {
 	if err := r.conns.withFacts(ctx, func(c *session, f replstate.Facts) error { return c.promoteAtTarget(ctx, f) }); err != nil {
 		return err
 	}
-	if err := errors.Join(r.process.stop(ctx), r.pg.data().NewIncarnation()); err != nil {
+	if err := errors.Join(r.process.Shutdown(ctx), r.pg.data().NewIncarnation()); err != nil {
 		return err
 	}
-	return r.process.start(ctx, database.Writer)
+	return r.process.Start(ctx, database.Writer)
 }
 
 // promoteAtTarget resumes replay, which promotes a server only at its target. pg_promote() would

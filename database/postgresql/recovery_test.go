@@ -36,7 +36,7 @@ func TestPointInTimeRecovery(t *testing.T) {
 			last := a.switchLog()
 			a.await("the archive", func() bool { _, err := os.Stat(filepath.Join(shelf.dir, last)); return err == nil })
 			a.do("INSERT INTO public.orders VALUES (3, 'only streamed')")
-			must(t, b.process.stop(b.ctx()))
+			must(t, b.process.Shutdown(b.ctx()))
 			must(t, os.RemoveAll(string(data)))
 			must(t, os.Rename(backup, string(data)))
 			text, _ := data.Read(c.file)
@@ -53,7 +53,7 @@ func TestPointInTimeRecovery(t *testing.T) {
 				return
 			}
 			b.sees("the target", func(s dbstate.State) bool { return s.Recovery == dbstate.Recovered })
-			must(t, b.process.stop(b.ctx()))
+			must(t, b.process.Shutdown(b.ctx()))
 			must(t, b.Start(b.ctx(), database.Writer))
 			b.sees("the target after a restart", func(s dbstate.State) bool { return s.Recovery == dbstate.Recovered })
 			if c.name == "resumed by hand" {

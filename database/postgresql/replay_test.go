@@ -20,7 +20,7 @@ func TestReceivedCommitsSurviveRestarts(t *testing.T) {
 	if b.get("SELECT pg_last_wal_replay_lsn() < pg_last_wal_receive_lsn()") != "true" {
 		t.Fatal("the standby has replayed everything")
 	}
-	must(t, b.process.stop(b.ctx()))
+	must(t, b.process.Shutdown(b.ctx()))
 	must(t, b.Start(b.ctx(), database.Replica))
 	if err := b.Follow(b.ctx(), a.peer, true); err == nil {
 		t.Error("it follows a primary that is down")

@@ -29,9 +29,9 @@ type replication struct {
 	accounts *accounts.Store
 }
 
-func (r *replication) expect(e dbstate.Expected) { r.replicas.setExpected(e) }
+func (r *replication) Expect(e dbstate.Expected) { r.replicas.setExpected(e) }
 
-func (r *replication) upkeep(ctx context.Context, task dbstate.Task) error {
+func (r *replication) Upkeep(ctx context.Context, task dbstate.Task) error {
 	switch task {
 	case dbstate.Evict:
 		return r.evict(ctx)
@@ -60,7 +60,7 @@ func (r *replication) syncSubscriptions(ctx context.Context) error {
 	})
 }
 
-func (r *replication) admit(ctx context.Context, node string, seen netip.Addr, m accounts.Message) (accounts.Message, error) {
+func (r *replication) Admit(ctx context.Context, node string, seen netip.Addr, m accounts.Message) (accounts.Message, error) {
 	return r.accounts.Admit(node, seen, m, func() {
 		if err := r.conns.with(func(c *session, ctx context.Context) error { return r.account.accept(ctx, c) })(ctx); err != nil {
 			r.pg.o.Log.Debug("member not admitted yet", "node", node, "err", err)
@@ -68,8 +68,8 @@ func (r *replication) admit(ctx context.Context, node string, seen netip.Addr, m
 	})
 }
 
-// fix evicts foreign replicas first.
-func (r *replication) fix(ctx context.Context) error {
+// Mend evicts foreign replicas first.
+func (r *replication) Mend(ctx context.Context) error {
 	return r.conns.withFacts(ctx, func(c *session, f replstate.Facts) (err error) {
 		if f.WaitProblems() != nil && r.replicas.expected().Partner == (dbstate.Peer{}) {
 			err = r.pg.exclusively(ctx, func() error { r.sync.startRelease(); return nil })

@@ -35,7 +35,7 @@ type lineage struct {
 	Password string `json:"Password"`
 }
 
-func (s *seeder) describe(ctx context.Context) (any, error) {
+func (s *seeder) Describe(ctx context.Context) (any, error) {
 	c, err := s.conns.connect(ctx, "postgres")
 	if err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ func (o lineage) fileOf(number string) string {
 	return h.SegmentFile(wal.LSN(n>>32<<32)+wal.LSN(uint32(n))*o.Segment, o.Segment)
 }
 
-func (s *seeder) restore(ctx context.Context, b database.Backup) error {
+func (s *seeder) Restore(ctx context.Context, b database.Backup) error {
 	var o lineage
 	var found basebackup.Backup
 	fill := func() (err error) {

@@ -120,7 +120,7 @@ func (p *process) restartWithoutArchive(ctx context.Context) error {
 	if err := stop.Run(ctx); err != nil {
 		return err
 	}
-	return p.start(ctx, database.Replica)
+	return p.Start(ctx, database.Replica)
 }
 
 // skipTimelines keeps a promotion from choosing a timeline that is already in the archive, for

@@ -82,10 +82,10 @@ func (rw *rewinder) rewind(ctx context.Context, l logs, primary dbstate.Peer) er
 	defer rw.lifecycle.rewinds.Store(false)
 	command := rw.pg.programs.Command("pg_rewind", nil, append(options, "--target-pgdata="+rw.pg.o.Data, "--source-server="+via.Source())...)
 	if err := rw.dryRun(ctx, l, command, password); err != nil { // the data are as they were
-		return errors.Join(fmt.Errorf("%w: %w", errNotRewound, err), rw.restoreOwnFiles(), rw.process.start(ctx, database.Writer))
+		return errors.Join(fmt.Errorf("%w: %w", errNotRewound, err), rw.restoreOwnFiles(), rw.process.Start(ctx, database.Writer))
 	}
 	if err := rw.saveOwnFiles(ctx); err != nil {
-		return errors.Join(err, rw.restoreOwnFiles(), rw.process.start(ctx, database.Writer))
+		return errors.Join(err, rw.restoreOwnFiles(), rw.process.Start(ctx, database.Writer))
 	}
 	failpoint.Reach("postgresql.rewind.own-files-saved")
 	long, cancel := gauge.Guarded(context.WithoutCancel(ctx)) // an interrupted rewind corrupts the data
@@ -95,7 +95,7 @@ func (rw *rewinder) rewind(ctx context.Context, l logs, primary dbstate.Peer) er
 	}
 	failpoint.Reach("postgresql.rewind.rewound")
 	if c, err := rw.pg.programs.Control(long); err == nil && !c.Restoring { // it saw no difference, and changed nothing
-		return errors.Join(errNotRewound, rw.restoreOwnFiles(), rw.process.start(ctx, database.Writer))
+		return errors.Join(errNotRewound, rw.restoreOwnFiles(), rw.process.Start(ctx, database.Writer))
 	}
 	// The primary archives its files itself. A second attempt from here would fail for good.
 	if err := errors.Join(rw.pg.data().Write(datadir.StandbyFile, ""), rw.pg.data().NewIncarnation(), backlog.Log{Data: rw.pg.o.Data}.MarkDone(rw.pg.readyFiles()...)); err != nil {
@@ -172,7 +172,7 @@ func (rw *rewinder) stopAtWALEnd(ctx context.Context, c *session) error {
 	if err := c.Do(ctx, "CHECKPOINT"); err != nil {
 		return err
 	}
-	return rw.process.stop(ctx)
+	return rw.process.Shutdown(ctx)
 }
 
 // relay opens pg_rewind's connection to the primary.
@@ -203,7 +203,7 @@ const (
 		rewindLockClass + " AND objid = " + rewindLockKey
 )
 
-func (p *probe) feedsRewind(ctx context.Context) (bool, error) {
+func (p *probe) FeedsRewind(ctx context.Context) (bool, error) {
 	c, err := p.conns.session(ctx)
 	if err != nil {
 		return false, err

@@ -38,7 +38,7 @@ func (rw *rewinder) startRewound(ctx context.Context, l logs, hasArchive bool) e
 	if err == nil || !errors.Is(context.Cause(starting), errPurged) {
 		return err
 	}
-	return errors.Join(errPurged, rw.pg.exchange().SaveOwn(rw.pg.data().RewindDir()), rw.process.stop(ctx))
+	return errors.Join(errPurged, rw.pg.exchange().SaveOwn(rw.pg.data().RewindDir()), rw.process.Shutdown(ctx))
 }
 
 // unblockArchive is [session.resumeArchive] for a server that accepts no connection yet. It reloads

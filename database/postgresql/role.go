@@ -37,16 +37,16 @@ func (r *role) asStandby(ctx context.Context) (replstate.Facts, error) {
 	if err != nil || f.Standby() {
 		return f, err
 	}
-	if err := r.demote(ctx, false); err != nil {
+	if err := r.Close(ctx, false); err != nil {
 		return f, err
 	}
-	if err := r.process.start(ctx, database.Writer); err != nil {
+	if err := r.process.Start(ctx, database.Writer); err != nil {
 		return f, err
 	}
 	return r.conns.facts(ctx)
 }
 
-func (r *role) catchUp(ctx context.Context) (dbstate.State, error) {
+func (r *role) Complete(ctx context.Context) (dbstate.State, error) {
 	f, err := r.asStandby(ctx)
 	if err == nil && r.pg.data().Recovering() {
 		err = r.endRecovery(ctx)
@@ -75,7 +75,7 @@ func (r *role) catchUp(ctx context.Context) (dbstate.State, error) {
 	if err := r.process.restartWithoutArchive(ctx); err != nil {
 		return dbstate.State{}, err
 	}
-	return r.catchUp(ctx)
+	return r.Complete(ctx)
 }
 
 // stopReceiver removes a standby's source, also for its next start. It doesn't wait for the effect.
@@ -174,3 +174,12 @@ func (c *session) restoreDelay(ctx context.Context) error {
 	}
 	return c.Reload(ctx)
 }
+
+// StepDown does nothing, because a demoted server is shut down.
+func (*role) StepDown(context.Context) {}
+
+// PrepareSwap does nothing, because a former primary must restart before it can follow.
+func (*role) PrepareSwap(context.Context) error { return nil }
+
+// PrepareStop has nothing to do: see [database.Abilities.PreparesStop].
+func (*role) PrepareStop(context.Context) error { return nil }

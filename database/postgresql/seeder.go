@@ -33,7 +33,7 @@ type seeder struct {
 	process *process
 }
 
-func (s *seeder) send(ctx context.Context, to io.Writer) error {
+func (s *seeder) Send(ctx context.Context, to io.Writer) error {
 	c, err := s.conns.connect(ctx, "postgres")
 	if err != nil {
 		return err
@@ -111,13 +111,13 @@ func spacesIn(rows []pgsql.Row) (all []local.Space) {
 	return all
 }
 
-func (s *seeder) checkReplace(context.Context) (string, error) {
+func (s *seeder) CheckReplace(context.Context) (string, error) {
 	return s.pg.o.Data, s.pg.data().Owner().Check()
 }
 
-func (s *seeder) received() uint64 { return s.pg.exchange().Received() }
+func (s *seeder) Received() uint64 { return s.pg.exchange().Received() }
 
-func (s *seeder) replace(ctx context.Context, from io.Reader) error {
+func (s *seeder) Replace(ctx context.Context, from io.Reader) error {
 	return s.replaceWith(ctx, func() error { return basebackup.Unpack(ctx, s.pg.exchange(), from) }, func(ctx context.Context) error {
 		failpoint.Reach("postgresql.rebuild.noted")
 		err := s.pg.autoconf().Configure(autoconf.Set("primary_conninfo", ""))
@@ -192,7 +192,7 @@ func (s *seeder) prepareExchange(ctx context.Context, swap local.Exchange) error
 		if err := runner.AnnounceStop(ctx); err != nil {
 			return err
 		}
-		if err := s.process.stop(ctx); err != nil {
+		if err := s.process.Shutdown(ctx); err != nil {
 			return err
 		}
 	}
@@ -212,7 +212,7 @@ func (s *seeder) rollBack(ctx context.Context, swap local.Exchange, ruined bool)
 	const within = 30 * time.Second
 	killing, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	if err := s.process.kill(killing); err != nil {
+	if err := s.process.Kill(killing); err != nil {
 		return err
 	}
 	if ruined && !s.pg.data().RewindUnfinished() { // the mark comes back before the data that need it
@@ -227,7 +227,7 @@ func (s *seeder) rollBack(ctx context.Context, swap local.Exchange, ruined bool)
 	}
 	ctx, cancel = context.WithTimeout(ctx, within)
 	defer cancel()
-	return s.process.start(ctx, database.Replica) // without its source a delayed standby would apply all at once
+	return s.process.Start(ctx, database.Replica) // without its source a delayed standby would apply all at once
 }
 
 // countUserObjects counts what users made: other databases, and objects in this one. The server
@@ -248,3 +248,25 @@ func (s *seeder) isEmpty(ctx context.Context) bool {
 	}
 	return true
 }
+
+// ReadNote implements [database.Seeder].
+func (s *seeder) ReadNote(context.Context) ([]byte, error) { return local.ReadFindings(s.pg.o.Data) }
+
+// WriteNote implements [database.Seeder].
+func (s *seeder) WriteNote(_ context.Context, text []byte) error {
+	return local.WriteFindings(s.pg.o.Data, text)
+}
+
+// IsTail is false, because Follow removes a tail by a rewind.
+func (*seeder) IsTail(database.Extra, string) bool { return false }
+
+// Renew is never needed, because IsTail accepts no tail.
+func (*seeder) Renew(context.Context, io.Reader, database.Extra, string) error {
+	return errors.ErrUnsupported
+}
+
+// MarkGap does nothing, because the log can't be switched off.
+func (*seeder) MarkGap(context.Context, string) error { return nil }
+
+// Trim does nothing, because Follow removes unacknowledged commits by a rewind.
+func (*seeder) Trim(context.Context, string) error { return nil }

@@ -2,11 +2,8 @@ package postgresql
 
 import (
 	"cmp"
-	"context"
 	"fmt"
-	"io"
 	"log/slog"
-	"net/netip"
 	"os"
 	"os/user"
 	"strconv"
@@ -14,13 +11,9 @@ import (
 	"github.com/solevip/solevip/database"
 	accounts "github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/runner"
-	"github.com/solevip/solevip/database/keycopy"
-	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/install"
 	"github.com/solevip/solevip/internal/db/confine"
-	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/locate"
-	"github.com/solevip/solevip/internal/db/logincheck"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -43,15 +36,15 @@ type Options struct {
 	Log     *slog.Logger
 }
 
-// Server is the PostgreSQL server on this machine.
+// Server is the PostgreSQL server on this machine, as a [database.Driver].
 type Server struct {
-	probe       *probe
-	process     *process
-	role        *role
-	replication *replication
-	seeder      *seeder
-	installer   *installer
-	rehearser   *rehearser
+	*probe
+	*process
+	*role
+	*replication
+	*seeder
+	*installer
+	*rehearser
 
 	pg    *instance
 	conns *connections
@@ -110,6 +103,12 @@ func assemble(pg *instance) *Server {
 	s.replication = &replication{pg: pg, conns: conns, replicas: replicas, sync: names, archive: archive, logical: logical, account: account, role: s.role, rewinder: rewinder, accounts: store}
 	s.seeder = &seeder{pg: pg, conns: conns, probe: s.probe, process: s.process}
 	s.installer = &installer{pg: pg, conns: conns, account: account, probe: s.probe, process: s.process, role: s.role, accounts: store}
+	s.installer.server = struct {
+		*probe
+		*rehearser
+		*process
+		*role
+	}{s.probe, s.rehearser, s.process, s.role}
 	s.probe.tls, s.replication.tls, s.installer.tls = tls, tls, tls
 	s.lanes = []*runner.Lane{&names.releases, reads, &archive.retries, &s.role.checkpoints}
 	return s
@@ -129,211 +128,6 @@ func (s *Server) Stop() {
 // PID is the number of the postmaster's process, or 0 if none runs. It needs no connection.
 func (s *Server) PID() int { return s.pg.postmaster().ID }
 
-// Look implements [database.Server].
-func (s *Server) Look(ctx context.Context) dbstate.State { return s.probe.observe(ctx) }
-
-// Stopped implements [database.Stoppable].
-func (s *Server) Stopped() dbstate.Stop { return s.probe.stopped() }
-
-// AwaitExit implements [database.ExitWatcher].
-func (s *Server) AwaitExit(ctx context.Context) error { return s.probe.awaitExit(ctx) }
-
-// Rehearse implements [database.Rehearser].
-func (s *Server) Rehearse(ctx context.Context) ([]dbstate.Finding, error) {
-	return s.rehearser.run(ctx)
-}
-
-// Progress implements [database.Meter].
-func (s *Server) Progress(ctx context.Context) (database.Progress, error) {
-	return s.probe.progress(ctx)
-}
-
-// Sessions implements [database.Meter].
-func (s *Server) Sessions(ctx context.Context) ([]dbstate.Session, error) {
-	return s.probe.sessions(ctx)
-}
-
-// Backlog implements [database.BacklogMeter].
-func (s *Server) Backlog(ctx context.Context) (dbstate.Backlog, error) { return s.probe.backlog(ctx) }
-
-// Unfinished implements [database.Mover].
-func (s *Server) Unfinished(ctx context.Context) ([]database.Work, error) {
-	return s.probe.unfinished(ctx)
-}
-
-// FeedsRewind implements [database.RewindSource].
-func (s *Server) FeedsRewind(ctx context.Context) (bool, error) { return s.probe.feedsRewind(ctx) }
-
-// LastHeartbeat implements [database.Prover].
-func (s *Server) LastHeartbeat(ctx context.Context) (h dbstate.Heartbeat, err error) {
-	return s.probe.lastHeartbeat(ctx)
-}
-
-// HasReceived implements [database.Prover].
-func (s *Server) HasReceived(ctx context.Context, position string) (has bool, err error) {
-	return s.probe.hasReceived(ctx, position)
-}
-
-// Start implements [database.Server].
-func (s *Server) Start(ctx context.Context, role database.Role) error {
-	return s.process.start(ctx, role)
-}
-
-// Shutdown stops the server in order.
-func (s *Server) Shutdown(ctx context.Context) error { return s.process.stop(ctx) }
-
-// Kill implements [database.Server].
-func (s *Server) Kill(ctx context.Context) error { return s.process.kill(ctx) }
-
-// KillCommand implements [database.Killable].
-func (s *Server) KillCommand() string { return s.process.killCommand() }
-
-// TestDisks implements [database.DiskTester].
-func (s *Server) TestDisks(ctx context.Context) error { return s.process.testDisks(ctx) }
-
-// Environment returns the unit's environment file, which is empty in every role.
-func (s *Server) Environment(role database.Role) string { return s.process.environment(role) }
-
-// OverrideLimits makes the next start use at least the limits that a standby needs.
-func (s *Server) OverrideLimits(ctx context.Context) error { return s.process.overrideLimits(ctx) }
-
-// RestoreLimits undoes [Server.OverrideLimits] after the server has read its files.
-func (s *Server) RestoreLimits(ctx context.Context) error { return s.process.restoreLimits(ctx) }
-
-// Complete implements [database.Server].
-func (s *Server) Complete(ctx context.Context) (dbstate.State, error) { return s.role.catchUp(ctx) }
-
-// Open implements [database.Server].
-func (s *Server) Open(ctx context.Context, wait bool) error { return s.role.promote(ctx, wait) }
-
-// Close implements [database.Server].
-func (s *Server) Close(ctx context.Context, patient bool) error { return s.role.demote(ctx, patient) }
-
-// Reopen implements [database.Server].
-func (s *Server) Reopen(ctx context.Context) error { return s.role.undoDemote(ctx) }
-
-// Flush implements [database.Flusher].
-func (s *Server) Flush(ctx context.Context) error { return s.role.flush(ctx) }
-
-// Drain implements [database.Mover].
-func (s *Server) Drain(ctx context.Context) error { return s.role.drain(ctx) }
-
-// WatchPartner implements [database.Mover].
-func (s *Server) WatchPartner(ctx context.Context, standby dbstate.Peer) (database.PartnerWatch, error) {
-	return s.role.watchStandby(ctx, standby)
-}
-
-// CommitHeartbeat implements [database.Prover].
-func (s *Server) CommitHeartbeat(ctx context.Context, h dbstate.Heartbeat) (position string, err error) {
-	return s.role.commitHeartbeat(ctx, h)
-}
-
-// Unpair implements [database.Server].
-func (s *Server) Unpair(ctx context.Context) error { return s.replication.disableSync(ctx) }
-
-// Admit implements [accounts.Admitter].
-func (s *Server) Admit(ctx context.Context, node string, seen netip.Addr, m accounts.Message) (accounts.Message, error) {
-	return s.replication.admit(ctx, node, seen, m)
-}
-
-// Mend implements [database.Prover].
-func (s *Server) Mend(ctx context.Context) error { return s.replication.fix(ctx) }
-
-// Follow implements [database.Server].
-func (s *Server) Follow(ctx context.Context, primary dbstate.Peer, synchronous bool) error {
-	return s.replication.follow(ctx, primary, synchronous)
-}
-
-// Pair implements [database.Server].
-func (s *Server) Pair(ctx context.Context, standby dbstate.Peer) error {
-	return s.replication.enableSync(ctx, standby)
-}
-
-// Expect implements [database.Prover].
-func (s *Server) Expect(e dbstate.Expected) { s.replication.expect(e) }
-
-// Upkeep performs one task of the keeper's upkeep lane. It may run beside a step.
-func (s *Server) Upkeep(ctx context.Context, task dbstate.Task) error {
-	return s.replication.upkeep(ctx, task)
-}
-
-// Send implements [database.Server].
-func (s *Server) Send(ctx context.Context, to io.Writer) error { return s.seeder.send(ctx, to) }
-
-// CheckReplace implements [database.ReplaceChecker].
-func (s *Server) CheckReplace(ctx context.Context) (string, error) { return s.seeder.checkReplace(ctx) }
-
-// ReadNote implements [database.Server].
-func (s *Server) ReadNote(context.Context) ([]byte, error) { return local.ReadFindings(s.pg.o.Data) }
-
-// WriteNote implements [database.Server].
-func (s *Server) WriteNote(_ context.Context, text []byte) error {
-	return local.WriteFindings(s.pg.o.Data, text)
-}
-
-// Received implements [database.Inspector].
-func (s *Server) Received() uint64 { return s.seeder.received() }
-
-// Replace implements [database.Server].
-func (s *Server) Replace(ctx context.Context, from io.Reader) error {
-	return s.seeder.replace(ctx, from)
-}
-
-// Describe implements [database.Restorer].
-func (s *Server) Describe(ctx context.Context) (any, error) { return s.seeder.describe(ctx) }
-
-// Restore implements [database.Restorer].
-func (s *Server) Restore(ctx context.Context, b database.Backup) error {
-	return s.seeder.restore(ctx, b)
-}
-
-// Settings implements [database.Configurable].
-func (s *Server) Settings(ctx context.Context) ([]database.Setting, error) {
-	return s.installer.conns.readSettings(ctx)
-}
-
-// Contents implements [database.Inspector].
-func (s *Server) Contents(ctx context.Context) ([]database.Content, error) {
-	return s.installer.contents(ctx)
-}
-
-// Cautions implements [database.Inspector].
-func (s *Server) Cautions(ctx context.Context, p database.Plan) ([]dbstate.Problem, error) {
-	return s.installer.cautions(ctx, p)
-}
-
-// Setup lists what is still to be done before solevip can manage this server. It changes nothing
-// itself.
-func (s *Server) Setup(ctx context.Context, p database.Plan) ([]database.Step, error) {
-	return s.installer.setup(ctx, p)
-}
-
-// Logins returns what clients rely on to log in, for db init and doctor.
-func (s *Server) Logins(ctx context.Context) (logincheck.Facts, error) {
-	return s.installer.logins(ctx)
-}
-
-// LoadKeys implements [keycopy.Server].
-func (s *Server) LoadKeys(ctx context.Context, l keycopy.Load) error {
-	return s.installer.loadKeys(ctx, l)
-}
-
-// PlanAdoption implements [database.Configurable].
-func (s *Server) PlanAdoption(ctx context.Context, wanted []database.Setting) (database.Adoption, error) {
-	return s.installer.planAdoption(ctx, wanted)
-}
-
-// Detach implements [database.Detacher].
-func (s *Server) Detach(ctx context.Context, primary bool) ([]database.Step, error) {
-	return s.installer.detach(ctx, primary, database.OpenStep(s))
-}
-
-// Listening implements [database.Listener].
-func (s *Server) Listening(ctx context.Context) (database.Listening, error) {
-	return s.installer.listening(ctx)
-}
-
-// PlanListening implements [database.Listener].
-func (s *Server) PlanListening(ctx context.Context, addresses []string) ([]database.Step, error) {
-	return s.installer.planListening(ctx, addresses)
-}
+// Abilities are none. Follow rewinds a former primary, a demotion shuts the server down, and the log
+// can't be switched off.
+func (*Server) Abilities() database.Abilities { return database.Abilities{} }

@@ -153,7 +153,7 @@ var template = sync.OnceValues(func() (string, error) {
 		s.replication.dropIdleSlots(ctx, c) // copies of these data are new servers
 		return c.Do(ctx, "CREATE ROLE app LOGIN", "CREATE TABLE public.orders (id bigint PRIMARY KEY, who text)", "GRANT ALL ON public.orders TO app")
 	})(ctx)
-	return dir, errors.Join(err, s.process.stop(ctx))
+	return dir, errors.Join(err, s.process.Shutdown(ctx))
 })
 
 var setupSteps []string

@@ -19,7 +19,7 @@ const sessionsQuery = `SELECT host(client_addr) AS address, client_port AS port,
 		AND (state <> 'active' OR query !~* '^\s*(select|show)\M[^;]*;?\s*$') AS writes
 	FROM pg_stat_get_activity(NULL) WHERE client_addr IS NOT NULL AND usesysid IS NOT NULL`
 
-func (p *probe) sessions(ctx context.Context) (all []dbstate.Session, err error) {
+func (p *probe) Sessions(ctx context.Context) (all []dbstate.Session, err error) {
 	c, err := p.conns.takeIdle(ctx, p.conns.polls)
 	if err != nil {
 		return nil, err

@@ -38,13 +38,13 @@ func (in *installer) settingSteps(ctx context.Context, p database.Plan, f replst
 
 // restart plans the restart during a setup. A server that the daemon manages starts as a standby.
 func (in *installer) restart(ctx context.Context, p database.Plan, f replstate.Facts, names []string) setup.Restart {
-	r := setup.Restart{For: names, Stop: in.process.stop, Runs: in.pg.runs, Start: in.startAsPrimary}
+	r := setup.Restart{For: names, Stop: in.process.Shutdown, Runs: in.pg.runs, Start: in.startAsPrimary}
 	r.Look = func(ctx context.Context) dbstate.State {
 		in.conns.endOwnSessions(ctx) // a command has no keeper that would do it
-		return in.probe.observe(ctx)
+		return in.probe.Look(ctx)
 	}
 	if p.Managed || f.Standby() {
-		r.Start = func(ctx context.Context) error { return in.process.start(ctx, database.Replica) }
+		r.Start = func(ctx context.Context) error { return in.process.Start(ctx, database.Replica) }
 	} else if in.pg.o.Control == "" && in.process.unitState(ctx) == "active" { // else it was started outside its unit
 		r.Unit = unit.Named(in.pg.o.Unit)
 	}
@@ -70,15 +70,15 @@ func (in *installer) startAsPrimary(ctx context.Context) error {
 	} else if !f.Standby() {
 		return in.conns.with((*session).resumeArchive)(ctx)
 	}
-	if _, err := in.role.catchUp(ctx); err != nil {
+	if _, err := in.role.Complete(ctx); err != nil {
 		return err
 	}
-	return in.role.promote(ctx, false)
+	return in.role.Open(ctx, false)
 }
 
-// planAdoption uses ALTER SYSTEM. Its changes last, because a rebuild and a rewind keep this
+// PlanAdoption uses ALTER SYSTEM. Its changes last, because a rebuild and a rewind keep this
 // server's postgresql.auto.conf.
-func (in *installer) planAdoption(ctx context.Context, wanted []database.Setting) (database.Adoption, error) {
+func (in *installer) PlanAdoption(ctx context.Context, wanted []database.Setting) (database.Adoption, error) {
 	out := database.Adoption{Manual: map[string]string{}}
 	c, err := in.conns.connect(ctx, "postgres")
 	if err != nil {

@@ -33,7 +33,7 @@ func (n *node) setting(name string) database.Setting {
 
 func (n *node) restartClosed() {
 	n.t.Helper()
-	must(n.t, n.process.stop(n.ctx()))
+	must(n.t, n.process.Shutdown(n.ctx()))
 	must(n.t, n.Start(n.ctx(), database.Replica))
 }
 
@@ -166,7 +166,7 @@ func TestWhatClientsWouldMissIsReported(t *testing.T) {
 		}
 	}
 	n.do("UPDATE pg_database SET datctype = 'no_such' WHERE datname = 'postgres'")
-	must(t, n.process.stop(n.ctx()))
+	must(t, n.process.Shutdown(n.ctx()))
 	ctx := n.ctx()
 	if err := n.Start(ctx, database.Replica); err == nil || ctx.Err() != nil || !strings.Contains(err.Error(), "install the locales") {
 		t.Errorf("a start without the locale: %v", err)
@@ -220,7 +220,7 @@ func TestAValueThatStopsTheServerIsTakenBack(t *testing.T) {
 	if err := plan.Steps[0].Undo(n.ctx()); !errors.Is(err, database.ErrStays) {
 		t.Errorf("while the server runs, and misses a look: %v", err)
 	}
-	must(t, n.process.stop(n.ctx()))
+	must(t, n.process.Shutdown(n.ctx()))
 	if err := n.Start(n.ctx(), database.Replica); err == nil {
 		t.Fatal("the server starts with an empty library")
 	}

@@ -16,9 +16,9 @@ import (
 // shortCheckpoint is a checkpoint during which so little changes that another one would gain nothing.
 const shortCheckpoint = 50 * time.Millisecond
 
-// flush repeats checkpoints. Each writes what changed during the previous one, so they get shorter.
+// Flush repeats checkpoints. Each writes what changed during the previous one, so they get shorter.
 // It also ends the WAL segment, which shows whether the archiver keeps up.
-func (r *role) flush(ctx context.Context) error {
+func (r *role) Flush(ctx context.Context) error {
 	c, err := r.conns.connect(ctx, "postgres")
 	if err != nil {
 		return err
@@ -50,8 +50,8 @@ const unfinishedQuery = `SELECT pid, coalesce(xact_start::text, backend_xid::tex
 		OR pid IN (SELECT pid FROM pg_locks WHERE mode = 'RowExclusiveLock' EXCEPT SELECT pid FROM pg_stat_progress_vacuum))
 	ORDER BY xact_start`
 
-// unfinished lists no backups, because a switchover disconnects them.
-func (p *probe) unfinished(ctx context.Context) ([]database.Work, error) {
+// Unfinished lists no backups, because a switchover disconnects them.
+func (p *probe) Unfinished(ctx context.Context) ([]database.Work, error) {
 	c, err := p.conns.session(ctx)
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func (c *session) unfinished(ctx context.Context, before, or string) (out []data
 	return out, err
 }
 
-func (r *role) drain(ctx context.Context) error { return r.conns.with((*session).drain)(ctx) }
+func (r *role) Drain(ctx context.Context) error { return r.conns.with((*session).drain)(ctx) }
 
 // drain makes new transactions read-only, and waits for the running ones. It ignores new ones that
 // override the setting, or a busy server would never drain. A transaction that has only read so far
@@ -107,7 +107,7 @@ type standbyWatch struct {
 	there *session
 }
 
-func (r *role) watchStandby(ctx context.Context, standby dbstate.Peer) (database.PartnerWatch, error) {
+func (r *role) WatchPartner(ctx context.Context, standby dbstate.Peer) (database.PartnerWatch, error) {
 	c, err := r.conns.session(ctx)
 	if err != nil {
 		return nil, err

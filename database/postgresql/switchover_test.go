@@ -233,7 +233,7 @@ func TestADelayIsKept(t *testing.T) {
 		return b.get("SELECT wait_event FROM pg_stat_activity WHERE backend_type = 'startup'") == "RecoveryApplyDelay"
 	})
 	a.do("INSERT INTO public.orders VALUES (1, 'a mistake')")
-	must(t, b.process.stop(b.ctx()))
+	must(t, b.process.Shutdown(b.ctx()))
 	must(t, b.Start(b.ctx(), database.Replica))
 	if err := b.Follow(b.ctx(), a.peer, false); err == nil || !strings.Contains(err.Error(), "recovery_min_apply_delay") {
 		t.Errorf("it follows with %v", err)
@@ -273,7 +273,7 @@ func TestASetupsRestartNeedsNoRestoreCommand(t *testing.T) {
 	a.open()
 	a.do("ALTER SYSTEM SET restore_command = 'sleep 120'")
 	for _, standby := range []bool{false, true} {
-		must(t, a.process.stop(a.ctx()))
+		must(t, a.process.Shutdown(a.ctx()))
 		if standby {
 			must(t, a.pg.data().Write(datadir.StandbyFile, ""))
 		}

@@ -107,9 +107,9 @@ func (c *session) inForce(ctx context.Context, giveUp time.Time) error {
 	})
 }
 
-// enableSync commits a test write, and asks the standby whether it has received it, and with it all
+// Pair commits a test write, and asks the standby whether it has received it, and with it all
 // earlier commits. The sync_state that the primary shows proves nothing.
-func (r *replication) enableSync(ctx context.Context, standby dbstate.Peer) error {
+func (r *replication) Pair(ctx context.Context, standby dbstate.Peer) error {
 	r.recordFork()
 	c, err := r.conns.session(ctx)
 	if err != nil {
@@ -255,8 +255,8 @@ func (c *session) awaitNear(ctx context.Context, who string) error {
 	})
 }
 
-// disableSync writes the note first, because afterwards a commit may succeed that no standby has.
-func (r *replication) disableSync(ctx context.Context) error {
+// Unpair writes the note first, because afterwards a commit may succeed that no standby has.
+func (r *replication) Unpair(ctx context.Context) error {
 	c, err := r.conns.session(ctx)
 	if err != nil {
 		return err

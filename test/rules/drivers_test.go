@@ -13,7 +13,7 @@ import (
 
 var driverParts = []string{"probe", "process", "role", "replication", "seeder", "installer"}
 
-// Every driver has the same parts, in files of their names. Server only forwards to them, and the
+// Every driver has the same parts, in files of their names. Server only embeds them, and the
 // probe can reach no part that changes the server.
 func TestADriverConsistsOfTheSameParts(t *testing.T) {
 	for _, kind := range dbkind.Names() {

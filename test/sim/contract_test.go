@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/contract"
 )
@@ -73,7 +74,7 @@ type contractMember struct {
 	inserted map[int]bool // tells clients' rows from heartbeats and test writes
 }
 
-func (m *contractMember) Driver() contract.Driver {
+func (m *contractMember) Driver() database.Driver {
 	if m.flaw.name == "" {
 		return m.d
 	}

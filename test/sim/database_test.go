@@ -14,8 +14,10 @@ import (
 	"github.com/solevip/solevip/internal/private"
 )
 
-// statements is a daemon's way to the database server of its machine: [database.Server].
+// statements is a daemon's way to the database server of its machine: [database.Driver].
 type statements struct {
+	database.Driver // nil: no simulated daemon reaches the other methods
+
 	p *Process
 	s *Server
 
@@ -100,6 +102,25 @@ func (d *statements) until(ctx context.Context, what string, do func() (bool, er
 		})
 	})
 }
+
+func (*statements) Abilities() database.Abilities { return database.Abilities{Swaps: true} }
+
+// Progress and Backlog work only where replies are held: see [holding]. That keeps other worlds quick.
+func (*statements) Progress(context.Context) (database.Progress, error) {
+	return database.Progress{}, errors.ErrUnsupported
+}
+
+func (*statements) Backlog(context.Context) (dbstate.Backlog, error) {
+	return dbstate.Backlog{}, errors.ErrUnsupported
+}
+
+// The server's start and Follow remove unacknowledged commits, and its demotion needs no preparation.
+
+func (*statements) Trim(context.Context, string) error           { return nil }
+func (*statements) Flush(context.Context) error                  { return nil }
+func (*statements) FeedsRewind(context.Context) (bool, error)    { return false, nil }
+func (*statements) CheckReplace(context.Context) (string, error) { return "", nil }
+func (*statements) KillCommand() string                          { return "" }
 
 func (d *statements) Look(ctx context.Context) dbstate.State {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)

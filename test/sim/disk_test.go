@@ -180,7 +180,7 @@ func common(a, b []int) (n int) {
 	return n
 }
 
-// IsTail and Renew make a server that can't rewind a [database.Renewer].
+// IsTail and Renew serve a server that can't rewind.
 func (d *statements) IsTail(extra database.Extra, fork string) bool {
 	return !d.s.n.w.plan.Rewinds && extra.Positions == fork
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
-// The statements by which a server is a [database.Mover], and stories about planned moves. Its
+// The statements of a switchover, and stories about planned moves. Its
 // clients have no transactions.
 
 func (d *statements) Unfinished(ctx context.Context) ([]database.Work, error) {
@@ -200,7 +200,7 @@ var handOverMistakes = []mistake{
 		"database/internal/control/demote.go", "case !paired && needsStandby", "case !planted && !paired && needsStandby",
 	}}},
 	{name: "the standby is not checked again before the demotion", in: pairOnly, play: droppedAndCatchesUp, edits: []edit{{
-		"database/switchover.go", "if s.forced() || s.mover == nil ||", "if planted || s.forced() || s.mover == nil ||",
+		"database/switchover.go", "if s.forced() || s.Standby", "if planted || s.forced() || s.Standby",
 	}}},
 	{name: "a standby closes the writer at once", in: spoilable(), play: blockedThenRests, edits: []edit{{
 		"daemon/database.go", "\t\treturn resting\n", "if planted {\n return failing\n}\n\t\treturn resting\n",

@@ -10,7 +10,7 @@ import (
 	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
-// The statements by which a server is a [database.Prover]. A heartbeat is a write like any other.
+// The statements about heartbeats. A heartbeat is a write like any other.
 
 var errClosed = errors.New("the server accepts no writes")
 

@@ -59,7 +59,7 @@ var restoreMistakes = []mistake{
 		"database/internal/control/replica.go", "case m.ReplicatesOnlyIfVouched():", "case !planted && m.ReplicatesOnlyIfVouched():",
 	}}},
 	{name: "the standby takes over from a restored server", in: spoilable(), play: recoversPrimary, edits: []edit{{
-		"database/internal/control/trust.go", "case g.isStandby() && g.KnowsCopies", "case !planted && g.isStandby() && g.KnowsCopies",
+		"database/internal/control/trust.go", "case g.isStandby() && g.side(", "case !planted && g.isStandby() && g.side(",
 	}}},
 }
 

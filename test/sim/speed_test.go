@@ -25,7 +25,7 @@ func (d *statements) AwaitExit(ctx context.Context) error {
 	return unseen
 }
 
-// StepDown and PrepareSwap make it a [database.Swapper]. As with MySQL, commits no longer wait.
+// StepDown and PrepareSwap let the roles swap. As with MySQL, commits no longer wait.
 func (d *statements) StepDown(context.Context) { d.p.tell("steps down", d.s.unwait) }
 
 func (d *statements) PrepareSwap(ctx context.Context) error {
@@ -133,7 +133,7 @@ func hangsAndIsReplaced(w *World) {
 }
 
 var speedMistakes = []mistake{
-	speedMistake("a writer steps down before it is closed", swapsBy(switchOver), "database/switchover.go", "\terr := s.drainAndDemote(ctx)\n", "if planted {\n k.o.Server.(Swapper).StepDown(ctx)\n}\n\terr := s.drainAndDemote(ctx)\n"),
+	speedMistake("a writer steps down before it is closed", swapsBy(switchOver), "database/switchover.go", "\terr := s.drainAndDemote(ctx)\n", "if planted {\n k.o.Server.StepDown(ctx)\n}\n\terr := s.drainAndDemote(ctx)\n"),
 	speedMistake("commits don't wait during a swap", swapsBy(switchOver), "database/promote.go",
 		"k.o.Never || len(followers) > 0", "k.o.Never || !planted && len(followers) > 0"),
 	speedMistake("the address comes before the partner", swapsBy(switchOver), "database/promote.go", "previous)\n\tif err == nil {", "previous)\n\tif err == nil && !planted {"),

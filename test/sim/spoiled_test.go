@@ -412,7 +412,8 @@ var proofMistakes = []mistake{
 		"database/internal/control/choose.go", "if e.Cause == NotLogged {", "if !planted && e.Cause == NotLogged {",
 	}}},
 	{name: "the log counts as on again without a heartbeat", in: spoilable(pairThatWaits), play: gapOutlastsTestWrite, edits: []edit{{
-		"database/internal/control/heartbeat.go", "untilRetested; !m.Heartbeats {", "untilRetested; planted || !m.Heartbeats {",
+		"database/internal/control/heartbeat.go", "logOffUntil = untilRetested\n",
+		"logOffUntil = untilRetested\nif planted {\n m.heartbeat.logOffUntil = now + proof.Fresh\n}\n",
 	}}},
 	{name: "copies stay trusted after the writer's log was off", in: spoilable(), play: spoiledThenDies(logOff), edits: []edit{{
 		"arbiter/data_open.go", "\tif c.Gap {", "\tif c.Gap && !planted {",
@@ -420,7 +421,7 @@ var proofMistakes = []mistake{
 	{name: "a switchover goes by the last look", in: spoilable(), play: spoiledThenMoves(logOff), edits: []edit{{
 		"database/demote.go", "cmp.Or(s.lastCheck(ctx),", "cmp.Or(func() error {\nif planted {\n return nil\n}\nreturn s.lastCheck(ctx)\n}(),",
 	}, {
-		"database/switchover_prepare.go", "if s.mover == nil ||", "if planted || s.mover == nil ||",
+		"database/switchover_prepare.go", "if s.Standby.Node == \"\" {", "if planted || s.Standby.Node == \"\" {",
 	}}},
 	{name: "a copy is trusted whatever was missed while it was made", in: spoilable(slowCopies), play: gapInCopy, edits: []edit{{
 		"arbiter/trust.go", `case c.Copy != "" && c.Seen != d.Distrusts:`, `case !planted && c.Copy != "" && c.Seen != d.Distrusts:`,

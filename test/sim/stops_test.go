@@ -7,7 +7,7 @@ import (
 	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
-// Stopped reads the notes that the server's unit leaves: [database.Stoppable].
+// Stopped reads the notes that the server's unit leaves.
 func (d *statements) Stopped() dbstate.Stop {
 	if stop := d.s.stop.Load(); stop != nil {
 		return *stop

@@ -257,7 +257,8 @@ var databaseMistakes = []mistake{
 		"claim/restore.go", "return age >= slowStop ||", "return planted || age >= slowStop ||",
 	}}},
 	{name: "a stopped server is started", in: under(fenced, withDatabases, stops), play: stopsWriter, edits: []edit{{
-		"database/check.go", "k.o.Server.(Stoppable); can {", "k.o.Server.(Stoppable); can && !planted {",
+		"database/check.go", "{ return k.o.Server.Stopped() }",
+		"{\nif planted {\n return dbstate.Stop{}\n}\nreturn k.o.Server.Stopped()\n}",
 	}}},
 	{name: "a stop is ignored until the ledger is read", in: under(fenced, withDatabases, stops, goesAlone, func(p *Plan) { p.Groups = 1 }), play: stoppedWithoutQuorum, edits: []edit{{
 		"database/internal/control/failover.go", "!(g.CutOff && s.stop.Ordered", "!(!planted && g.CutOff && s.stop.Ordered",
@@ -285,7 +286,7 @@ var databaseMistakes = []mistake{
 	}}},
 	{name: "a partner counts before it has what was written", in: under(fenced, withDatabases, func(p *Plan) { p.NoMarker = true }), play: diesPaired},
 	{name: "a server stops waiting before the ledger says that it is alone", in: under(fenced, withDatabases), play: cutOffAlone, edits: []edit{{
-		"database/steps.go", "	if err := k.o.Agree(ctx, arbiter.Alone{", "	if planted {\n _ = k.o.Server.Unpair(ctx)\n}\n	if err := k.o.Agree(ctx, arbiter.Alone{",
+		"database/steps.go", "\tdrop := arbiter.Alone{", "\tif planted {\n _ = k.o.Server.Unpair(ctx)\n}\n\tdrop := arbiter.Alone{",
 	}}},
 	{name: "no answer is held back", in: under(fenced, withDatabases, timeOuts), play: leaseEndsWhileHeld, edits: []edit{{
 		"database/internal/hold/hold.go", "\tif m.held {", "\tif m.held && !planted {",

@@ -217,7 +217,7 @@ func awaitsCopy(cl *snapshot.Cluster, g *snapshot.Group, node string) bool {
 		return false
 	}
 	reported, _ := cl.Record.Nodes[node].Server(g.LedgerName)
-	return g.Config.CopyIDs && reported.Life == "" && reported.Copy == ""
+	return reported.Life == "" && reported.Copy == ""
 }
 
 // planRebuild chooses the source of a rebuild.

@@ -35,7 +35,6 @@ type GroupConfig struct {
 	PromoteTime  time.Duration     // how long the promote hook and the services may take to start
 	HandOverTime time.Duration     // how long a planned move may take on the former holder
 	Database     bool              // this node has a server for the group
-	CopyIDs      bool              // that server identifies its copy of the data
 	NeverAlone   bool              // its commits always wait for a standby
 	Servers      map[string]string // the address of each member's server
 	Reads        string

@@ -43,7 +43,7 @@ func (m *Machine) facts(now time.Duration) proof.Facts {
 	s, missed := m.server, m.trust.missed
 	f := proof.Facts{
 		Serial: s.serial, Up: s.Up, Open: s.Writable, Gap: missed != "", Lacks: m.Rejection(),
-		FullDisk: arbiter.Brief(s.FullDisk), Stopped: s.stop.Ordered, Start: s.stop.Undo, NoProver: !m.Heartbeats,
+		FullDisk: arbiter.Brief(s.FullDisk), Stopped: s.stop.Ordered, Start: s.stop.Undo,
 		Extra: m.Errant() != nil, OnlyCopy: m.mayBeOnlyCopy(), NotSetUp: m.steps.notSetUp, KnowsNominees: true,
 		Restored: m.restored(), Recovering: s.Recovery != "", AtTarget: s.Recovery == dbstate.Recovered,
 		Refusals: m.switchovers.refusals, Refused: m.switchovers.refused, Backup: arbiter.Brief(s.Backup),
@@ -98,12 +98,11 @@ func (m *Machine) primaryFacts(now time.Duration, f proof.Facts) proof.Facts {
 	return f
 }
 
-// whoAcknowledges reports whether the standby acknowledges, and names another replica that does. Only
-// a driver with heartbeats identifies a member that connects from another of its addresses.
+// whoAcknowledges reports whether the standby acknowledges, and names another replica that does.
 func (m *Machine) whoAcknowledges() (standbyDoes bool, foreign string) {
 	standby, paired := m.ledger.member(m.ledger.Data.Partner)
-	if candidate, one := m.Candidate(); !paired || one && !m.Heartbeats && candidate.Node == standby.Node {
-		return paired, ""
+	if !paired {
+		return false, ""
 	}
 	for _, at := range m.server.Answering {
 		if at.Unmap() != standby.Address.Addr() {

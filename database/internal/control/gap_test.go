@@ -17,7 +17,7 @@ func TestDivergedFormerPrimaryMayBeTheOnlyCopy(t *testing.T) {
 		"its loss was accepted":       {"ledger Data: {Clean: false}", false},
 	} {
 		p := &player{t: t, now: time.Hour, said: map[string]string{}}
-		p.m.Heartbeats, p.m.replica.errant.Err = true, errors.New("errant")
+		p.m.replica.errant.Err = errors.New("errant")
 		for _, line := range []string{"standby", `ledger Data: {Partner: "", Former: "db1", Clean: true, Position: "7"}`,
 			"server Connected: false, Tables: {count: 4}", "db2 tables: {count: 3, from: 60, to: 70}", row.change, "wait 1s"} {
 			p.play(line)

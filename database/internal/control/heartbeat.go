@@ -107,9 +107,7 @@ func (e HeartbeatEnded) apply(m *Machine, now time.Duration) {
 
 // noteUnlogged records a test write that is missing from the log: clients' writes may be missing too.
 func (m *Machine) noteUnlogged(now time.Duration) {
-	if m.heartbeat.logOffUntil = untilRetested; !m.Heartbeats {
-		m.heartbeat.logOffUntil = now + proof.Fresh
-	}
+	m.heartbeat.logOffUntil = untilRetested
 	m.noteMissed("commits are missing from the primary's replication log")
 }
 
@@ -134,7 +132,7 @@ func (m *Machine) noteHeartbeat(now time.Duration, s dbstate.State) {
 	switch on := s.Stall.On; {
 	case !s.Waits:
 		h.unacknowledged = false
-	case !m.Heartbeats || h.runningFor(now) <= SlowHeartbeat && !h.fails():
+	case h.runningFor(now) <= SlowHeartbeat && !h.fails():
 	case on == dbstate.OnPartner:
 		h.unacknowledged = true
 	case on == dbstate.OnStorage || now-m.stall.lastCommit <= SlowHeartbeat:

@@ -37,7 +37,6 @@ type Config struct {
 	Group                 string
 	AloneAfter, DownAfter time.Duration
 	Never, Unfenced       bool
-	Heartbeats            bool // the driver can commit and read heartbeats
 	HoldsReplies          bool // hold_answers is in effect
 	MarksGaps             bool // the driver can record a gap in the log
 	Rehearses             bool // the driver can rehearse a takeover

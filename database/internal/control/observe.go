@@ -53,7 +53,7 @@ func (e Observed) apply(m *Machine, now time.Duration) {
 
 func (m *Machine) observe(now time.Duration, e Observed) {
 	s := m.upkeep.Observe(now, e.State, m.ledger.expected().Members)
-	if m.Heartbeats && e.IsReplica(s) {
+	if e.IsReplica(s) {
 		s.Lag = e.ledger.lag(s, e.Reading)
 		s.Problems = append(m.compareTables(s), s.Problems...)
 	}

@@ -97,7 +97,7 @@ func (m *Machine) WhyIncomplete(row dbstate.Heartbeat, id string) string {
 // lacksHeartbeat says how a server's row falls short of the newest committed heartbeat, or "".
 func (g Standing) lacksHeartbeat(row dbstate.Heartbeat) string {
 	switch h := g.Heartbeat; {
-	case !g.KnowsCopies || h.Number == 0:
+	case h.Number == 0:
 		return ""
 	case row.Data != h.Data:
 		return fmt.Sprintf("the data on %s are empty, or belong to a different database cluster", g.Self)

@@ -146,7 +146,7 @@ func (m *Machine) whyReplace(now time.Duration, verdict proof.Verdict, silentFor
 		return "the database server of " + standby.Node + " is down"
 	case silentFor >= limit:
 		return standby.Node + " has stopped acknowledging commits"
-	case handsOver && !standby.OutOfService || !m.stall.commitsEnd(now) && m.Heartbeats: // the standby may be needed at once
+	case handsOver && !standby.OutOfService || !m.stall.commitsEnd(now): // the standby may be needed at once
 	case m.server.Backup != "": // the standby could not be shut out
 	case r.spare == g.Wanted:
 		return "a switchover to " + g.Wanted + " was requested"

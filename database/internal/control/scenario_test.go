@@ -47,7 +47,7 @@ import (
 func TestScenarios(t *testing.T) {
 	golden.Scenarios(t, "testdata/*.txt", func(t *testing.T, text string) string {
 		p := &player{t: t, now: time.Hour, said: map[string]string{}}
-		p.m.Config = Config{Group: "orders", AloneAfter: 5 * time.Second, DownAfter: 4 * time.Second, Heartbeats: true}
+		p.m.Config = Config{Group: "orders", AloneAfter: 5 * time.Second, DownAfter: 4 * time.Second}
 		for line := range strings.Lines(text) {
 			if !strings.HasPrefix(line, " ") {
 				p.out.WriteString(line)
@@ -186,7 +186,7 @@ func (p *player) set(into any, fields string) {
 
 func (p *player) begin(primary bool) {
 	p.row = dbstate.Heartbeat{Data: "D", Number: 50}
-	p.play(`ledger Self: "db1", Holds: true, KnowsCopies: true, Data: {Epoch: 3, Life: "1", Copies: "db1=c1 db2=c2"}, Members: [
+	p.play(`ledger Self: "db1", Holds: true, Data: {Epoch: 3, Life: "1", Copies: "db1=c1 db2=c2"}, Members: [
 		{Node: "db1", Address: "10.0.0.1:3306", Life: "1", Alive: true},
 		{Node: "db2", Address: "10.0.0.2:3306", Life: "1", Alive: true, Fresh: true}]`)
 	p.play(`server Up: true, Life: "1", Copy: "c1"`)

@@ -175,7 +175,7 @@ func (m *Machine) DropNeedsDiskTest() bool { return !m.standby.breached && m.led
 // DropNeedsVerifiedData reports whether somebody may have started the server writable with older
 // data. The standby would then have the only complete copy.
 func (m *Machine) DropNeedsVerifiedData() bool {
-	return m.Heartbeats && !(m.server.Waits && m.SameServer(m.server.State))
+	return !(m.server.Waits && m.SameServer(m.server.State))
 }
 
 // DropsAfterFailedAdd reports whether the wait that a failed [AddStandby] may have set is removed.
@@ -190,7 +190,7 @@ func (m *Machine) Breach(now time.Duration) (why string, gap bool) {
 	}
 	g, own := m.ledger, m.facts(now)
 	if verdict := proof.Judge(g.pair(own, g.Data.Partner)); verdict.Level == proof.Broken {
-		return verdict.Why, own.Gap && g.KnowsCopies && !g.Sealed
+		return verdict.Why, own.Gap && !g.Sealed
 	}
 	return "", false
 }

@@ -46,7 +46,7 @@ func (e Recorded) apply(m *Machine, _ time.Duration) {
 	if g.losesHistory() {
 		m.trust.gap.note()
 	}
-	if m.Heartbeats && (was.Self == "" || !reflect.DeepEqual(was.expected(), g.expected())) {
+	if was.Self == "" || !reflect.DeepEqual(was.expected(), g.expected()) {
 		expect := g.expected()
 		if expect.Unfenced = m.Unfenced; !m.Never {
 			expect.AloneAfter = m.AloneAfter

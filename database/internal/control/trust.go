@@ -61,11 +61,11 @@ func (m *Machine) noteGap(now time.Duration, s dbstate.State) {
 	}
 	lasts := g.isPrimary() && s.Writable && (why != "" || now < m.heartbeat.logOffUntil)
 	switch {
-	case g.Data.Writer == "" || g.Data.IsDetached() || g.KnowsCopies && !lasts && !m.trustsAffectedCopy():
+	case g.Data.Writer == "" || g.Data.IsDetached() || !lasts && !m.trustsAffectedCopy():
 		m.trust.missed = ""
 	case why != "" && s.Writable == g.isPrimary(): // a read-only primary has committed nothing
 		m.noteMissed(why)
-	case g.isStandby() && g.KnowsCopies && g.side(g.Data.Writer).Recovering:
+	case g.isStandby() && g.side(g.Data.Writer).Recovering:
 		m.noteMissed(g.Data.Writer + " is being recovered from a backup, which a failover would undo")
 	}
 }
@@ -90,7 +90,7 @@ func (m *Machine) trustsAffectedCopy() bool {
 }
 
 func (m *Machine) mustReportGap() bool {
-	return m.trust.missed != "" && m.ledger.KnowsCopies && !m.ledger.Sealed && m.trustsAffectedCopy()
+	return m.trust.missed != "" && !m.ledger.Sealed && m.trustsAffectedCopy()
 }
 
 // Missed says why a copy may have missed writes while the ledger doesn't know that, or is "".
@@ -115,7 +115,7 @@ func (m *Machine) copyIsUnregistered(own proof.Facts) bool {
 	g, s := m.ledger, m.server
 	listed := g.Data.CopyOf(g.Self)
 	switch {
-	case !g.KnowsCopies || g.Sealed || s.Copy == "" || listed == s.Copy:
+	case g.Sealed || s.Copy == "" || listed == s.Copy:
 		return false
 	case g.isPrimary():
 		return m.serves() && s.Writable && own.Beating
@@ -139,7 +139,7 @@ func (m *Machine) TrustCommand() (c arbiter.Trust, possible bool) {
 	if m.trust.newCopy.pending {
 		c.Seen = m.trust.newCopy.seen
 	}
-	return c, c.Copy != "" && m.ledger.KnowsCopies
+	return c, c.Copy != ""
 }
 
 func (CopyRegistered) apply(m *Machine, _ time.Duration) { m.trust.newCopy.pending = false }
@@ -200,7 +200,7 @@ func (m *Machine) WhyNoCopy() error {
 
 // WhyNoBackup says why a restored backup could not be compared with the primary.
 func (m *Machine) WhyNoBackup() error {
-	if !m.ledger.KnowsCopies || m.ledger.Heartbeat.Number == 0 {
+	if m.ledger.Heartbeat.Number == 0 {
 		return errors.New("the ledger has no heartbeat of the primary yet, so no backup can be compared with it")
 	}
 	return nil

@@ -15,18 +15,11 @@ import (
 	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
-// Server is one that has heartbeats and takes backups.
-type Server interface {
-	database.Server
-	database.Prover
-	database.Restorer
-}
-
 // Pair is a writer, and the server that gets the backups.
 type Pair struct {
 	T          *testing.T
 	Ctx        func() context.Context
-	Writer, To Server
+	Writer, To database.Driver
 	At         dbstate.Peer // the writer's
 	beats      uint64
 }
@@ -51,7 +44,7 @@ func (p *Pair) Restore(script string, want error) {
 		Agree: func(context.Context, arbiter.Command) error { trusted = true; return nil },
 	})
 	k.Tell(dbstate.Standing{
-		Self: "self", Members: []dbstate.Member{{Peer: p.At}}, KnowsCopies: true, Heartbeat: arbiter.Heartbeat{Data: "D", Number: p.beats},
+		Self: "self", Members: []dbstate.Member{{Peer: p.At}}, Heartbeat: arbiter.Heartbeat{Data: "D", Number: p.beats},
 		Data: arbiter.Data{Writer: p.At.Node, Copies: p.At.Node + "=id"},
 	})
 	err := k.Restore(p.Ctx(), database.RestoreCommand{Path: "/bin/sh", Args: []string{"-ec", script}}, func(ctx context.Context, _ string, into any) error {

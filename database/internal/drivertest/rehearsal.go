@@ -14,13 +14,13 @@ import (
 )
 
 // Passes waits until a rehearsal finds nothing.
-func Passes(t *testing.T, s database.Rehearser) {
+func Passes(t *testing.T, s database.Probe) {
 	t.Helper()
 	awaitFindings(t, s, "nothing", func(found []dbstate.Finding) bool { return len(found) == 0 })
 }
 
 // Finds waits until a rehearsal has a finding with a code, a remedy, and a text that names something.
-func Finds(t *testing.T, s database.Rehearser, code problem.Code, names string) {
+func Finds(t *testing.T, s database.Probe, code problem.Code, names string) {
 	t.Helper()
 	awaitFindings(t, s, fmt.Sprint(code, " about ", names), func(found []dbstate.Finding) bool {
 		return slices.ContainsFunc(found, func(f dbstate.Finding) bool {
@@ -29,7 +29,7 @@ func Finds(t *testing.T, s database.Rehearser, code problem.Code, names string) 
 	})
 }
 
-func awaitFindings(t *testing.T, s database.Rehearser, want string, holds func([]dbstate.Finding) bool) {
+func awaitFindings(t *testing.T, s database.Probe, want string, holds func([]dbstate.Finding) bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -163,7 +163,7 @@ func (h *Host) createMember(ctx context.Context, c *Session, who, lock string, m
 	return err
 }
 
-// Admit implements [account.Admitter]. Under super_read_only the next step makes the account.
+// Admit implements [database.Replication]. Under super_read_only the next step makes the account.
 func (h *Host) Admit(ctx context.Context, node string, seen netip.Addr, m account.Message) (account.Message, error) {
 	answer, err := h.accounts.Admit(node, seen, m, func() {
 		c, err := h.Session(ctx)

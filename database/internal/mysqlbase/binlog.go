@@ -121,7 +121,7 @@ func requestDump(wire io.ReadWriter, file string, position uint32) error {
 // quickLog is how many bytes of a binary log a server reads in less time than it begins a new one.
 const quickLog = 1 << 20
 
-// PrepareSwap does the work of [database.Swapper.PrepareSwap]; status is the statement that shows the
+// PrepareSwap does the work of [database.Driver.PrepareSwap]; status is the statement that shows the
 // end of the binary log. For a replica that connects by GTID the server reads its current file from
 // the beginning, which takes seconds for a full one. So it begins a new file.
 func (h *Host) PrepareSwap(ctx context.Context, status string) error {

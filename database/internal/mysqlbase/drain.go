@@ -14,7 +14,7 @@ import (
 	"github.com/solevip/solevip/internal/host/sleep"
 )
 
-// Mover does the work of [database.Mover] for the primary's own sessions.
+// Mover does the work of a switchover for the primary's own sessions.
 type Mover struct {
 	Host *Host
 	// Backup is the lock that a physical backup holds while it runs.
@@ -48,7 +48,7 @@ func workOf(clients []thread) (out []database.Work) {
 	return out
 }
 
-// Unfinished does the work of [database.Mover.Unfinished].
+// Unfinished does the work of [database.Driver.Unfinished].
 func (m Mover) Unfinished(ctx context.Context) ([]database.Work, error) {
 	c, err := m.Host.Session(ctx)
 	if err != nil {
@@ -80,7 +80,7 @@ const (
 	shutAttempts = 2
 )
 
-// Drain does the work of [database.Mover.Drain], and ends with shut, which makes the server
+// Drain does the work of [database.Driver.Drain], and ends with shut, which makes the server
 // read-only. That alone would fail the commit of each transaction that is idle.
 func (m Mover) Drain(ctx context.Context, c *Session, shut func() error) error {
 	d := &drain{Mover: m, c: c}

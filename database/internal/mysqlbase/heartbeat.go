@@ -78,7 +78,7 @@ func (c *Session) isOpen(ctx context.Context) error {
 	return err
 }
 
-// LastHeartbeat does the work of [database.Prover.LastHeartbeat].
+// LastHeartbeat does the work of [database.Driver.LastHeartbeat].
 func (h *Host) LastHeartbeat(ctx context.Context) (dbstate.Heartbeat, error) {
 	c, err := h.Watch(ctx)
 	if err != nil {

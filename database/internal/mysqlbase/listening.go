@@ -21,7 +21,7 @@ var (
 	bindOption = regexp.MustCompile(`^--(?:loose[-_])?bind[-_]address=(.*)$`)
 )
 
-// Listening does the work of [database.Listener.Listening]. Path is solevip's option file, or "".
+// Listening does the work of [database.Driver.Listening]. Path is solevip's option file, or "".
 func (h *Host) Listening(ctx context.Context, path string) (database.Listening, error) {
 	l := database.Listening{Name: "bind_address", Fixed: path == ""}
 	rows, err := h.rows(ctx, "SHOW GLOBAL VARIABLES WHERE variable_name IN ('bind_address', 'extra_port')")

@@ -22,7 +22,7 @@ type meter struct {
 	streaming map[string]bool // by query id: it has exchanged rows with its client
 }
 
-// Progress is that of a [database.Meter]. The names of the server's counters begin with prefix.
+// Progress does the work of [database.Probe.Progress]. The names of the server's counters begin with prefix.
 func (h *Host) Progress(ctx context.Context, prefix string) (database.Progress, error) {
 	conn, err := h.take(ctx, h.lanes.meter, false)
 	if err != nil {

@@ -39,8 +39,8 @@ type Rehearsal struct {
 	skipped       bool // the last survey has met a table that was locked
 }
 
-// Run does the work of [database.Rehearser].
-func (r *Rehearsal) Run(ctx context.Context) ([]dbstate.Finding, error) {
+// Rehearse implements [database.Probe].
+func (r *Rehearsal) Rehearse(ctx context.Context) ([]dbstate.Finding, error) {
 	c, err := r.Host.Watch(ctx)
 	if err != nil {
 		return nil, err

@@ -28,14 +28,14 @@ type Rebuilder struct {
 	unmarked atomic.Bool // a gap is not recorded yet
 }
 
-// Replace does the work of [database.Server.Replace]. Receive prepares and fills the folder for the new
+// Replace does the work of [database.Driver.Replace]. Receive prepares and fills the folder for the new
 // data. The old data are kept, unless they have no database of users.
-func (rb *Rebuilder) Replace(ctx context.Context, server database.Server, swap local.Exchange, receive func() error) error {
+func (rb *Rebuilder) Replace(ctx context.Context, server database.Lifecycle, swap local.Exchange, receive func() error) error {
 	return rb.replace(ctx, server, swap, receive, nil)
 }
 
 // replace has the new data on trial if there is one. It takes the place of the start.
-func (rb *Rebuilder) replace(ctx context.Context, server database.Server, swap local.Exchange, receive, trial func() error) error {
+func (rb *Rebuilder) replace(ctx context.Context, server database.Lifecycle, swap local.Exchange, receive, trial func() error) error {
 	if rb.host.Find() != (local.Process{}) && database.AwaitAnswer(ctx, server).Writable {
 		return errors.New("the database server is writable; refusing to replace its data")
 	}
@@ -109,7 +109,7 @@ func (rb *Rebuilder) replace(ctx context.Context, server database.Server, swap l
 
 // takeBack brings the old data back, also when the time is up. The keeper waits for a start that
 // takes longer.
-func (rb *Rebuilder) takeBack(ctx context.Context, server database.Server, swap local.Exchange, logs keptLogs) error {
+func (rb *Rebuilder) takeBack(ctx context.Context, server database.Lifecycle, swap local.Exchange, logs keptLogs) error {
 	gauge.Wait(ctx, "restoring the old data directory")
 	within := func(step func(context.Context) error) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
@@ -254,7 +254,7 @@ func (rb *Rebuilder) isData(dir string) bool {
 	return err1 == nil && err2 == nil && place == data
 }
 
-// CheckReplace does the work of [database.ReplaceChecker].
+// CheckReplace implements [database.Seeder].
 func (rb *Rebuilder) CheckReplace(ctx context.Context) (string, error) {
 	return rb.host.o.Data, cmp.Or(confine.To(rb.host.o.Data).Check(), rb.FitsCopy(ctx))
 }

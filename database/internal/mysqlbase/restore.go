@@ -36,7 +36,7 @@ type Gap struct {
 // gapTable has one row. It is never logged, so only copies and backups bring it.
 const gapTable = "solevip.gap"
 
-// MarkGap does the work of [database.GapMarker.MarkGap].
+// MarkGap implements [database.Seeder].
 func (rb *Rebuilder) MarkGap(ctx context.Context, name string) error {
 	rb.unmarked.Store(true)
 	beat, err := rb.host.LastHeartbeat(ctx)
@@ -73,7 +73,7 @@ func (rb *Rebuilder) lastGap(ctx context.Context) (g Gap, err error) {
 	return g, err
 }
 
-// Describe does the work of [database.Restorer.Describe].
+// Describe does the work of [database.Driver.Describe].
 func (rb *Rebuilder) Describe(ctx context.Context, has, purged string) (o Origin, err error) {
 	if rb.unmarked.Load() {
 		return o, errors.New("the primary's binary log is missing writes, and solevip has not recorded that gap yet")
@@ -96,8 +96,8 @@ type Restoring struct {
 	Stop func(context.Context) error
 }
 
-// Restore does the work of [database.Restorer.Restore].
-func (rb *Rebuilder) Restore(ctx context.Context, server database.Server, swap local.Exchange, b database.Backup, r Restoring) error {
+// Restore does the work of [database.Driver.Restore].
+func (rb *Rebuilder) Restore(ctx context.Context, server database.Lifecycle, swap local.Exchange, b database.Backup, r Restoring) error {
 	receive := func() error {
 		var o Origin
 		if err := b.Describe(ctx, &o); err != nil {
@@ -168,7 +168,7 @@ func (rb *Rebuilder) catchUp(ctx context.Context, b database.Backup, r Restoring
 }
 
 // startBackup starts the server with the restored data, and explains a failure.
-func (rb *Rebuilder) startBackup(ctx context.Context, server database.Server) error {
+func (rb *Rebuilder) startBackup(ctx context.Context, server database.Lifecycle) error {
 	switch err := server.Start(ctx, database.Replica); {
 	case Rejected(err):
 		return fmt.Errorf("%w, or has an earlier password: the restored server refuses the account %s", database.ErrOtherDatabase, rb.host.o.User)

@@ -9,7 +9,7 @@ import (
 	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
-// Sessions is that of a [database.Meter].
+// Sessions implements [database.Probe].
 func (h *Host) Sessions(ctx context.Context) ([]dbstate.Session, error) {
 	conn, err := h.take(ctx, h.lanes.meter, false)
 	if err != nil {

@@ -58,7 +58,7 @@ func (h *Host) WriteDropIn(ctx context.Context, p database.Plan, text string) ([
 
 // Restart is the restart of a server for some settings. Reopen gives it back to its clients, and is
 // nil for a server that stays read-only.
-func (h *Host) Restart(server database.Server, p database.Plan, names []string, reopen func(context.Context) error) setup.Restart {
+func (h *Host) Restart(server database.Lifecycle, p database.Plan, names []string, reopen func(context.Context) error) setup.Restart {
 	role := database.Writer
 	if p.Managed && !p.Data {
 		role = database.Replica
@@ -80,7 +80,7 @@ func (h *Host) Restart(server database.Server, p database.Plan, names []string, 
 
 const ownSchemas = "('mysql', 'sys', 'information_schema', 'performance_schema', 'solevip')"
 
-// Contents does the work of [database.Inspector.Contents].
+// Contents does the work of [database.Driver.Contents].
 func (h *Host) Contents(ctx context.Context) ([]database.Content, error) {
 	rows, err := h.rows(ctx, `SELECT name, CAST(SUM(bytes) AS UNSIGNED) AS bytes FROM (
 		SELECT schema_name AS name, 0 AS bytes FROM information_schema.schemata

@@ -56,7 +56,7 @@ func forEachKind(t *testing.T, test func(t *testing.T, s site)) {
 	}
 }
 
-func (s site) open() (Driver, error) {
+func (s site) open() (database.Driver, error) {
 	at := locate.Place{Unit: "solevip-test.service", Data: s.data, Socket: s.home + "/socket", Port: 1}
 	if s.kind == "postgresql" {
 		at.Socket = s.home
@@ -68,14 +68,14 @@ func (s site) open() (Driver, error) {
 	return d, err
 }
 
-func (s site) driver() Driver {
+func (s site) driver() database.Driver {
 	d, err := s.open()
 	must(s.t, err)
 	return d
 }
 
 // use runs the operations that touch a stopped server's files, and returns the error of the start.
-func (s site) use(d Driver) error {
+func (s site) use(d database.Driver) error {
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
 	defer cancel()
 	d.Look(ctx)

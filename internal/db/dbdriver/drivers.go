@@ -1,9 +1,15 @@
+// Package dbdriver constructs the [database.Driver] of each kind in [dbkind]. It decides nothing.
+//
+// To add a kind, implement that interface in a package below database, add its row to dbkind, and
+// add its constructor here. This package's tests and TestEveryKindPlaysTheScenarios in test/db then
+// name what is missing.
 package dbdriver
 
 import (
 	"fmt"
 	"log/slog"
 
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/mariadb"
 	"github.com/solevip/solevip/database/mysql"
@@ -13,10 +19,10 @@ import (
 )
 
 // constructors has one entry for each row of [dbkind.All].
-var constructors = map[string]func(Options) (Driver, error){
-	"mariadb": func(o Options) (Driver, error) { return mariadb.New(o.forMySQL()) },
-	"mysql":   func(o Options) (Driver, error) { return mysql.New(o.forMySQL()) },
-	"postgresql": func(o Options) (Driver, error) {
+var constructors = map[string]func(Options) (database.Driver, error){
+	"mariadb": func(o Options) (database.Driver, error) { return mariadb.New(o.forMySQL()) },
+	"mysql":   func(o Options) (database.Driver, error) { return mysql.New(o.forMySQL()) },
+	"postgresql": func(o Options) (database.Driver, error) {
 		return postgresql.New(postgresql.Options{
 			Socket: o.Socket, Data: o.Data, Port: o.Port, Unit: o.Unit, Control: o.Control, User: o.User, Password: o.Password, Account: o.Account, Log: o.Log,
 		})
@@ -26,36 +32,13 @@ var constructors = map[string]func(Options) (Driver, error){
 // Locators find the server of each kind.
 var Locators = map[string]locate.Kind{"mariadb": locate.MariaDB, "mysql": locate.MySQL, "postgresql": locate.PostgreSQL}
 
-// These are the optional abilities of each driver. Without this check a method with a wrong
-// signature would compile, and never be called.
-var (
-	_ interface {
-		Trimmer
-		Renewer
-		GapMarker
-		Swapper
-	} = (*mariadb.Server)(nil)
-	_ interface {
-		Trimmer
-		Renewer
-		GapMarker
-		Swapper
-		StopPreparer
-	} = (*mysql.Server)(nil)
-	_ interface {
-		Flusher
-		LimitOverrider
-		RewindSource
-	} = (*postgresql.Server)(nil)
-)
-
 // Options say where the server is. The driver finds on the node what is left empty.
 type Options struct {
 	locate.Place
 	Control    string // the program that starts the server where there is no systemd
 	User       string
 	Password   string
-	RoleFile   string // where the unit reads [Driver.Environment]
+	RoleFile   string // where the unit reads [database.Driver.Environment]
 	Account    *account.Options
 	Log        *slog.Logger
 	HasBackup  bool // a rebuild_command is configured
@@ -64,7 +47,7 @@ type Options struct {
 }
 
 // New returns the driver of a kind. The server needn't run.
-func New(kind string, o Options) (Driver, error) {
+func New(kind string, o Options) (database.Driver, error) {
 	if _, err := dbkind.Lookup(kind); err != nil {
 		return nil, err
 	}

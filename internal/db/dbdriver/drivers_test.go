@@ -3,10 +3,7 @@ package dbdriver
 import (
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -61,30 +58,6 @@ func TestTheTagsOfTheFileAgreeWithTheTable(t *testing.T) {
 		} {
 			if !strings.Contains(tag(c.of, c.field, c.key), c.want) {
 				t.Errorf("the tag %s of %T.%s must mention %s", c.key, c.of, c.field, c.want)
-			}
-		}
-	}
-}
-
-func TestTheContractNamesEveryAbilityThatCallersAskFor(t *testing.T) {
-	read := func(path string) string {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(text)
-	}
-	contract := read("contract.go")
-	notOfAServer := []string{"Admission", "Guard", "NarrowGuard", "PartnerWatch"}
-	declaration := regexp.MustCompile(`(?m)^type ([A-Z]\w*) interface`)
-	files, _ := filepath.Glob("../../../database/*.go")
-	if len(files) == 0 {
-		t.Fatal("package database was not found")
-	}
-	for _, path := range files {
-		for _, m := range declaration.FindAllStringSubmatch(read(path), -1) {
-			if !slices.Contains(notOfAServer, m[1]) && !strings.Contains(contract, "database."+m[1]+"\n") {
-				t.Errorf("contract.go must list database.%s as required or as optional", m[1])
 			}
 		}
 	}

@@ -28,9 +28,8 @@ type Standing struct {
 	HandedOver bool
 	// Maintenance says that maintenance is on: servers are only started or reconfigured to complete a move.
 	Maintenance bool
-	// KnowsCopies says that the ledger keeps trusted copies and heartbeats. Heartbeat is the newest.
-	KnowsCopies bool
-	Heartbeat   arbiter.Heartbeat
+	// Heartbeat is the newest one that a primary has reported.
+	Heartbeat arbiter.Heartbeat
 	// Sealed says that the ledger accepts no new standby, and no change of the trusted copies.
 	Sealed bool
 	// CutOff says that the ledger doesn't answer this node, so all of the above may be old. Failsafe

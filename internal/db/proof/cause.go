@@ -113,7 +113,7 @@ func (c Case) down() cause {
 		return cause{Problem: holder.lockedOut()}
 	case !holder.Open:
 		return routine(c.lookAt(problem.ServerClosed, holder.Node, c.noted(holder, "%s's database server is read-only, although that node has the VIP")))
-	case !managed || holder.NoProver || holder.Beating && in.Writes():
+	case !managed || holder.Beating && in.Writes():
 		return cause{}
 	case holder.Waits && (!holder.Answered || holder.Unanswered) && holder.HindranceCode != problem.WritesHang:
 		return cause{Problem: c.waiting(holder), Excuse: problem.Routine, Symptom: problem.CommitsWait}

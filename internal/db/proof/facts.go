@@ -48,7 +48,6 @@ type Facts struct {
 	Extra      bool         `json:"extra,omitempty"`      // it has transactions that the writer lacks
 	OnlyCopy   bool         `json:"only_copy,omitempty"`  // some of its data are neither on the primary nor in a log
 	NotSetUp   bool         `json:"not_set_up,omitempty"` // db init has not run on its node
-	NoProver   bool         `json:"no_prover,omitempty"`  // this kind of server commits no heartbeats
 
 	// DeadEnd is why a replica can't continue without a rebuild. ClaimsRebuild says that an automatic one
 	// runs or is about to, so no other member may begin one. NoRoomToSend is the primary's.

@@ -40,7 +40,7 @@ type cluster struct {
 // member has the methods of its driver, too.
 type member struct {
 	Member
-	Driver
+	database.Driver
 	name string
 }
 

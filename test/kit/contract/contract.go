@@ -1,5 +1,5 @@
 // Package contract is the suite that every database driver must pass, and the simulated server of
-// test/sim with them. It states the promises of internal/db/dbdriver/contract.go as named tests.
+// test/sim with them. It states the promises of [database.Driver] as named tests.
 //
 // It calls a driver in the keeper's order, and remembers which rows were acknowledged to clients.
 // It starts no server and knows no kind: each subject's own tests supply the members.
@@ -15,20 +15,10 @@ import (
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
-// Driver is the part of a driver that every subject has. The suite finds optional abilities by type
-// assertion, as the keeper does.
-type Driver interface {
-	database.Server
-	database.ExitWatcher
-	database.Mover
-	database.Prover
-	database.Rehearser
-}
-
 // Member is one server with a table of numbered rows. Only Driver goes through the driver. The
 // other methods act as clients, administrators and faults do.
 type Member interface {
-	Driver() Driver
+	Driver() database.Driver
 	Peer() dbstate.Peer
 	// Connect opens the session of an ordinary user.
 	Connect(ctx context.Context) (Session, error)
@@ -72,11 +62,11 @@ const (
 	PairEvicts Trait = "Pair evicts other replicas"
 	// WaitsByName means that Pair needs to do neither.
 	WaitsByName Trait = "commits wait for one standby by name"
-	// RenewsNothing means that a driver has the methods of a [database.Renewer], but isn't one.
+	// RenewsNothing means that Follow may report a tail as errant without IsTail accepting it.
 	RenewsNothing Trait = "IsTail accepts no tail"
 	// NoTransactions means that [Session.Exec] is never called.
 	NoTransactions Trait = "clients have no transactions"
-	// NoInstaller means that the driver is no [database.Detacher].
+	// NoInstaller means that [database.Installer] is never called.
 	NoInstaller Trait = "there is no installer"
 )
 

@@ -80,7 +80,7 @@ func detach(c *cluster) {
 	c.spoiled = true
 	for _, m := range []*member{c.primary, c.standby} {
 		c.must(m, "Detach", c.detach(m))
-		left, err := m.Driver.(database.Detacher).Detach(c.ctx(), m == c.primary)
+		left, err := m.Detach(c.ctx(), m == c.primary)
 		c.require(err == nil && len(left) == 0, "a second Detach on %s returns %v, %v", m, left, err)
 	}
 	c.catchesUp(c.standby)
@@ -89,7 +89,7 @@ func detach(c *cluster) {
 }
 
 func (c *cluster) detach(m *member) error {
-	steps, err := m.Driver.(database.Detacher).Detach(c.ctx(), m == c.primary)
+	steps, err := m.Detach(c.ctx(), m == c.primary)
 	for ; err == nil && len(steps) > 0; steps = steps[1:] {
 		err = steps[0].Do(c.ctx())
 	}

@@ -62,8 +62,8 @@ func (c *cluster) followsOrRefuses(m *member, row int, fork string) {
 			c.catchesUp(m)
 			return
 		}
-		if renewer, can := m.Driver.(database.Renewer); can && !c.has(RenewsNothing) {
-			c.require(renewer.IsTail(*extra, fork), "%v is not recognized as a tail after %s", extra, fork)
+		if !c.has(RenewsNothing) {
+			c.require(m.IsTail(*extra, fork), "%v is not recognized as a tail after %s", extra, fork)
 		}
 		c.awaitState(m, "is disconnected", func(s dbstate.State) bool { return !s.Connected })
 		later := c.write(c.primary)

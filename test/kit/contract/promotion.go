@@ -38,12 +38,10 @@ func switchover(c *cluster) {
 	c.must(m, "AwaitApplied", watch.AwaitApplied(c.ctx()))
 	c.must(m, "a patient Close", m.Close(c.ctx(), true))
 	clients.stop()
-	if swapper, can := m.Driver.(database.Swapper); can {
-		swapper.StepDown(c.ctx())
-	}
+	m.StepDown(c.ctx())
 	s := c.complete(next)
-	if swapper, can := next.Driver.(database.Swapper); can {
-		c.must(next, "PrepareSwap", swapper.PrepareSwap(c.ctx()))
+	if next.Abilities().Swaps {
+		c.must(next, "PrepareSwap", next.PrepareSwap(c.ctx()))
 	}
 	c.open(next, true)
 	c.swap(s.Position)

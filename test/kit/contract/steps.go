@@ -11,8 +11,8 @@ import (
 // The keeper's procedures. Each checks what the contract promises of its steps.
 
 func (c *cluster) start(m *member, role database.Role) {
-	if trimmer, can := m.Driver.(database.Trimmer); can && role == database.Replica && c.fork != "" {
-		c.must(m, "Trim", trimmer.Trim(c.ctx(), c.fork))
+	if role == database.Replica && c.fork != "" {
+		c.must(m, "Trim", m.Trim(c.ctx(), c.fork))
 	}
 	c.must(m, "Start", m.Start(c.ctx(), role))
 	c.isReadOnly(m, "after Start")

@@ -12,7 +12,7 @@ import (
 
 // Adopt copies the primary's settings, and restarts the standby. Exactly the settings in left must
 // then differ, and the plan must have named them. It returns the steps.
-func Adopt(t *testing.T, standby, primary database.Configurable, restart func(), left string) []database.Step {
+func Adopt(t *testing.T, standby, primary database.Installer, restart func(), left string) []database.Step {
 	t.Helper()
 	wanted, _ := Differing(t, standby, primary)
 	plan, err := standby.PlanAdoption(t.Context(), wanted)

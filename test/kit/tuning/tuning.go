@@ -12,7 +12,7 @@ import (
 )
 
 // Differing returns the primary's side of each difference, and the names in one text.
-func Differing(t *testing.T, standby, primary database.Configurable) (wanted []database.Setting, names string) {
+func Differing(t *testing.T, standby, primary database.Installer) (wanted []database.Setting, names string) {
 	t.Helper()
 	own, err1 := standby.Settings(t.Context())
 	theirs, err2 := primary.Settings(t.Context())

@@ -27,7 +27,9 @@ type Daemon interface {
 
 // Server is the database server on this node.
 type Server interface {
-	database.Inspector
+	Contents(context.Context) ([]database.Content, error)
+	Cautions(context.Context, database.Plan) ([]dbstate.Problem, error)
+	Received() uint64
 	Look(context.Context) dbstate.State
 	Setup(context.Context, database.Plan) ([]database.Step, error)
 }

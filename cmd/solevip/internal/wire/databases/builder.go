@@ -14,7 +14,6 @@ import (
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/transfer"
-	"github.com/solevip/solevip/internal/db/dbdriver"
 	"github.com/solevip/solevip/internal/db/dbkind"
 	"github.com/solevip/solevip/internal/db/locate"
 	"github.com/solevip/solevip/internal/problem"
@@ -33,7 +32,7 @@ type Builder struct {
 type server struct {
 	locate.Place
 	err       error           // of the search for it
-	driver    dbdriver.Driver // nil if it can't be used
+	driver    database.Driver // nil if it can't be used
 	options   *daemon.Database
 	found     locate.Found // the search's own result
 	inherited bool         // despite err, it is managed where the previous daemon had it
@@ -91,6 +90,7 @@ func (b *Builder) ForGroup(g config.Group, kernel *vip.Kernel) (*daemon.Database
 	s.options.Server, s.err = s.driver, cmp.Or(s.err, err)
 	if err = cmp.Or(err, b.env.Excluded().OfDatabase(g.Name)); err != nil {
 		s.driver, s.options.Server = nil, unreachable{why: &database.LoginError{Message: err.Error(), NotFound: true}}
+		s.options.Guard = nil // the server's port is unknown
 	} else {
 		s.options.CopyKeys = b.keyCopy(g, s.driver)
 		b.env.OnStop("database of "+g.Name, func() error { s.driver.Stop(); return nil })

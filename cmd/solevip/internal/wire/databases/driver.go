@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/transfer"
 	"github.com/solevip/solevip/internal/db/dbdriver"
@@ -21,13 +22,13 @@ import (
 )
 
 // LocalDriver returns the driver of a group's server, for a command that asks no other daemon.
-func LocalDriver(g config.Group, runDir string, log *slog.Logger) (dbdriver.Driver, error) {
+func LocalDriver(g config.Group, runDir string, log *slog.Logger) (database.Driver, error) {
 	return localDriver(g, runDir, log, reportsNothing)
 }
 
 // DetachDriver is [LocalDriver], but asks the other members for their servers' certificates, because
 // a detach may have to connect a replica.
-func DetachDriver(conf config.Config, self string, g config.Group, runDir string) (dbdriver.Driver, error) {
+func DetachDriver(conf config.Config, self string, g config.Group, runDir string) (database.Driver, error) {
 	return localDriver(g, runDir, slog.New(slog.DiscardHandler), AccountOf(conf, self, g).Logins)
 }
 
@@ -38,7 +39,7 @@ func reportsNothing(context.Context, string) (logincheck.Facts, error) {
 }
 
 func localDriver(g config.Group, runDir string, log *slog.Logger,
-	logins func(context.Context, string) (logincheck.Facts, error)) (dbdriver.Driver, error) {
+	logins func(context.Context, string) (logincheck.Facts, error)) (database.Driver, error) {
 	at, err := Locate(g, locate.Query{})
 	if err != nil {
 		return nil, err
@@ -50,7 +51,7 @@ func localDriver(g config.Group, runDir string, log *slog.Logger,
 }
 
 // Driver returns the driver of a group's server, with a way to reach the other members.
-func Driver(g config.Group, at locate.Place, runDir string, log *slog.Logger, members *account.Options) (dbdriver.Driver, error) {
+func Driver(g config.Group, at locate.Place, runDir string, log *slog.Logger, members *account.Options) (database.Driver, error) {
 	b := g.Database
 	return dbdriver.New(b.Kind, dbdriver.Options{
 		Place: at, Control: b.Control, User: b.Username, Password: b.Password.Reveal(), Account: members, HasBackup: b.RebuildCommand.Path != "",

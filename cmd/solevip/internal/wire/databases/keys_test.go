@@ -8,14 +8,14 @@ import (
 
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/daemon"
-	"github.com/solevip/solevip/internal/db/dbdriver"
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/logincheck"
 )
 
 var errAsked = errors.New("the server was asked")
 
-type askedDriver struct{ dbdriver.Driver }
+type askedDriver struct{ database.Driver }
 
 func (askedDriver) Logins(context.Context) (logincheck.Facts, error) {
 	return logincheck.Facts{}, errAsked

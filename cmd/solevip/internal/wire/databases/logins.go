@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/internal/db/dbdriver"
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/db/logincheck"
 )
 
@@ -22,7 +22,7 @@ const (
 // Logins collects what clients rely on at each member of a group, and leaves out the members that
 // don't answer. The error is that of this node's server.
 func Logins(ctx context.Context, conf config.Config, self string, g config.Group,
-	own dbdriver.Driver) (logincheck.Group, error) {
+	own database.Driver) (logincheck.Group, error) {
 	ctx, cancel := context.WithTimeout(ctx, loginsWithin)
 	defer cancel()
 	out := logincheck.Group{Name: g.Name, VIPs: vipsOf(conf, g.Name)}
@@ -56,7 +56,7 @@ func Logins(ctx context.Context, conf config.Config, self string, g config.Group
 }
 
 // loginFacts adds the names of this machine to the facts of its server.
-func loginFacts(ctx context.Context, server dbdriver.Driver, vips []netip.Addr) (logincheck.Facts, error) {
+func loginFacts(ctx context.Context, server database.Driver, vips []netip.Addr) (logincheck.Facts, error) {
 	facts, err := server.Logins(ctx)
 	host, _ := os.Hostname()             // without it the node's name still counts
 	addresses, _ := net.InterfaceAddrs() // likewise

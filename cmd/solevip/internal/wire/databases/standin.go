@@ -3,26 +3,138 @@ package databases
 import (
 	"context"
 	"io"
+	"net/netip"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/db/logincheck"
 )
 
-// unreachable stands in for a server without a driver. That server may run and accept writes, so
-// its state is unknown, and a demotion fails like every other step.
+// unreachable is the driver of a server that wasn't found. To the keeper, that server rejects solevip's
+// login. It may run and accept writes, so a demotion fails like every other step.
 type unreachable struct{ why *database.LoginError }
 
-func (u unreachable) Look(context.Context) dbstate.State               { return u.why.State() }
-func (u unreachable) Complete(context.Context) (dbstate.State, error)  { return u.why.State(), u.why }
-func (u unreachable) Start(context.Context, database.Role) error       { return u.why }
-func (u unreachable) Pair(context.Context, dbstate.Peer) error         { return u.why }
-func (u unreachable) Unpair(context.Context) error                     { return u.why }
-func (u unreachable) Open(context.Context, bool) error                 { return u.why }
-func (u unreachable) Close(context.Context, bool) error                { return u.why }
-func (u unreachable) Reopen(context.Context) error                     { return u.why }
-func (u unreachable) Kill(context.Context) error                       { return u.why }
-func (u unreachable) Follow(context.Context, dbstate.Peer, bool) error { return u.why }
-func (u unreachable) Send(context.Context, io.Writer) error            { return u.why }
-func (u unreachable) ReadNote(context.Context) ([]byte, error)         { return nil, u.why }
-func (u unreachable) WriteNote(context.Context, []byte) error          { return u.why }
-func (u unreachable) Replace(context.Context, io.Reader) error         { return u.why }
+// TestDisks finds no fault, because an error would be taken as proof of one.
+func (u unreachable) TestDisks(context.Context) error { return nil }
+
+func (u unreachable) Abilities() database.Abilities                     { return database.Abilities{} }
+func (u unreachable) Stop()                                             {}
+func (u unreachable) Look(context.Context) dbstate.State                { return u.why.State() }
+func (u unreachable) AwaitExit(context.Context) error                   { return u.why }
+func (u unreachable) Stopped() dbstate.Stop                             { return dbstate.Stop{} }
+func (u unreachable) HasReceived(context.Context, string) (bool, error) { return false, u.why }
+func (u unreachable) FeedsRewind(context.Context) (bool, error)         { return false, u.why }
+func (u unreachable) Start(context.Context, database.Role) error        { return u.why }
+func (u unreachable) Environment(database.Role) string                  { return "" }
+func (u unreachable) Trim(context.Context, string) error                { return u.why }
+func (u unreachable) OverrideLimits(context.Context) error              { return u.why }
+func (u unreachable) RestoreLimits(context.Context) error               { return u.why }
+func (u unreachable) Shutdown(context.Context) error                    { return u.why }
+func (u unreachable) Kill(context.Context) error                        { return u.why }
+func (u unreachable) KillCommand() string                               { return "" }
+func (u unreachable) Open(context.Context, bool) error                  { return u.why }
+func (u unreachable) Flush(context.Context) error                       { return u.why }
+func (u unreachable) Drain(context.Context) error                       { return u.why }
+func (u unreachable) Close(context.Context, bool) error                 { return u.why }
+func (u unreachable) Reopen(context.Context) error                      { return u.why }
+func (u unreachable) StepDown(context.Context)                          {}
+func (u unreachable) PrepareSwap(context.Context) error                 { return u.why }
+func (u unreachable) PrepareStop(context.Context) error                 { return u.why }
+func (u unreachable) Expect(dbstate.Expected)                           {}
+func (u unreachable) Follow(context.Context, dbstate.Peer, bool) error  { return u.why }
+func (u unreachable) Pair(context.Context, dbstate.Peer) error          { return u.why }
+func (u unreachable) Unpair(context.Context) error                      { return u.why }
+func (u unreachable) Mend(context.Context) error                        { return u.why }
+func (u unreachable) Upkeep(context.Context, dbstate.Task) error        { return u.why }
+func (u unreachable) Send(context.Context, io.Writer) error             { return u.why }
+func (u unreachable) Replace(context.Context, io.Reader) error          { return u.why }
+func (u unreachable) IsTail(database.Extra, string) bool                { return false }
+func (u unreachable) CheckReplace(context.Context) (string, error)      { return "", u.why }
+func (u unreachable) Received() uint64                                  { return 0 }
+func (u unreachable) Describe(context.Context) (any, error)             { return nil, u.why }
+func (u unreachable) Restore(context.Context, database.Backup) error    { return u.why }
+func (u unreachable) MarkGap(context.Context, string) error             { return u.why }
+func (u unreachable) ReadNote(context.Context) ([]byte, error)          { return nil, u.why }
+func (u unreachable) WriteNote(context.Context, []byte) error           { return u.why }
+func (u unreachable) LoadKeys(context.Context, database.KeyLoad) error  { return u.why }
+
+func (u unreachable) Progress(context.Context) (database.Progress, error) {
+	return database.Progress{}, u.why
+}
+
+func (u unreachable) Sessions(context.Context) ([]dbstate.Session, error) {
+	return nil, u.why
+}
+
+func (u unreachable) Backlog(context.Context) (dbstate.Backlog, error) {
+	return dbstate.Backlog{}, u.why
+}
+
+func (u unreachable) LastHeartbeat(context.Context) (dbstate.Heartbeat, error) {
+	return dbstate.Heartbeat{}, u.why
+}
+
+func (u unreachable) Unfinished(context.Context) ([]database.Work, error) {
+	return nil, u.why
+}
+
+func (u unreachable) Rehearse(context.Context) ([]dbstate.Finding, error) {
+	return nil, u.why
+}
+
+func (u unreachable) Complete(context.Context) (dbstate.State, error) {
+	return u.why.State(), u.why
+}
+
+func (u unreachable) WatchPartner(context.Context, dbstate.Peer) (database.PartnerWatch, error) {
+	return nil, u.why
+}
+
+func (u unreachable) CommitHeartbeat(context.Context, dbstate.Heartbeat) (string, error) {
+	return "", u.why
+}
+
+func (u unreachable) Admit(context.Context, string, netip.Addr, account.Message) (account.Message, error) {
+	return account.Message{}, u.why
+}
+
+func (u unreachable) Renew(context.Context, io.Reader, database.Extra, string) error {
+	return u.why
+}
+
+func (u unreachable) Contents(context.Context) ([]database.Content, error) {
+	return nil, u.why
+}
+
+func (u unreachable) Cautions(context.Context, database.Plan) ([]dbstate.Problem, error) {
+	return nil, u.why
+}
+
+func (u unreachable) Setup(context.Context, database.Plan) ([]database.Step, error) {
+	return nil, u.why
+}
+
+func (u unreachable) Settings(context.Context) ([]database.Setting, error) {
+	return nil, u.why
+}
+
+func (u unreachable) Logins(context.Context) (logincheck.Facts, error) {
+	return logincheck.Facts{}, u.why
+}
+
+func (u unreachable) PlanAdoption(context.Context, []database.Setting) (database.Adoption, error) {
+	return database.Adoption{}, u.why
+}
+
+func (u unreachable) Listening(context.Context) (database.Listening, error) {
+	return database.Listening{}, u.why
+}
+
+func (u unreachable) PlanListening(context.Context, []string) ([]database.Step, error) {
+	return nil, u.why
+}
+
+func (u unreachable) Detach(context.Context, bool) ([]database.Step, error) {
+	return nil, u.why
+}

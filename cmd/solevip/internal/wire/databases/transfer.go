@@ -17,7 +17,6 @@ import (
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/keycopy"
 	"github.com/solevip/solevip/database/transfer"
-	"github.com/solevip/solevip/internal/db/dbdriver"
 	"github.com/solevip/solevip/internal/db/dbkind"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/drift"
@@ -62,7 +61,7 @@ func (b *Builder) transferOptions() transfer.Options {
 			}
 			return fmt.Errorf(noDatabase, b.env.Node, group)
 		},
-		Origin: answer(b, dbdriver.Driver.Describe), Settings: answer(b, dbdriver.Driver.Settings), Contents: answer(b, dbdriver.Driver.Contents),
+		Origin: answer(b, database.Driver.Describe), Settings: answer(b, database.Driver.Settings), Contents: answer(b, database.Driver.Contents),
 		Keys: b.sendKeys,
 		Logins: func(ctx context.Context, group string) (any, error) {
 			if s := b.servers[group]; s.driver != nil {
@@ -79,7 +78,7 @@ func (b *Builder) transferOptions() transfer.Options {
 	}
 }
 
-func answer[T any](b *Builder, ask func(dbdriver.Driver, context.Context) (T, error)) func(context.Context, string) (any, error) {
+func answer[T any](b *Builder, ask func(database.Driver, context.Context) (T, error)) func(context.Context, string) (any, error) {
 	return func(ctx context.Context, group string) (any, error) {
 		if s := b.servers[group]; s.driver != nil {
 			return ask(s.driver, ctx)
@@ -159,7 +158,7 @@ func SettingsOf(ctx context.Context, conf config.Config, self, node, group strin
 // CheckVersions refuses a copy from a primary whose data this node's server can't use. If a version is
 // unknown, it is left to the driver, which checks the beginning of the copy.
 func CheckVersions(ctx context.Context, conf config.Config, self, primary string, g config.Group,
-	server database.Configurable) error {
+	server database.Installer) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	own, _ := server.Settings(ctx)

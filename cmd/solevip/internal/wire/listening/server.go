@@ -28,7 +28,7 @@ import (
 
 // Server is a group's database server on this node.
 type Server struct {
-	driver      database.Listener
+	driver      database.Installer
 	node, group string
 	unit        string // "" if a control program starts the server
 	port        uint16
@@ -38,7 +38,7 @@ type Server struct {
 }
 
 // New finds the addresses that a node needs by the configuration from a file.
-func New(conf config.Config, file, node string, g config.Group, at locate.Found, driver database.Listener) *Server {
+func New(conf config.Config, file, node string, g config.Group, at locate.Found, driver database.Installer) *Server {
 	s := &Server{driver: driver, node: node, group: g.Name}
 	// Only the daemon knows --state-dir. Servers without a unit may belong to clusters that share
 	// the machine, so their policy goes beside the configuration.

@@ -22,7 +22,9 @@ import (
 
 // Installer is the part of a driver that db init uses.
 type Installer interface {
-	database.Inspector
+	Contents(context.Context) ([]database.Content, error)
+	Cautions(context.Context, database.Plan) ([]dbstate.Problem, error)
+	Received() uint64
 	Look(context.Context) dbstate.State
 	Setup(context.Context, database.Plan) ([]database.Step, error)
 }

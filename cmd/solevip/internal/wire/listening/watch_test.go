@@ -21,7 +21,11 @@ import (
 const own, vipAddress, other = "10.99.0.1", "10.99.0.100", "10.99.0.2"
 
 // setting stands for a server's files. The sockets, the filter and the table are real.
-type setting struct{ now database.Listening }
+type setting struct {
+	database.Installer // nil: the watcher calls only the two methods below
+
+	now database.Listening
+}
 
 func (s *setting) Listening(context.Context) (database.Listening, error)            { return s.now, nil }
 func (s *setting) PlanListening(context.Context, []string) ([]database.Step, error) { return nil, nil }
@@ -43,7 +47,9 @@ func setOf(addresses ...string) (s exposure.Set) {
 func newNode(t *testing.T) node {
 	nstest.Enter(t)
 	nstest.Run(t, "ip addr add "+vipAddress+"/24 dev wire; ip addr add "+other+"/24 dev wire")
-	files := &setting{database.Listening{Running: []string{"*"}, Written: []string{"*"}, Own: []string{"127.0.0.1"}}}
+	files := &setting{now: database.Listening{
+		Running: []string{"*"}, Written: []string{"*"}, Own: []string{"127.0.0.1"},
+	}}
 	s := &Server{
 		driver: files, node: "db1", group: "orders", unit: "mysql.service", port: 3306,
 		file:    policyFile(filepath.Join(t.TempDir(), "policy")),

@@ -1,21 +1,11 @@
-// Package dbdriver states all that the driver of a kind of database must do, and constructs the
-// driver of each kind in [dbkind]. It decides nothing: [database.Keeper] chooses the steps.
-//
-// To add a kind, implement [Driver] in a package below database, add its row to dbkind, and add its
-// constructor to drivers.go. The compiler, this package's tests and TestEveryKindPlaysTheScenarios
-// in test/db then name what is missing. Package test/kit/contract checks the promises below.
-//
-// Released names say writer for the primary, and partner for its synchronous standby.
-package dbdriver
+package database
 
 import (
 	"context"
 	"io"
 	"net/netip"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
-	"github.com/solevip/solevip/database/keycopy"
 	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/logincheck"
 )
@@ -23,21 +13,47 @@ import (
 // Driver controls the database server on this node. Every method may be repeated, and returns soon
 // after ctx ends, unless stopping half-way would do harm, as in a rewind or a shutdown.
 //
-// Each of the six parts is a type of the same name in every driver, which forwards to them.
+// Every driver has a type for each of the six parts, and embeds them. A method that a kind of server
+// doesn't need does nothing. Where the caller must then act differently, [Abilities] says so.
 // A step is a method that changes the server's role or data. The daemon runs one step at a time.
 // But commands such as db init and db leave run beside it, each with a driver of its own.
 //
 // Errors, problems and log lines must contain no password, and no row or statement of a client.
-// Such quotes belong in [dbstate.Problem.Private] and [database.Extra.Rows].
+// Such quotes belong in [dbstate.Problem.Private] and [Extra.Rows].
 type Driver interface {
 	Probe
 	Process
-	Role
+	RoleChanger
 	Replication
 	Seeder
 	Installer
+	// Abilities never change.
+	Abilities() Abilities
 	// Stop closes the driver's connections and ends its goroutines. The server keeps running.
 	Stop()
+}
+
+// Abilities are what only some kinds of server can do.
+type Abilities struct {
+	// Trims says that [Seeder.Trim] removes unacknowledged commits. Otherwise Follow must remove
+	// them, as PostgreSQL does by a rewind, or report them as errant.
+	Trims bool
+	// PreparesStop says that an orderly shutdown would acknowledge waiting commits, so the unit must
+	// call [RoleChanger.PrepareStop] first.
+	PreparesStop bool
+	// Swaps says that a former primary can follow its successor without a restart. After a switchover
+	// the two then swap their roles before clients come, so no commit is asynchronous.
+	Swaps bool
+	// MarksGaps says that the log can leave writes out. A backup from before such a gap would follow
+	// the log without an error, so [Seeder.MarkGap] records the last gap in the data.
+	MarksGaps bool
+}
+
+// Lifecycle is the parts with which a seeder or an installer restarts its own server.
+type Lifecycle interface {
+	Probe
+	Process
+	RoleChanger
 }
 
 // Probe only reads. Its methods may run at any time, beside any step.
@@ -49,7 +65,7 @@ type Probe interface {
 	Look(ctx context.Context) dbstate.State
 	// Progress reports cheaply whether commits wait for the synchronous standby. It is called
 	// several times a second on the primary, and never beside itself.
-	Progress(ctx context.Context) (database.Progress, error)
+	Progress(ctx context.Context) (Progress, error)
 	// Sessions lists the TCP connections that have logged in, each before its client can learn of
 	// that. It is called just before some calls of Progress.
 	Sessions(ctx context.Context) ([]dbstate.Session, error)
@@ -64,8 +80,13 @@ type Probe interface {
 	LastHeartbeat(ctx context.Context) (dbstate.Heartbeat, error)
 	// HasReceived reports whether this replica has the log up to such a position, applied or not.
 	HasReceived(ctx context.Context, position string) (bool, error)
-	// Unfinished lists the clients' open write transactions and backups, never from a cache.
-	Unfinished(ctx context.Context) ([]database.Work, error)
+	// Unfinished lists the clients' work that a switchover waits for, never from a cache: each
+	// transaction that has written or locked a row, a long statement that writes, and a backup. It
+	// leaves out transactions that have only read, prepared ones, and solevip's own.
+	Unfinished(ctx context.Context) ([]Work, error)
+	// FeedsRewind reports whether another member's rewind is reading from this server now. A
+	// switchover would interrupt it.
+	FeedsRewind(ctx context.Context) (bool, error)
 	// Rehearse tries out what a promotion and then the clients will use, and returns what would fail.
 	// It changes no data and no setting, logs nothing for replicas, reads no table's rows, and gives
 	// up on a lock. It is called every few seconds in any role, and never beside itself, so it repeats
@@ -77,10 +98,15 @@ type Probe interface {
 type Process interface {
 	// Start starts a server that is down, and waits until it answers. It must come up read-only,
 	// whatever its role.
-	Start(ctx context.Context, role database.Role) error
+	Start(ctx context.Context, role Role) error
 	// Environment returns the environment file with which systemd starts the server in a role.
 	// It is "" for a server that starts alike in every role.
-	Environment(role database.Role) string
+	Environment(role Role) string
+	// OverrideLimits raises limits such as max_connections for the next start, if the server would
+	// otherwise refuse to start as a standby.
+	OverrideLimits(ctx context.Context) error
+	// RestoreLimits undoes that after the server has read its settings.
+	RestoreLimits(ctx context.Context) error
 	// Shutdown stops the server in order, and returns when it has ended. It needs no new login, and
 	// acknowledges no commit that waits for the standby. Stopped doesn't report that stop.
 	Shutdown(ctx context.Context) error
@@ -93,10 +119,10 @@ type Process interface {
 	TestDisks(ctx context.Context) error
 }
 
-// Role promotes and demotes. A failover calls Complete, and then Open. A switchover calls
-// WatchPartner, which is no step, then Drain, and then Close with patient.
+// RoleChanger promotes and demotes. A failover calls Complete, and then Open. A switchover calls
+// WatchPartner, which is no step, then Drain, and then Close with patient. Reopen takes both back.
 // CommitHeartbeat may run beside any step except Complete, Drain, Close and Replace.
-type Role interface {
+type RoleChanger interface {
 	// Complete stops receiving and applies all of the log that was received, also before a restart
 	// of the server. It fails rather than skip a transaction. It first demotes a writable server.
 	// Afterwards the server is up and read-only, and the result is its state at that moment. It
@@ -106,10 +132,13 @@ type Role interface {
 	// Open promotes the server. With wait, a commit ends only when a replica has it.
 	Open(ctx context.Context, wait bool) error
 	// WatchPartner connects to the standby, so that the caller can wait until it has caught up.
-	WatchPartner(ctx context.Context, partner dbstate.Peer) (database.PartnerWatch, error)
+	WatchPartner(ctx context.Context, partner dbstate.Peer) (PartnerWatch, error)
+	// Flush writes dirty pages before a switchover, so that Close takes less time. It may take
+	// minutes, beside any step. The switchover goes on if it fails.
+	Flush(ctx context.Context) error
 	// Drain makes new transactions read-only, and waits for those that have written. It aborts
 	// none. A client may be able to override it, so only Close ends all writes.
-	// If ctx ends first, the error is that of [database.Work.Holds].
+	// If ctx ends first, the error is that of [Work.Holds].
 	Drain(ctx context.Context) error
 	// Close sets the server read-only or shuts it down, and ends all sessions that could write.
 	// Afterwards no commit is acknowledged, not even one that waited for the standby.
@@ -120,9 +149,17 @@ type Role interface {
 	Close(ctx context.Context, patient bool) error
 	// Reopen undoes Drain and Close, unless the server has ended since.
 	Reopen(ctx context.Context) error
+	// StepDown is called on the old primary once no Reopen can follow. It may start work that
+	// shortens the next Follow, and doesn't wait for it.
+	StepDown(ctx context.Context)
+	// PrepareSwap is called on the successor after Complete, so that a replica with all of its log
+	// can connect at once. The switchover goes on if it fails.
+	PrepareSwap(ctx context.Context) error
+	// PrepareStop demotes or kills the server before systemd stops it, through db leave.
+	PrepareStop(ctx context.Context) error
 	// CommitHeartbeat commits the heartbeat row like a client's write, and returns its position in
 	// the log. It creates the table if needed, and writes nothing on a read-only server. It fails
-	// with [database.ErrNotLogged] or [database.ErrUnconfirmed] if the standby may lack the commit.
+	// with [ErrNotLogged] or [ErrUnconfirmed] if the standby may lack the commit.
 	CommitHeartbeat(ctx context.Context, h dbstate.Heartbeat) (position string, err error)
 }
 
@@ -135,7 +172,7 @@ type Replication interface {
 	// Follow makes the server a read-only replica of the primary. With partner it acknowledges what
 	// it receives. Follow first demotes a writable server. It may remove commits that the
 	// primary lacks only if they provably waited in vain for the standby, and must save them first.
-	// With any other errant transaction it keeps the data, and returns a [*database.Extra].
+	// With any other errant transaction it keeps the data, and returns a [*Extra].
 	// Only if none is left, or all are saved, does it return [dbstate.LogMissing].
 	// A crash of the server during Follow must not make it skip a commit that the primary has.
 	//
@@ -145,8 +182,8 @@ type Replication interface {
 	Follow(ctx context.Context, writer dbstate.Peer, partner bool) error
 	// Pair makes replication to one standby synchronous, without a timeout. It returns when that
 	// standby has all earlier commits. While the standby is far behind, Pair fails and no commit
-	// waits. After any other error, commits may or may not wait. [database.ErrNotInForce] asks the
-	// keeper to leave the setting in place, and to try again. [database.ErrNotLogged] says that
+	// waits. After any other error, commits may or may not wait. [ErrNotInForce] asks the
+	// keeper to leave the setting in place, and to try again. [ErrNotLogged] says that
 	// the test write is missing from the log, after which no replica is trusted.
 	Pair(ctx context.Context, partner dbstate.Peer) error
 	// Unpair makes replication asynchronous, which also releases the commits that wait now.
@@ -162,13 +199,23 @@ type Replication interface {
 	Upkeep(ctx context.Context, task dbstate.Task) error
 }
 
-// Seeder fills a replica, from the primary or from the operator's backup.
+// Seeder fills a replica, from the primary or from the operator's backup, and trims a former primary.
 type Seeder interface {
 	// Send streams a hot backup of all data, for Replace on another node.
 	Send(ctx context.Context, to io.Writer) error
 	// Replace installs such a stream, and starts the server read-only. The old data stay until the
 	// copy is complete, and come back if it is not. Afterwards they are kept beside the new data.
 	Replace(ctx context.Context, from io.Reader) error
+	// Trim is called before a former primary starts. It discards the log after fork, the position at
+	// which the standby took over, as far as it safely can, or saves what the server cuts by itself.
+	// The server must never give the discarded positions to other commits.
+	Trim(ctx context.Context, fork string) error
+	// IsTail reports whether all errant transactions continue the old primary's log after fork. A
+	// third member has such a tail after it applied commits that the standby never received. IsTail
+	// is false where Follow removes them.
+	IsTail(extra Extra, fork string) bool
+	// Renew is Replace for a server with such a tail. It also saves the tail beside the data.
+	Renew(ctx context.Context, from io.Reader, extra Extra, fork string) error
 	// CheckReplace returns the data directory, or the setting of this server for which Replace and
 	// Restore would refuse. It is no step.
 	CheckReplace(ctx context.Context) (dataDir string, err error)
@@ -179,7 +226,10 @@ type Seeder interface {
 	Describe(ctx context.Context) (any, error)
 	// Restore is Replace with the data of rebuild_command. The old data also come back unless the
 	// backup's Identify and CatchUp succeed.
-	Restore(ctx context.Context, b database.Backup) error
+	Restore(ctx context.Context, b Backup) error
+	// MarkGap records in the data that the named gap lasts until now. It may run beside any step, and
+	// waits for no replica.
+	MarkGap(ctx context.Context, name string) error
 	// ReadNote returns what WriteNote has kept with the present data, or nil. It is no step.
 	ReadNote(ctx context.Context) ([]byte, error)
 	// WriteNote keeps the keeper's findings in the data directory durably, or removes them if the text
@@ -188,138 +238,31 @@ type Seeder interface {
 }
 
 // Installer serves db init and db detach. Its methods change nothing. The command shows each
-// [database.Step] that they return to the operator before it runs it.
+// [Step] that they return to the operator before it runs it.
 type Installer interface {
 	// Contents lists the users' databases by name.
-	Contents(ctx context.Context) ([]database.Content, error)
+	Contents(ctx context.Context) ([]Content, error)
 	// Cautions lists what Setup can't correct, and what the server loses under solevip.
-	Cautions(ctx context.Context, p database.Plan) ([]dbstate.Problem, error)
+	Cautions(ctx context.Context, p Plan) ([]dbstate.Problem, error)
 	// Setup lists what is still missing: settings, the replication account, the systemd drop-in.
-	Setup(ctx context.Context, p database.Plan) ([]database.Step, error)
+	Setup(ctx context.Context, p Plan) ([]Step, error)
 	// Settings returns the settings that the members should share. The daemon also calls it, at any
 	// time, to report drift.
-	Settings(ctx context.Context) ([]database.Setting, error)
+	Settings(ctx context.Context) ([]Setting, error)
 	// Logins returns what clients rely on to log in, such as the certificate that the server serves.
 	// Other members ask for it too, through the daemon.
 	Logins(ctx context.Context) (logincheck.Facts, error)
 	// LoadKeys puts the files into force that package keycopy has given a replica. Unlike the other
 	// methods it acts at once, and the daemon calls it too, after a rebuild or a rewind.
-	LoadKeys(ctx context.Context, l keycopy.Load) error
+	LoadKeys(ctx context.Context, l KeyLoad) error
 	// PlanAdoption lists the steps that give this server the primary's settings, without a restart.
-	PlanAdoption(ctx context.Context, wanted []database.Setting) (database.Adoption, error)
-	// Listening and PlanListening read and limit the server's addresses. The daemon also calls
-	// Listening, at any time.
-	database.Listener
+	PlanAdoption(ctx context.Context, wanted []Setting) (Adoption, error)
+	// Listening reads the server's addresses. The daemon also calls it, at any time.
+	Listening(ctx context.Context) (Listening, error)
+	// PlanListening lists the steps after which the server's next start listens on these addresses
+	// only. They don't restart it. It may fail with [ErrNoList].
+	PlanListening(ctx context.Context, addresses []string) ([]Step, error)
 	// Detach lists the steps that make the server independent of solevip, without a restart.
 	// Afterwards only the primary accepts writes, also after a restart, and no commit waits.
-	Detach(ctx context.Context, writer bool) ([]database.Step, error)
+	Detach(ctx context.Context, writer bool) ([]Step, error)
 }
-
-// These abilities are optional, because only some servers need them. Decide on each, and list the
-// ones that a driver has in drivers.go.
-type (
-	// Trimmer cuts unacknowledged commits from a former primary's log before it starts, or saves
-	// those that the server cuts by itself. Without it Follow must remove them, as PostgreSQL does
-	// by a rewind, or report them as errant.
-	Trimmer interface {
-		// Trim discards the log after fork, the position at which the standby took over, as far as
-		// it safely can. The server must never give the discarded positions to other commits.
-		Trim(ctx context.Context, fork string) error
-	}
-
-	// Renewer seeds a third member again after it applied commits that the standby never received.
-	// Without it Follow must remove them, or the member waits for an operator's db rebuild.
-	Renewer interface {
-		// IsTail reports whether all errant transactions continue the old primary's log after fork.
-		IsTail(extra database.Extra, fork string) bool
-		// Renew is Replace for a server with such a tail. It also saves the tail by itself.
-		Renew(ctx context.Context, from io.Reader, extra database.Extra, fork string) error
-	}
-
-	// RewindSource is for a server that another member reads from while it rewinds. Without it a
-	// switchover interrupts that rewind.
-	RewindSource interface {
-		// FeedsRewind reports whether a rewind is reading from this server now. It is no step.
-		FeedsRewind(ctx context.Context) (bool, error)
-	}
-
-	// GapMarker records in the data that writes bypassed the log. Without it Restore can't refuse a
-	// backup from before such a gap, so it is needed wherever logging can be switched off.
-	GapMarker interface {
-		// MarkGap records that the named gap lasts until now. It may run beside any step, and
-		// waits for no replica.
-		MarkGap(ctx context.Context, name string) error
-	}
-
-	// Swapper lets a former primary follow its successor without a restart. Without it the new
-	// primary has no synchronous standby after a switchover, until another member follows it.
-	Swapper interface {
-		// StepDown is called on the old primary once no Reopen can follow. It may start work that
-		// shortens the next Follow, and doesn't wait for it.
-		StepDown(ctx context.Context)
-		// PrepareSwap is called on the successor after Complete, so that a replica with all of its
-		// log can connect at once. The switchover goes on if it fails.
-		PrepareSwap(ctx context.Context) error
-	}
-
-	// Flusher writes dirty pages before a switchover. Without it that work is left to Close.
-	Flusher interface {
-		// Flush may take minutes, beside any step. The switchover goes on if it fails.
-		Flush(ctx context.Context) error
-	}
-
-	// StopPreparer is for a server whose orderly shutdown would acknowledge waiting commits.
-	// Without it systemd stops the server as it is.
-	StopPreparer interface {
-		// PrepareStop demotes or kills the server. The unit calls it through db leave.
-		PrepareStop(ctx context.Context) error
-	}
-
-	// LimitOverrider is for a server that refuses to start as a standby after a limit such as
-	// max_connections was lowered. Without it the unit's command db limits does nothing.
-	LimitOverrider interface {
-		// OverrideLimits raises the limits for the next start.
-		OverrideLimits(ctx context.Context) error
-		// RestoreLimits undoes that after the server has read its settings.
-		RestoreLimits(ctx context.Context) error
-	}
-)
-
-// The keeper and the daemon accept a bare [database.Server], and find its other abilities by type
-// assertion. The compiler proves here that each of these assertions succeeds for a Driver.
-var _ interface {
-	database.Server
-	database.BacklogMeter
-	database.Configurable
-	database.Detacher
-	database.DiskTester
-	database.ExitWatcher
-	database.Inspector
-	database.Killable
-	database.Meter
-	database.Mover
-	database.Prover
-	database.Rehearser
-	database.ReplaceChecker
-	database.Restorer
-	database.Stoppable
-	database.Upkeeper
-	account.Admitter
-} = Driver(nil)
-
-// The same holds for the optional abilities.
-var _ interface {
-	database.Flusher
-	database.GapMarker
-	database.Renewer
-	database.RewindSource
-	database.Swapper
-	database.Trimmer
-} = interface {
-	Flusher
-	GapMarker
-	Renewer
-	RewindSource
-	Swapper
-	Trimmer
-}(nil)
