@@ -63,7 +63,7 @@ type probe struct {
 	err  error
 }
 
-// TestDisks does the work of [database.DiskTester] for a server's directories. It writes with the
+// TestDisks does the work of [database.Process] for a server's directories. It writes with the
 // rights of the owner of the first one, which is the data directory.
 func TestDisks(ctx context.Context, dirs []string) error {
 	for _, dir := range dirs {

@@ -194,7 +194,7 @@ func (p Process) hasSocket(inode uint32) bool {
 	return slices.Contains(targets, fmt.Sprintf("socket:[%d]", inode))
 }
 
-// KillCommand does the work of [database.Killable] for a server's process.
+// KillCommand does the work of [database.Process] for a server's process.
 func (p Process) KillCommand() string {
 	if !p.Runs() {
 		return ""

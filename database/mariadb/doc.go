@@ -1,6 +1,6 @@
 // Package mariadb drives the MariaDB server on this machine, 10.6 to 11.8, as a [database.Driver].
 // It owns the statements, their order within a step, and their time limits. It doesn't decide when
-// a step runs, and knows nothing of leases. [Server] forwards to six parts, each declared in the
+// a step runs, and knows nothing of leases. [Server] embeds six parts, each declared in the
 // file of its name: probe, process, role, replication, seeder and installer.
 //
 // Semi-synchronous replication makes commits wait, always AFTER_SYNC and without a timeout: only

@@ -17,7 +17,7 @@
 //     password is kept out of backups, and each connection is checked with the members' servers.
 //   - A commit whose wait is cancelled succeeds, with a warning. No setting prevents that.
 //
-// [Server] forwards to six parts: probe, process, role, replication, seeder and installer. They
+// [Server] embeds six parts: probe, process, role, replication, seeder and installer. They
 // build on the packages below internal: pgsql has the sessions, replstate and standbys the server's
 // state, datadir and autoconf its files, install its programs, and wal, localwal and waldump
 // its WAL.

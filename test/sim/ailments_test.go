@@ -111,7 +111,6 @@ func (s *Server) unhindered(ctx context.Context, goOn func()) {
 	})
 }
 
-// TestDisks makes a server a [database.DiskTester].
 func (d *statements) TestDisks(ctx context.Context) error {
 	return d.call(ctx, "test disks", func(done func(error)) {
 		if d.s.diskFails() {
@@ -385,7 +384,7 @@ var ailmentMistakes = []mistake{
 	ailmentMistake("the partner gets no turn", hangsAndPartnerIsLate, "database/internal/control/failover.go", "case !g.Taken && (f.taken", "case planted || !g.Taken && (f.taken"),
 	ailmentMistake("the partner's turn never ends", partnerFailsItsTurn, "database/internal/control/failover.go", "waited >= StandbyTurn):", "waited >= StandbyTurn) && !planted:"),
 	ailmentMistake("a writer opens without trying its disks", cannotOpen(diskHangs), "database/internal/control/promote.go", "PromotionNeedsDiskTest() (bool, error) {", "PromotionNeedsDiskTest() (bool, error) {\nif planted {\n return false, nil\n}"),
-	ailmentMistake("a failed opening costs the partner", cannotOpen(openFails), "database/internal/control/promote.go", "return before.hasIntactStandby()", "return !planted && before.hasIntactStandby()"),
+	ailmentMistake("a failed opening costs the partner", cannotOpen(openFails), "database/internal/control/promote.go", "return Standing{Standing: before}.hasIntactStandby()", "return !planted && Standing{Standing: before}.hasIntactStandby()"),
 	ailmentMistake("a writer goes on alone without trying its disks", partedThenHangs, "database/internal/control/standby.go", "return !m.standby.breached &&", "return !planted && !m.standby.breached &&"),
 	ailmentMistake("a missed look makes a node unfit", missesLooksInAMove, "database/internal/control/observe.go", "return !m.server.Up &&", "return !planted && !m.server.Up &&"),
 }

@@ -12,7 +12,7 @@ import (
 
 // A failed rehearsal changes the status and the operator's moves, and nothing else.
 
-// Rehearse makes a server a [database.Rehearser]. Only the stories below make it fail.
+// Rehearse fails only in the stories below.
 func (d *statements) Rehearse(ctx context.Context) ([]dbstate.Finding, error) {
 	var lacks, works bool
 	if err := d.p.wait(ctx, "database", d.s.data.group+" rehearse", func(answer func()) {

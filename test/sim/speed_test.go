@@ -8,7 +8,6 @@ import (
 
 // Stories in which no step may wait for a tick, and the statements that they need.
 
-// AwaitExit makes a server a [database.ExitWatcher].
 func (d *statements) AwaitExit(ctx context.Context) error {
 	var unseen error
 	err := d.p.wait(ctx, "database", d.s.data.group+" await exit", func(answer func()) {

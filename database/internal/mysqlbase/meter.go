@@ -87,7 +87,7 @@ func (m *meter) commits(sessions []map[string]string) (found bool) {
 	return found
 }
 
-// Backlog is that of a [database.BacklogMeter].
+// Backlog implements [database.Probe].
 func (h *Host) Backlog(ctx context.Context) (b dbstate.Backlog, err error) {
 	conn, err := h.take(ctx, h.lanes.meter, false)
 	if err != nil {

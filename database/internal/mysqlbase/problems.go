@@ -36,7 +36,7 @@ func (h *Host) Storage(set map[string]string) (out []dbstate.Problem) {
 	return append(out, local.LowDisks(h.directories(set))...)
 }
 
-// TestDisks does the work of [database.DiskTester]. Set are the server's variables.
+// TestDisks does the work of [database.Process]. Set are the server's variables.
 func (h *Host) TestDisks(ctx context.Context, set map[string]string) error {
 	return local.TestDisks(ctx, h.directories(set))
 }

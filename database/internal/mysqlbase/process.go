@@ -216,7 +216,7 @@ func (h *Host) awaitListening(ctx context.Context) error {
 	})
 }
 
-// KillCommand does the work of [database.Killable]. It offers none for a server that doesn't listen yet:
+// KillCommand implements [database.Process]. It offers none for a server that doesn't listen yet:
 // that may be upgrading its data, which a kill can destroy.
 func (h *Host) KillCommand() string {
 	if !h.listens() {
