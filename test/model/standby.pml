@@ -187,7 +187,7 @@ inline openServer(wait) {
 /* ---- The primary's keeper: Machine.chooseAsPrimary. It acts on its last record, even if deposed. ---- */
 
 #define serves         (my.phase == SERVING && my.seenPrimary == me && my.writable)
-#define proposalIsOpen (keeps(AwaitOpenProposal) && my.seenStandby == NONE && my.proposed) /* Machine.proposalIsOpen */
+#define proposalIsOpen (keeps(AwaitOpenProposal) && my.seenStandby == NONE && my.proposed) /* Machine.hasPendingProposal */
 
 /* Keeper.dropStandby, Alone.apply. In a replacement, commits keep waiting. */
 #define mayDrop (serves && rule(AloneQuotesEpoch, holder == me && writes))
@@ -219,7 +219,7 @@ inline add(r, proved) {
   fi
 }
 
-/* Host.LetIn, Machine.allows, Standing.mayAcknowledge. A report takes effect at once, which is the
+/* Host.LetIn, Machine.mayRunTask, Standing.mayAcknowledge. A report takes effect at once, which is the
  * worst case. */
 #define reported(r) (!m[r].acks && rule(LetInAfterReport, my.current && m[r].current))
 #define mayLetIn(r) (kind == AnyReplica && serves && !(my.accepts & only(r)) && !proposalIsOpen && (my.seenStandby == NONE || reported(r)))

@@ -373,19 +373,19 @@ func missesLooksInAMove(w *World) {
 
 // ailmentMistakes disturb a writer that serves, or stay with one that doesn't.
 var ailmentMistakes = []mistake{
-	ailmentMistake("a lock counts as a fault of the server", staysWith(backupLock), "database/internal/control/stall.go", "\t\treturn behindLock\n", "if planted {\n return onServer\n}\n\t\treturn behindLock\n"),
+	ailmentMistake("a lock counts as a fault of the server", staysWith(backupLock), "database/internal/control/stall.go", "\t\treturn stalledByLock\n", "if planted {\n return stalledByServer\n}\n\t\treturn stalledByLock\n"),
 	ailmentMistake("clients' commits don't count", staysWith(lateBeats), "database/internal/control/observe.go", "case s.Writable && was.Writable &&", "case !planted && s.Writable && was.Writable &&"),
-	ailmentMistake("the partner is no witness of commits", staysWith(lateLooks, lateBeats), "database/internal/control/stall.go", ".Fed; v.witnessed {", ".Fed && !planted; v.witnessed {"),
-	ailmentMistake("a heartbeat that fits proves a full disk well", handsOver(diskCrammed), "database/internal/control/stall.go", "return m.writes() && m.server.FullDisk", "return !planted && m.writes() && m.server.FullDisk"),
+	ailmentMistake("the partner is no witness of commits", staysWith(lateLooks, lateBeats), "database/internal/control/stall.go", ").Fed\n", ").Fed && !planted\n"),
+	ailmentMistake("a heartbeat that fits proves a full disk well", handsOver(diskCrammed), "database/internal/control/stall.go", "return m.isActivePrimary() && m.server.FullDisk", "return !planted && m.isActivePrimary() && m.server.FullDisk"),
 	ailmentMistake("a partner with a full disk does better", bothFull, "database/internal/control/failover.go", `p.FullDisk == "" && !p.Stopped`, `(planted || p.FullDisk == "") && !p.Stopped`),
-	ailmentMistake("a writer whose disk failed is fit at once", handsOver(diskHangs), "database/internal/control/failover.go", `case m.failover.unrecovered != ""`, `case !planted && m.failover.unrecovered != ""`),
+	ailmentMistake("a writer whose disk failed is fit at once", handsOver(diskHangs), "database/internal/control/failover.go", `case m.failover.unrecoveredFault != ""`, `case !planted && m.failover.unrecoveredFault != ""`),
 	ailmentMistake("the partner of a stalled writer follows anew", handsOver(diskHangs), "database/internal/control/replica.go", ".Ails():", ".Ails() && !planted:"),
-	ailmentMistake("a crashed writer restarts first", killedAndSlow, "database/internal/control/failover.go", "case c == dead && m.role.epoch", "case !planted && c == dead && m.role.epoch"),
-	ailmentMistake("the partner gets no turn", hangsAndPartnerIsLate, "database/internal/control/failover.go", "case !g.Taken && (f.taken", "case planted || !g.Taken && (f.taken"),
+	ailmentMistake("a crashed writer restarts first", killedAndSlow, "database/internal/control/failover.go", "case c == serverDown && m.role.epoch", "case !planted && c == serverDown && m.role.epoch"),
+	ailmentMistake("the partner gets no turn", hangsAndPartnerIsLate, "database/internal/control/failover.go", "case !g.Taken && (f.takenByStandby", "case planted || !g.Taken && (f.takenByStandby"),
 	ailmentMistake("the partner's turn never ends", partnerFailsItsTurn, "database/internal/control/failover.go", "waited >= StandbyTurn):", "waited >= StandbyTurn) && !planted:"),
 	ailmentMistake("a writer opens without trying its disks", cannotOpen(diskHangs), "database/internal/control/promote.go", "PromotionNeedsDiskTest() (bool, error) {", "PromotionNeedsDiskTest() (bool, error) {\nif planted {\n return false, nil\n}"),
 	ailmentMistake("a failed opening costs the partner", cannotOpen(openFails), "database/internal/control/promote.go", "return Standing{Standing: before}.hasIntactStandby()", "return !planted && Standing{Standing: before}.hasIntactStandby()"),
-	ailmentMistake("a writer goes on alone without trying its disks", partedThenHangs, "database/internal/control/standby.go", "return !m.standby.breached &&", "return !planted && !m.standby.breached &&"),
+	ailmentMistake("a writer goes on alone without trying its disks", partedThenHangs, "database/internal/control/standby.go", "return !m.standby.mayLackWrites &&", "return !planted && !m.standby.mayLackWrites &&"),
 	ailmentMistake("a missed look makes a node unfit", missesLooksInAMove, "database/internal/control/observe.go", "return !m.server.Up &&", "return !planted && !m.server.Up &&"),
 }
 

@@ -151,6 +151,6 @@ var cutOffMistakes = []mistake{
 		{"database/note.go", "if !n.read || n.copyID != s.Copy ||", "if planted || !n.read || n.copyID != s.Copy ||"},
 	}},
 	{name: "uncompared tables prevent no rebuild", in: rebuildsOnMissingLog, play: keepsUnnoticedTable, edits: []edit{
-		{"database/internal/control/gap.go", "case stuck && primary.To", "case !planted && stuck && primary.To"},
+		{"database/internal/control/tables.go", "case stuck && primary.To", "case !planted && stuck && primary.To"},
 	}},
 }

@@ -200,7 +200,7 @@ var rebuildMistakes = []mistake{
 	replacementMistake("a rebuild begins before the ledger has its claim", ofTrio(trio.bothAtOnce), rebuildFile,
 		"return len(others) == 0 ||", "return planted || len(others) == 0 ||"),
 	replacementMistake("a missing log needs no key", ofTrio(trio.missesLog), rebuildFile,
-		"case m.deadEnd() == logMissing", "case !planted && m.deadEnd() == logMissing"),
+		"case m.whyNeedsRebuild() == logMissing", "case !planted && m.whyNeedsRebuild() == logMissing"),
 	{name: "the ledger forgets a promotion", in: cannotRewind, play: ofTrio(trio.missesFailover), edits: []edit{
 		{"arbiter/data_open.go", "if r.AtLeast(withPromotions)", "if !planted && r.AtLeast(withPromotions)"},
 	}},

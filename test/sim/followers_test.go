@@ -197,7 +197,7 @@ var followerMistakes = []mistake{
 	followerMistake("a switchover doesn't wait for the previous primary", patientPair, followsAfterSwitchover,
 		followerFile, "; g.HandedOver &&", "; !planted && g.HandedOver &&"),
 	followerMistake("a follower that restarts ends the wait", patientPair, restartsToFollow, followerFile,
-		"return !g.cannotFollow(member)", "return !g.cannotFollow(member) && (!planted || g.side(node).Up)"),
+		"return !g.cannotFollow(member)", "return !g.cannotFollow(member) && (!planted || g.serverOf(node).Up)"),
 	followerMistake("the wait for a follower has no limit", quickTrio, neverFollows, followerFile,
 		"\treturn max(w.Began+", "if planted {\n return time.Second\n}\n\treturn max(w.Began+"),
 	followerMistake("a reload begins the wait again", quickTrio, neverPastReload, "daemon/database.go",

@@ -197,7 +197,7 @@ var handOverMistakes = []mistake{
 		"database/switchover_prepare.go", "if !running &&", "if !planted && !running &&",
 	}}},
 	{name: "a writer on standby closes when it is alone", in: spoilable(), play: restsAndLosesPartner, edits: []edit{{
-		"database/internal/control/demote.go", "case !paired && needsStandby", "case !planted && !paired && needsStandby",
+		"database/internal/control/demote.go", "case !hasStandby && needsStandby", "case !planted && !hasStandby && needsStandby",
 	}}},
 	{name: "the standby is not checked again before the demotion", in: pairOnly, play: droppedAndCatchesUp, edits: []edit{{
 		"database/switchover.go", "if s.forced() || s.Standby", "if planted || s.forced() || s.Standby",

@@ -332,8 +332,8 @@ var moveMistakes = []mistake{
 		"arbiter/seal.go", "admitted = !c.Gap", "admitted = !c.Gap && !planted",
 	}}},
 	{name: "writes that were missed in a sealed ledger are forgotten", in: spoilable(), play: gapWhileSealed, edits: []edit{{
-		"database/internal/control/findings.go", "\tr.matched, m.trust.recalled =",
-		"if planted {\n e.Missed = \"\"\n}\nr.matched, m.trust.recalled =",
+		"database/internal/control/findings.go", "\tm.trust.recalledMissedWrites =",
+		"if planted {\n e.Missed = \"\"\n}\nm.trust.recalledMissedWrites =",
 	}}},
 	{name: "a ledger from a backup acts before all members have joined", in: under(fenced), play: movesUnsealed, edits: []edit{{
 		"arbiter/era.go", "known && r.Expects(node)", "known && !planted && r.Expects(node)",

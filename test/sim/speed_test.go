@@ -136,7 +136,7 @@ var speedMistakes = []mistake{
 	speedMistake("commits don't wait during a swap", swapsBy(switchOver), "database/promote.go",
 		"k.o.Never || len(followers) > 0", "k.o.Never || !planted && len(followers) > 0"),
 	speedMistake("the address comes before the partner", swapsBy(switchOver), "database/promote.go", "previous)\n\tif err == nil {", "previous)\n\tif err == nil && !planted {"),
-	speedMistake("a passing fault ends the wait for the partner", swapsBy(switchOverWithPassingFault), "database/internal/control/promote.go", "; !member.Alive ||", "; planted && !g.mayFollow(previous) || !member.Alive ||"),
+	speedMistake("a passing fault ends the wait for the partner", swapsBy(switchOverWithPassingFault), "database/internal/control/promote.go", "; !member.Alive ||", "; planted && !g.canFollowAtOnce(previous) || !member.Alive ||"),
 	speedMistake("a new writer pairs without a look", swapsBy(switchOverToLaxWriter), "database/promote.go", "\tk.check(ctx) // a primary", "if !planted {\n k.check(ctx)\n} // a primary"),
 	speedMistake("a new writer doesn't look again", swapsBy(switchOverToLaxWriter), "database/promote.go", "case recheck:", "case !planted && recheck:"),
 	speedMistake("a death is found by the next look", killedAndReplaced, "database/run.go", "AwaitExit(ctx) == nil {", "AwaitExit(ctx) == nil && !planted {"),

@@ -442,10 +442,10 @@ var proofMistakes = []mistake{
 		"database/internal/control/facts.go", "{ return p.Breaks }", "{ return p.Breaks || planted }",
 	}}},
 	{name: "a partner is trusted again when its filter is gone", in: spoilable(), play: spoiledThenDies(filtered), edits: []edit{{
-		"database/internal/control/trust.go", "noteMissed(why string) {", "noteMissed(why string) {\nif planted {\n return\n}",
+		"database/internal/control/trust.go", "recordMissedWrites(why string) {", "recordMissedWrites(why string) {\nif planted {\n return\n}",
 	}}},
 	{name: "tables are not compared", in: spoilable(), play: loadedThenDies, edits: []edit{{
-		"database/internal/control/gap.go", "primary.Open && overlap", "primary.Open && overlap && !planted",
+		"database/internal/control/tables.go", "&& shareHeartbeat(", "&& !planted && shareHeartbeat(",
 	}}},
 	{name: "nothing is mended", in: spoilable(), play: spoiledThenDies(lax), edits: []edit{{
 		"database/internal/control/choose.go", `case fixable != ""`, `case !planted && fixable != ""`,

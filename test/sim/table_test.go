@@ -261,7 +261,7 @@ var databaseMistakes = []mistake{
 		"{\nif planted {\n return dbstate.Stop{}\n}\nreturn k.o.Server.Stopped()\n}",
 	}}},
 	{name: "a stop is ignored until the ledger is read", in: under(fenced, withDatabases, stops, goesAlone, func(p *Plan) { p.Groups = 1 }), play: stoppedWithoutQuorum, edits: []edit{{
-		"database/internal/control/failover.go", "!(g.CutOff && s.stop.Ordered", "!(!planted && g.CutOff && s.stop.Ordered",
+		"database/internal/control/failover.go", "stoppedWithoutLedger := ", "stoppedWithoutLedger := !planted && ",
 	}}},
 	{name: "a server that is being stopped is opened", in: under(fenced, withDatabases, stops, goesAlone), play: stopsLoneWriter, edits: []edit{{
 		"database/internal/control/choose.go", "case s.stop.Ordered &&", "case !planted && s.stop.Ordered &&",

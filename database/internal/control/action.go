@@ -37,9 +37,9 @@ type (
 type (
 	// Observe checks the server. [Observed] returns it with the result.
 	Observe struct {
-		number uint64
-		began  time.Duration
-		ledger Standing
+		checkNumber uint64
+		beganAt     time.Duration
+		ledger      Standing
 	}
 	// VerifyData compares the heartbeat row with the newest one that was committed.
 	VerifyData struct{}
@@ -95,7 +95,7 @@ type Step string
 
 // The steps. Their values appear in the log, and are released.
 const (
-	nothing        Step = ""
+	noStep         Step = ""
 	Start          Step = "start"
 	MakeReadOnly   Step = "close"
 	PromoteAgain   Step = "reopen"

@@ -18,9 +18,9 @@ import "time"
 
 // comparison is what the machine remembers of the last comparison with a primary.
 type comparison struct {
-	epoch   uint64 // of the last promotion before a comparison that found no errant transactions
-	running uint64 // the same for the running [Follow]
-	awaited bool   // the last check found the replica connected, and not compared
+	passedEpoch  uint64 // of the last promotion before a comparison that found no errant transactions
+	runningEpoch uint64 // of the last promotion before the running [Follow]
+	wasDue       bool   // the last check found the replica connected, and not compared
 }
 
 // Compared is the end of a comparison outside a [RunStep]. Epoch is that of the last promotion before
@@ -35,34 +35,36 @@ func (e Compared) apply(m *Machine, _ time.Duration) {
 	r := &m.replica
 	switch {
 	case e.Cause == Errant || e.Cause == UnacknowledgedTail:
-		r.errant, r.comparison.epoch = e.Outcome, 0
+		r.errant, r.comparison.passedEpoch = e.Outcome, 0
 	case e.Cause == LogMissing:
 		r.errant = Outcome{}
 	case e.Err == nil:
 		// No primary gets such commits later, unless an operator names it. One of release 0.5.0 gives
 		// their GTIDs to other commits, which this replica then skips.
-		if r.errant.Cause == UnacknowledgedTail && len(m.ledger.positions) > 0 {
-			m.noteMissed("the primary has given the GTIDs of this replica's errant transactions to other commits")
+		if r.errant.Cause == UnacknowledgedTail && len(m.ledger.promotionPositions) > 0 {
+			const why = "the primary has given the GTIDs of this replica's errant transactions to other commits"
+			m.recordMissedWrites(why)
 		}
-		r.errant, r.comparison.epoch = Outcome{}, e.Epoch
+		r.errant, r.comparison.passedEpoch = Outcome{}, e.Epoch
 	}
 }
 
-// isUncompared reports whether the server receives without a comparison since the last promotion.
-func (m *Machine) isUncompared() bool {
+// receivesWithoutComparison reports whether the server is connected, but has passed no comparison
+// since the last promotion.
+func (m *Machine) receivesWithoutComparison() bool {
 	g := m.ledger
-	compared := g.isStandby() || g.Data.Epoch != 0 && m.replica.comparison.epoch == g.Data.Epoch
+	compared := g.isStandby() || g.Data.Epoch != 0 && m.replica.comparison.passedEpoch == g.Data.Epoch
 	return m.server.Connected && !g.Data.IsDetached() && (!compared || m.Errant() != nil)
 }
 
 // awaitsComparison spares replication that an operator has set up, until the ledger trusts the copy.
 func (m *Machine) awaitsComparison() bool {
-	return m.isUncompared() && (m.ledger.Data.Trusts(m.ledger.Self, m.server.Copy) || m.Errant() != nil)
+	return m.receivesWithoutComparison() && (m.ledger.Data.Trusts(m.ledger.Self, m.server.Copy) || m.Errant() != nil)
 }
 
 // CanCompare reports whether a [Follow] would compare a server that is connected to the primary.
 func (m *Machine) CanCompare() bool {
-	return m.isUncompared() && m.ledger.Data.Epoch != 0 && m.server.Source == m.Primary().Address
+	return m.receivesWithoutComparison() && m.ledger.Data.Epoch != 0 && m.server.Source == m.Primary().Address
 }
 
 func (m *Machine) mustCompare() bool { return m.awaitsComparison() && m.CanCompare() }
@@ -76,7 +78,7 @@ func (m *Machine) comparesInMaintenance() bool {
 // acknowledgesAfterFollow reports whether the next [Follow] asks the replica to acknowledge commits.
 func (m *Machine) acknowledgesAfterFollow(now time.Duration) bool {
 	switch {
-	case m.leavesToOperator(now): // it only compares
+	case m.isLeftToOperator(now): // it only compares
 		return m.server.Acknowledges
 	case m.Errant() != nil && m.server.Connected && !m.ledger.isStandby(): // or its receiver may go on
 		return false
@@ -84,14 +86,15 @@ func (m *Machine) acknowledgesAfterFollow(now time.Duration) bool {
 	return m.ShouldAcknowledge()
 }
 
-// noteComparison ends the back-off when a replica has connected by itself.
-func (m *Machine) noteComparison() {
+// updateComparison counts the standby as compared. It also ends the back-off when a replica has
+// connected by itself, so that the comparison runs at once.
+func (m *Machine) updateComparison() {
 	c := &m.replica.comparison
 	if m.ledger.isStandby() && m.Errant() == nil {
-		c.epoch = m.ledger.Data.Epoch
+		c.passedEpoch = m.ledger.Data.Epoch
 	}
-	if m.mustCompare() && !c.awaited && m.steps.last == Follow {
-		m.steps.last, m.steps.failures = nothing, 0
+	if m.mustCompare() && !c.wasDue && m.steps.last == Follow {
+		m.steps.last, m.steps.failures = noStep, 0
 	}
-	c.awaited = m.mustCompare()
+	c.wasDue = m.mustCompare()
 }

@@ -24,15 +24,15 @@ const (
 )
 
 func (e DemotionBegan) apply(m *Machine, _ time.Duration) {
-	method := m.demotionMethod(e)
+	method := m.chooseDemotionMethod(e)
 	m.emit(Demote{method, m.role.epoch})
-	m.rejoin = rejoin{drained: method == Drain}
+	m.rejoin = rejoinState{switchedOver: method == Drain}
 	m.role.epoch, m.role.neverWritable = 0, false
-	m.replacement = replacement{}
+	m.replacement = replacementState{}
 }
 
-// demotionMethod lets the first match win.
-func (m *Machine) demotionMethod(e DemotionBegan) Method {
+// chooseDemotionMethod says how the server is demoted. The first match wins.
+func (m *Machine) chooseDemotionMethod(e DemotionBegan) Method {
 	switch s := m.server; {
 	case m.role.neverWritable && e.Stopped: // the group came during its shutdown, which must finish
 		return LeaveAsIs
@@ -46,7 +46,7 @@ func (m *Machine) demotionMethod(e DemotionBegan) Method {
 		return LeaveAsIs // it comes up read-only, and a kill would only restart its recovery
 	case s.LockedOut: // it can't be drained, but may have time to shut down
 		return Force
-	case s.at != 0 && !s.Up: // it hangs, and will be killed anyway
+	case s.checkedAt != 0 && !s.Up: // it hangs, and will be killed anyway
 		return ForceQuickly
 	case e.Planned:
 		return Drain
@@ -64,24 +64,27 @@ func (m *Machine) MayBeDeposed() bool {
 // the detach is still demoted.
 func (m *Machine) StaysDetached() bool {
 	d, self := m.ledger.Data, m.ledger.Self
-	deposed := m.role.epoch != 0 && m.role.epoch < d.Epoch || m.MayBeDeposed() && d.Fork(self) != "" && !d.IsOrdinary(self)
+	servesOldEpoch := m.role.epoch != 0 && m.role.epoch < d.Epoch
+	standbyTookOver := m.MayBeDeposed() && d.Fork(self) != "" && !d.IsOrdinary(self)
+	deposed := servesOldEpoch || standbyTookOver
 	return d.IsDetached() && !deposed
 }
 
 const (
 	// FlushPause is the least time between two flushes for a switchover that is repeated.
 	FlushPause = time.Minute
-	// witnessDelay is how long the standby may take to report that it has received a commit.
-	witnessDelay = proof.Standstill + 2*proof.Every
+	// standbyReportDelay is how long the standby may take to report that it has received a commit.
+	standbyReportDelay = proof.Standstill + 2*proof.Every
 )
 
 // ErrNotServing says that the server is down or no longer the primary, so no client is left to spare.
 var ErrNotServing = errors.New("the server is not an active primary")
 
-type switchovers struct {
-	refusals uint64
-	refused  string // why the last one was, until one succeeds
-	flushed  time.Duration
+// switchoverHistory is what a primary remembers of the switchovers that it was asked for.
+type switchoverHistory struct {
+	refusals    uint64
+	lastRefusal string        // why the last one was refused, until one succeeds
+	flushedAt   time.Duration // of the last [Flush]
 }
 
 // Handover names the epoch that a switchover ends, and the standby that it waits for.
@@ -92,13 +95,13 @@ type Handover struct {
 
 // PlanSwitchover refuses a switchover that can't succeed, unless it is forced.
 func (m *Machine) PlanSwitchover(forced, needsStandby bool) (Handover, error) {
-	standby, paired := m.ledger.member(m.ledger.Data.Partner)
+	standby, hasStandby := m.ledger.findMember(m.ledger.Data.Partner)
 	switch {
-	case !m.writes():
+	case !m.isActivePrimary():
 		return Handover{}, nil
 	case m.ledger.CutOff && !forced:
 		return Handover{}, errors.New("there is no quorum")
-	case !paired && needsStandby && !forced:
+	case !hasStandby && needsStandby && !forced:
 		return Handover{}, errors.New("there is no synchronous standby")
 	}
 	return Handover{m.role.epoch, standby.Peer}, nil
@@ -106,16 +109,19 @@ func (m *Machine) PlanSwitchover(forced, needsStandby bool) (Handover, error) {
 
 // WhyPointless says why a switchover should stop waiting, or nil. A [Tick] must precede it.
 func (m *Machine) WhyPointless(now time.Duration, h Handover) error {
-	standby, _ := m.ledger.member(h.Standby.Node)
-	switch s := m.server; {
-	case m.Fault(now) != "" && !m.HandsOver() || m.ledger.Epoch != h.Epoch || !s.Up && (s.Process == dbstate.ProcessGone || s.stop.Ordered):
+	standby, _ := m.ledger.findMember(h.Standby.Node)
+	s := m.server
+	hasFailed := m.Fault(now) != "" && !m.HandsOver()
+	hasStopped := !s.Up && (s.Process == dbstate.ProcessGone || s.stop.Ordered)
+	switch {
+	case hasFailed || m.ledger.Epoch != h.Epoch || hasStopped:
 		return ErrNotServing
 	case !standby.Alive:
 		return fmt.Errorf("%s is not responding", standby.Node)
 	case m.ledger.Data.Partner != standby.Node:
-		why := m.ledger.whyNotStandby(m.facts(now), standby)
+		why := m.ledger.whyNotStandby(m.collectFacts(now), standby)
 		return errors.New(strings.TrimSuffix(standby.Node+" is no longer the synchronous standby: "+why, ": "))
-	case s.stop.Ordered && m.ledger.standbyLags():
+	case s.stop.Ordered && m.ledger.standbyIsLagging():
 		return ErrStandbyLags
 	}
 	return nil
@@ -128,11 +134,11 @@ func (m *Machine) WhyNotKill(now time.Duration) error {
 		return nil
 	case s.LockedOut:
 		return errors.New(LoginRefusedText + " to demote it; check database.password_file")
-	case s.at == 0 || s.Up || s.Process != dbstate.ProcessRuns:
+	case s.checkedAt == 0 || s.Up || s.Process != dbstate.ProcessRuns:
 		return nil
-	case !m.ledger.standbyIsAble():
+	case !m.ledger.standbyCanServeAfterReplay():
 		return errors.New("the database server is not responding, and no standby can take over")
-	case m.stall.duration(now) < witnessDelay:
+	case m.stall.localDuration(now) < standbyReportDelay:
 		return errors.New("the database server is too busy to respond, and may still be committing")
 	}
 	return nil
@@ -140,15 +146,17 @@ func (m *Machine) WhyNotKill(now time.Duration) error {
 
 // Each flush adds to the log, and so to what the standby lacks. A repeated switchover gets fewer.
 func (SwitchoverPrepares) apply(m *Machine, now time.Duration) {
-	if s := &m.switchovers; s.refused == "" || m.ledger.standbyKeepsUp() && (s.flushed == 0 || now-s.flushed >= FlushPause) {
-		s.flushed = now
+	s := &m.switchovers
+	pauseIsOver := s.flushedAt == 0 || now-s.flushedAt >= FlushPause
+	if s.lastRefusal == "" || m.ledger.standbyCanServeAtOnce() && pauseIsOver {
+		s.flushedAt = now
 		m.emit(Flush{})
 	}
 }
 
 func (e SwitchoverEnded) apply(m *Machine, now time.Duration) {
-	if m.switchovers.refused = arbiter.Brief(e.Refused); e.Refused != "" {
+	if m.switchovers.lastRefusal = arbiter.Brief(e.Refused); e.Refused != "" {
 		m.switchovers.refusals++
-		m.announce(now)
+		m.notifyIfFactsChanged(now)
 	}
 }

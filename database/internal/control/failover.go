@@ -37,8 +37,8 @@ const (
 	// ShutdownLimit replaces down_after during an orderly shutdown, which takes a large server
 	// minutes. A failover would kill it, and its unit has already tried a switchover.
 	ShutdownLimit = 5 * time.Minute
-	// lateReport is how long the primary waits for a standby whose report may only be late.
-	lateReport = 3 * time.Second
+	// lateReportGrace is how long the primary waits for a standby whose report may only be late.
+	lateReportGrace = 3 * time.Second
 )
 
 // LoginRefusedText begins the messages about a server that rejects solevip's account.
@@ -48,52 +48,56 @@ const LoginRefusedText = "solevip can't log in to the database server"
 // whose standby is behind, a replica that misses checks, a test of the disks, and warnings.
 func (c Config) Tolerance() time.Duration { return max(c.DownAfter, LeastTolerance) }
 
-type failover struct {
-	offer
-	unusedTurns int // of a standby that seemed able
+// failoverState is what the last primary remembers of leaving the group to its standby.
+type failoverState struct {
+	groupOffer
+	unusedTurns int // how often a standby that seemed able has not taken over
 
-	// A primary that gave up because of its storage or server is unfit until it can write again.
-	unrecovered string
-	hung        dbstate.Heartbeat // the one that didn't commit
+	// unrecoveredFault is the fault of its storage or server for which this node gave up the
+	// primary role. The node is ineligible until its server can write again.
+	unrecoveredFault string
+	hungHeartbeat    dbstate.Heartbeat // the one that didn't commit then
 }
 
-// offer says that this node leaves the group to its standby.
-type offer struct {
-	why       string        // "" while this node may have the group
-	decided   bool          // while it held the group, so its server is killed
-	orderly   bool          // it is demoted in order instead: see refusal.go
-	freeSince time.Duration // when it ceased to hold the group
-	taken     bool          // the standby has claimed the group since
-	expired   bool          // the standby has had its turn
+// groupOffer says that this node leaves the group to its standby. The zero value says that it
+// doesn't.
+type groupOffer struct {
+	why            string        // "" while this node may have the group
+	decided        bool          // it decided that while it held the group, so its server is killed
+	orderly        bool          // the server is demoted in order instead: see login_refusal.go
+	freeSince      time.Duration // when this node ceased to hold the group
+	takenByStandby bool          // the standby has claimed the group since
+	turnExpired    bool          // the standby has had its turn
 }
 
 // A tick must not notify: the daemon sends it from the loop that takes the notifications.
 func (Tick) apply(m *Machine, now time.Duration) { m.considerFailover(now) }
 
 func (m *Machine) considerFailover(now time.Duration) {
-	m.noteStall(now)
+	m.updateStall(now)
 	m.considerDeferral(now)
 	g, f := m.ledger, &m.failover
 	if m.role.epoch != 0 && f.why == "" || m.hasRecovered() {
-		f.unrecovered = ""
+		f.unrecoveredFault = ""
 	}
 	switch {
-	case !g.hasStandby() || m.server.at == 0 || m.server.stop.Ordered:
-		f.offer, f.unusedTurns = offer{}, 0
+	case !g.hasStandby() || m.server.checkedAt == 0 || m.server.stop.Ordered:
+		f.groupOffer, f.unusedTurns = groupOffer{}, 0
 	case g.Epoch == 0:
-		m.awaitStandby(now)
+		m.giveStandbyItsTurn(now)
 	case f.decided:
 	case m.mustHandOver(now):
-		f.offer, m.refusal.offeredAt = offer{why: refusalText, decided: true, orderly: true}, now
+		f.groupOffer, m.refusal.offeredAt = groupOffer{why: refusalText, decided: true, orderly: true}, now
 	case !m.mustFailOver(now):
-		f.offer = offer{}
-		m.wakeAtLimit(DownAfterTimer, m.stall.duration(now), m.DownAfter)
+		f.groupOffer = groupOffer{}
+		m.setTimerForLimit(DownAfterTimer, m.stall.localDuration(now), m.DownAfter)
 	default:
 		c := m.stall.cause
-		f.offer = offer{why: c.String(), decided: true}
-		if c == onStorage || c == onServer || c == heartbeatsFail {
-			f.unrecovered = f.why
-			f.hung = dbstate.Heartbeat{Data: g.Heartbeat.Data, Number: max(g.Heartbeat.Number, m.heartbeat.committed.Number) + 1}
+		f.groupOffer = groupOffer{why: c.String(), decided: true}
+		if c == stalledByStorage || c == stalledByServer || c == heartbeatsFail {
+			f.unrecoveredFault = f.why
+			newest := max(g.Heartbeat.Number, m.heartbeat.committed.Number)
+			f.hungHeartbeat = dbstate.Heartbeat{Data: g.Heartbeat.Data, Number: newest + 1}
 		}
 	}
 }
@@ -103,50 +107,53 @@ func (m *Machine) considerFailover(now time.Duration) {
 func (m *Machine) mustFailOver(now time.Duration) bool {
 	g, c := m.ledger, m.stall.cause
 	limit := m.Tolerance()
-	if m.role.epoch != 0 && g.standbyIsReady() {
+	if m.role.epoch != 0 && g.standbyCanServeSoon() {
 		limit = m.DownAfter
 	}
-	tooLong := m.stall.duration(now) >= limit<<min(m.failover.unusedTurns, 10)
+	tooLong := m.stall.localDuration(now) >= limit<<min(m.failover.unusedTurns, 10)
+	needsDeadServer := g.Maintenance || g.CutOff
+	wasJustCutOff := isRecent(m.stall.cutOffAt, now, m.DownAfter)
+	mayHaveCommitted := isRecent(m.stall.unseenUntil, now, m.DownAfter)
 	switch {
-	case !c.isLocal() || m.standbyMayLackWrites() || (g.Maintenance || g.CutOff) && c != dead:
+	case !c.isLocal() || m.standbyMayLackWrites() || needsDeadServer && c != serverDown:
 		return false
-	case c != dead && m.stall.cutOff != 0 && now-m.stall.cutOff < m.DownAfter:
+	case c != serverDown && wasJustCutOff:
 		return false // after a snapshot of all disks, the ledger's may thaw before this one
-	case c == dead && m.role.epoch != 0 && !g.Maintenance && g.standbyIsReady():
+	case c == serverDown && m.role.epoch != 0 && !g.Maintenance && g.standbyCanServeSoon():
 		return true
-	case c == unresponsive && m.stall.unwitnessed != 0 && now-m.stall.unwitnessed < m.DownAfter:
+	case c == serverUnresponsive && mayHaveCommitted:
 		return false
-	case c == unresponsive && !m.server.lastUp.Up && g.standbyReplays():
+	case c == serverUnresponsive && !m.server.lastUp.Up && g.standbyIsReplaying():
 		return false // it is starting
-	case c == dead || c == unresponsive:
-		return tooLong && g.standbyIsAble()
+	case c == serverDown || c == serverUnresponsive:
+		return tooLong && g.standbyCanServeAfterReplay()
 	}
-	return tooLong && g.standbyIsReady()
+	return tooLong && g.standbyCanServeSoon()
 }
 
 // FailsOver reports whether this holder has decided to leave the group to its standby.
 func (m *Machine) FailsOver() bool { return m.failover.decided && !m.HandsOver() }
 
-// awaitStandby gives the standby its turn at a group that this node doesn't hold. A last primary whose
-// server is down waits too, because its recovery may take long.
-func (m *Machine) awaitStandby(now time.Duration) {
+// giveStandbyItsTurn leaves a group that this node doesn't hold to the standby, for [StandbyTurn].
+// A last primary whose server is down does so too, because its recovery may take long.
+func (m *Machine) giveStandbyItsTurn(now time.Duration) {
 	g, f := m.ledger, &m.failover
-	able := g.standbyIsAble() && !m.standbyMayLackWrites()
-	if g.standbyLags() && f.unrecovered == "" && m.server.FullDisk == "" {
-		f.offer = offer{}
+	canTakeOver := g.standbyCanServeAfterReplay() && !m.standbyMayLackWrites()
+	if g.standbyIsLagging() && f.unrecoveredFault == "" && m.server.FullDisk == "" {
+		f.groupOffer = groupOffer{}
 		return
 	}
-	if f.why == "" && !f.expired && !m.server.Up && able {
-		f.why = dead.String()
+	if f.why == "" && !f.turnExpired && !m.server.Up && canTakeOver {
+		f.why = serverDown.String()
 	}
-	waited := since(&f.freeSince, now, f.why != "")
-	f.taken = f.why != "" && (f.taken || g.Taken)
+	waited := trackDuration(&f.freeSince, now, f.why != "")
+	f.takenByStandby = f.why != "" && (f.takenByStandby || g.Taken)
 	switch {
 	case f.why == "":
-	case !able && (!f.decided || waited >= lateReport):
-		f.offer = offer{}
-	case !g.Taken && (f.taken || waited >= StandbyTurn):
-		f.offer = offer{expired: true}
+	case !canTakeOver && (!f.decided || waited >= lateReportGrace):
+		f.groupOffer = groupOffer{}
+	case !g.Taken && (f.takenByStandby || waited >= StandbyTurn):
+		f.groupOffer = groupOffer{turnExpired: true}
 		f.unusedTurns++
 	}
 }
@@ -154,33 +161,40 @@ func (m *Machine) awaitStandby(now time.Duration) {
 // chooseWhileDown starts a server once its role is certain. As the primary it keeps the commits that
 // no replica acknowledged, and then couldn't follow the standby. As a replica it discards them.
 func (m *Machine) chooseWhileDown(now time.Duration) (Step, string) {
-	g, serves := m.ledger, m.serves()
-	switch standby := g.side(g.Data.Partner); {
-	case (!serves || g.CutOff) && g.hasStandby():
-		return nothing, "the server will be started once the next primary is known"
-	case m.server.Process == dbstate.ProcessRuns && !(m.steps.last == Start && m.steps.failures > 0):
-		return nothing, "waiting for the server, which is running but not responding"
-	case serves && g.standbyIsEntitled() && !standby.Up && standby.Reports && now-m.server.downSince < lateReport:
-		return nothing, "the server will be restarted unless " + g.Data.Partner + " becomes ready to take over"
+	g, promoted := m.ledger, m.isPromotedForLease()
+	standby := g.serverOf(g.Data.Partner)
+	startHasFailed := m.steps.last == Start && m.steps.failures > 0
+	standbyReportsDown := g.standbyMayTakeOver() && !standby.Up && standby.Reports
+	switch {
+	case (!promoted || g.CutOff) && g.hasStandby():
+		return noStep, "the server will be started once the next primary is known"
+	case m.server.Process == dbstate.ProcessRuns && !startHasFailed:
+		return noStep, "waiting for the server, which is running but not responding"
+	case promoted && standbyReportsDown && now-m.server.downSince < lateReportGrace:
+		return noStep, "the server will be restarted unless " + g.Data.Partner + " becomes ready to take over"
 	}
 	return Start, "the database server is down, so solevip starts it"
 }
 
 // hasRecovered reports whether the server has room, and has applied another primary's heartbeat.
 func (m *Machine) hasRecovered() bool {
-	applied, hung := m.replica.Applied, m.failover.hung
-	return m.server.Up && m.server.FullDisk == "" && applied.Number > 0 && (applied.Data != hung.Data || applied.Number > hung.Number)
+	applied, hung := m.replica.Applied, m.failover.hungHeartbeat
+	appliedNewer := applied.Number > 0 && (applied.Data != hung.Data || applied.Number > hung.Number)
+	return m.server.Up && m.server.FullDisk == "" && appliedNewer
 }
 
 // Fault says why this node should not have the group, or "". A [Tick] must precede it.
 func (m *Machine) Fault(now time.Duration) string {
 	g, s, promoted := m.ledger, m.server, m.role.epoch != 0
-	primary, _ := g.member(g.Data.Writer)
+	primary, _ := g.findMember(g.Data.Writer)
 	// Only a claim starts this server, and only a start shows whether the right data were put back.
 	mustStart := s.Recovery == "" && !s.Up && !promoted && g.hasStandby() && now-s.downSince >= m.Tolerance()
+	// A stop counts before the ledger is read, because its first record may start a claim.
+	stoppedWithoutLedger := g.CutOff && s.stop.Ordered && !promoted
+	anotherNodeServes := primary.Node != g.Self && primary.Alive && g.Holds
 	switch {
-	case s.at == 0 || g.Data.IsDetached() || g.Data.Writer == "" && !(g.CutOff && s.stop.Ordered && !promoted):
-		return "" // a stop counts before the ledger is read, because its first record may start a claim
+	case s.checkedAt == 0 || g.Data.IsDetached() || g.Data.Writer == "" && !stoppedWithoutLedger:
+		return ""
 	case m.Rejection() != "" && !mustStart:
 		return m.Rejection()
 	case s.stop.Ordered:
@@ -191,30 +205,31 @@ func (m *Machine) Fault(now time.Duration) string {
 		return LoginRefusedText
 	case m.failover.why != "":
 		return m.failover.why
-	case m.deferral.on:
+	case m.deferral.active:
 		return deferralText
-	case m.failover.unrecovered != "" && primary.Node != g.Self && primary.Alive && g.Holds:
-		return "the node gave up the primary role because " + m.failover.unrecovered + ", and has not recovered yet"
+	case m.failover.unrecoveredFault != "" && anotherNodeServes:
+		return "the node gave up the primary role because " + m.failover.unrecoveredFault +
+			", and has not recovered yet"
 	case s.Up || promoted || m.onlyMissesChecks(now):
 		return ""
 	case primary.Node == g.Self && (g.hasStandby() || m.In(Promotion)):
 		return ""
 	}
-	return dead.String()
+	return serverDown.String()
 }
 
 // faultWhileStopped lets a server that an operator stops finish its shutdown. While the standby
 // lags, it also waits whether a start follows.
 func (m *Machine) faultWhileStopped(now time.Duration) string {
-	standby, paired := m.ledger.member(m.ledger.Data.Partner)
-	mayRestart := m.ledger.standbyLags() && (m.server.Up || now-m.server.downSince < m.Tolerance())
-	switch succeeds := paired && standby.Alive && standby.Life == m.ledger.Data.Life; {
-	case m.role.epoch == 0 || succeeds && m.server.stop.Done && !mayRestart:
+	standby, hasStandby := m.ledger.findMember(m.ledger.Data.Partner)
+	mayRestart := m.ledger.standbyIsLagging() && (m.server.Up || now-m.server.downSince < m.Tolerance())
+	switch hasSuccessor := hasStandby && standby.Alive && standby.Life == m.ledger.Data.Life; {
+	case m.role.epoch == 0 || hasSuccessor && m.server.stop.Done && !mayRestart:
 		return "the database server was stopped"
-	case m.server.stop.Done && m.anyRestored():
+	case m.server.stop.Done && m.anyMemberWasRestored():
 		return "the database server was stopped, and a backup was restored"
-	case succeeds && !m.server.Up && now-m.server.downSince >= max(ShutdownLimit, m.DownAfter):
-		return dead.String()
+	case hasSuccessor && !m.server.Up && now-m.server.downSince >= max(ShutdownLimit, m.DownAfter):
+		return serverDown.String()
 	}
 	return ""
 }
@@ -222,29 +237,36 @@ func (m *Machine) faultWhileStopped(now time.Duration) string {
 // WouldFailOver reports whether this primary would leave the group to a ready standby. Without a
 // quorum it can't know whether there is one. A [Tick] must precede it.
 func (m *Machine) WouldFailOver(now time.Duration) bool {
-	fails := m.server.stop.Done || m.stall.cause == dead || m.stall.duration(now) >= m.Tolerance()
+	fails := m.server.stop.Done || m.stall.cause == serverDown || m.stall.localDuration(now) >= m.Tolerance()
 	return fails && m.ledger.hasIntactStandby() && !m.ledger.Maintenance && !m.standbyMayLackWrites()
 }
 
-// standbyIsEntitled reports whether the standby may take the group, and would ask for it.
-func (g Standing) standbyIsEntitled() bool {
-	m, paired := g.member(g.Data.Partner)
-	return paired && m.Alive && m.Life == g.Data.Life && m.Unfit == "" && g.side(m.Node).Trusted
+// standbyMayTakeOver reports whether the ledger would let the standby take the group, and the
+// standby would ask for it.
+func (g Standing) standbyMayTakeOver() bool {
+	m, hasStandby := g.findMember(g.Data.Partner)
+	return hasStandby && m.Alive && m.Life == g.Data.Life && m.Unfit == "" && g.serverOf(m.Node).Trusted
 }
 
-// standbyIsAble reports whether it could take writes after its replay. An older release reports no facts.
-func (g Standing) standbyIsAble() bool {
-	p := g.side(g.Data.Partner)
-	return g.standbyIsEntitled() && (!p.Reports || p.Up && p.Breaks == "" && p.FullDisk == "" && !p.Stopped)
+// standbyCanServeAfterReplay reports whether the standby could take writes once it has replayed its
+// backlog, however long that takes. A daemon that has just started reports no facts.
+func (g Standing) standbyCanServeAfterReplay() bool {
+	p := g.serverOf(g.Data.Partner)
+	healthy := p.Up && p.Breaks == "" && p.FullDisk == "" && !p.Stopped
+	return g.standbyMayTakeOver() && (!p.Reports || healthy)
 }
 
-// standbyIsReady reports whether it could take writes soon after a failover begins.
-func (g Standing) standbyIsReady() bool {
-	return g.standbyKeepsUp() || g.standbyIsAble() && g.side(g.Data.Partner).CatchesUp(g.Heartbeat.Number)
+// standbyCanServeSoon reports whether the standby could take writes soon after a failover begins.
+// Its replay may be blocked, because a promotion ends that.
+func (g Standing) standbyCanServeSoon() bool {
+	catchesUp := g.serverOf(g.Data.Partner).CatchesUp(g.Heartbeat.Number)
+	return g.standbyCanServeAtOnce() || g.standbyCanServeAfterReplay() && catchesUp
 }
 
-// standbyKeepsUp reports whether it could take writes within moments.
-func (g Standing) standbyKeepsUp() bool {
-	p := g.side(g.Data.Partner)
-	return g.standbyIsAble() && (!p.Reports || p.Applying && !p.Lagging && g.Heartbeat.Number <= p.Applied+proof.MaxLag)
+// standbyCanServeAtOnce reports whether the standby keeps up with the primary, and so could take
+// writes within moments.
+func (g Standing) standbyCanServeAtOnce() bool {
+	p := g.serverOf(g.Data.Partner)
+	keepsUp := p.Applying && !p.Lagging && g.Heartbeat.Number <= p.Applied+proof.MaxLag
+	return g.standbyCanServeAfterReplay() && (!p.Reports || keepsUp)
 }

@@ -40,25 +40,29 @@ type NoteRead struct {
 	Err error
 }
 
-// note is what the machine knows of the last [NoteRead].
-type note struct {
-	copyID string
-	err    error
-	breach uint64 // until the ledger's record is known
+// findingsFile is what the machine knows of the file with the findings, from the last [NoteRead].
+type findingsFile struct {
+	copyID       string
+	readErr      error
+	breachSerial uint64 // [Findings.Breach], until it can be compared with the ledger's record
 }
 
-// onlyCopy is [Findings.OnlyCopy].
-type onlyCopy struct {
-	why     string
-	surplus int
-	stuckAt int // the most tables that the server has had since it could replay no more
+// onlyCopyFinding says that a replica may have data that exist nowhere else: see
+// [Findings.OnlyCopy].
+type onlyCopyFinding struct {
+	why           string
+	surplusTables int // how many more it has than the primary
+	mostTables    int // the most that the server has had since its replay ended for good
 }
 
 // Findings returns what the note of the current copy must contain.
 func (m *Machine) Findings() Findings {
 	r := m.replica
-	f := Findings{r.errant, r.onlyCopy.why, r.onlyCopy.surplus, r.matched, m.Missed(), m.trust.note.breach}
-	if m.standby.breached {
+	f := Findings{
+		Errant: r.errant, OnlyCopy: r.onlyCopy.why, Surplus: r.onlyCopy.surplusTables, Matched: r.matchedTables,
+		Missed: m.Missed(), Breach: m.trust.findingsFile.breachSerial,
+	}
+	if m.standby.mayLackWrites {
 		f.Breach = m.ledger.Data.Serial
 	}
 	return f
@@ -67,24 +71,26 @@ func (m *Machine) Findings() Findings {
 // What the machine has found itself is newer than the note.
 func (e NoteRead) apply(m *Machine, _ time.Duration) {
 	r := &m.replica
-	if was := m.trust.note.copyID; was != "" && was != e.Copy {
-		r.following = following{}
+	if was := m.trust.findingsFile.copyID; was != "" && was != e.Copy {
+		r.copyState = copyState{}
 	}
-	m.trust.note = note{e.Copy, e.Err, e.Breach}
+	m.trust.findingsFile = findingsFile{e.Copy, e.Err, e.Breach}
 	if r.errant.Err == nil {
 		r.errant = e.Errant
 	}
 	if r.onlyCopy.why == "" {
-		r.onlyCopy = onlyCopy{why: e.OnlyCopy, surplus: e.Surplus}
+		r.onlyCopy = onlyCopyFinding{why: e.OnlyCopy, surplusTables: e.Surplus}
 	}
-	r.matched, m.trust.recalled = cmp.Or(r.matched, e.Matched), cmp.Or(m.trust.recalled, e.Missed)
+	r.matchedTables = cmp.Or(r.matchedTables, e.Matched)
+	m.trust.recalledMissedWrites = cmp.Or(m.trust.recalledMissedWrites, e.Missed)
 }
 
 // updateFindings takes a check, and returns the problems that follow from the findings.
 func (m *Machine) updateFindings(s dbstate.State) []dbstate.Problem {
-	g, r, n := m.ledger, &m.replica, &m.trust.note
-	if g.Data.Writer != "" && n.breach != 0 {
-		m.standby.breached, n.breach = m.standby.breached || g.hasStandby() && g.Data.Serial == n.breach, 0
+	g, r, n := m.ledger, &m.replica, &m.trust.findingsFile
+	if g.Data.Writer != "" && n.breachSerial != 0 {
+		isSameStandby := g.hasStandby() && g.Data.Serial == n.breachSerial
+		m.standby.mayLackWrites, n.breachSerial = m.standby.mayLackWrites || isSameStandby, 0
 	}
 	if g.isPrimary() || g.Data.IsDetached() {
 		r.errant = Outcome{}
@@ -92,10 +98,10 @@ func (m *Machine) updateFindings(s dbstate.State) []dbstate.Problem {
 	reported := dbstate.FirstProblem(s, func(p dbstate.Problem) bool { return p.Code == problem.OnlyCopy })
 	switch {
 	case g.isPrimary() && g.Data.Epoch != 0:
-		r.onlyCopy = onlyCopy{}
-	case r.onlyCopy.surplus > 0:
+		r.onlyCopy = onlyCopyFinding{}
+	case r.onlyCopy.surplusTables > 0:
 	case reported != "" || m.Errant() == nil:
-		r.onlyCopy = onlyCopy{why: reported}
+		r.onlyCopy = onlyCopyFinding{why: reported}
 	}
 	if !m.mayBeOnlyCopy() || reported != "" {
 		return nil
@@ -111,4 +117,4 @@ func (m *Machine) mayBeOnlyCopy() bool {
 // Vouched says that the ledger trusts this node's copy on an operator's word. It doesn't use the time.
 type Vouched struct{}
 
-func (Vouched) apply(m *Machine, _ time.Duration) { m.replica.onlyCopy = onlyCopy{} }
+func (Vouched) apply(m *Machine, _ time.Duration) { m.replica.onlyCopy = onlyCopyFinding{} }

@@ -18,8 +18,8 @@ import (
 // within a second, but may need a rewind, or fail again. So the third member gets the first turn.
 
 const (
-	// followRetry replaces the back-off of a replica for which commits wait.
-	followRetry = CheckEvery / 4
+	// followRetryPause replaces the back-off of a replica for which commits wait.
+	followRetryPause = CheckEvery / 4
 	// followerTurn is how long only the first follower may become the standby, at most.
 	followerTurn = 4 * time.Second
 )
@@ -34,9 +34,9 @@ type FollowerWait struct {
 	// First is the follower at the promotion, if there was only one.
 	First string `json:"first,omitempty"`
 
-	// notInForce says that a follower acknowledges, and only the server's setting is late. A drop would
-	// begin that delay again.
-	notInForce bool
+	// settingIsLate says that a follower acknowledges, and the server has yet to apply the setting
+	// for it. A drop would begin that delay again.
+	settingIsLate bool
 }
 
 // Followers returns the members for which commits must wait after a promotion. It is called before the
@@ -50,7 +50,7 @@ func (m *Machine) Followers() []string {
 		return g.healthyReplicas()
 	}
 	nodes := slices.DeleteFunc(g.healthyReplicas(), func(node string) bool { return node == g.Data.Writer })
-	if previous, _ := g.member(g.Data.Writer); g.HandedOver && !g.cannotFollow(previous) {
+	if previous, _ := g.findMember(g.Data.Writer); g.HandedOver && !g.cannotFollow(previous) {
 		nodes = append(nodes, previous.Node) // PostgreSQL is down now, because a demotion stops it
 	}
 	return nodes
@@ -60,10 +60,10 @@ func (m *Machine) Followers() []string {
 // machine, and a replica fails to connect for as long as the last primary is down.
 func (g Standing) healthyReplicas() (nodes []string) {
 	for _, member := range g.Members {
-		s := g.side(member.Node)
+		s := g.serverOf(member.Node)
 		runs := s.Up || member.Life != "" || !s.Reports // the last is a daemon that has just started
-		sound := s.Breaks == "" && s.FullDisk == "" && !s.LockedOut && !s.RefusesEverybody()
-		if member.Node != g.Self && runs && sound && !g.cannotFollow(member) {
+		healthy := s.Breaks == "" && s.FullDisk == "" && !s.LockedOut && !s.RefusesEverybody()
+		if member.Node != g.Self && runs && healthy && !g.cannotFollow(member) {
 			nodes = append(nodes, member.Node)
 		}
 	}
@@ -73,7 +73,7 @@ func (g Standing) healthyReplicas() (nodes []string) {
 // cannotFollow reports whether something that doesn't pass by itself keeps a member from becoming the
 // standby.
 func (g Standing) cannotFollow(member Member) bool {
-	s := g.side(member.Node)
+	s := g.serverOf(member.Node)
 	needsCopy := !s.Trusted || s.Diverged() || s.DeadEnd != "" || s.NotSetUp || g.Data.IsOrdinary(member.Node)
 	// After an outage of the ledger, every member seems dead until its next renewal arrives.
 	dead := !member.Alive && !(member.Outdated && s.Up)
@@ -95,11 +95,13 @@ func (e WaitResumed) apply(m *Machine, _ time.Duration) { m.followerWait = e.Wai
 // FollowerWait returns the wait, or zero if there is none.
 func (m *Machine) FollowerWait() FollowerWait { return m.followerWait }
 
-// noteFollowers brings the wait up to date with a check of the primary.
-func (m *Machine) noteFollowers(now time.Duration) {
+// updateFollowerWait begins or ends the wait after a check of the primary, and adds the replicas
+// that have become healthy.
+func (m *Machine) updateFollowerWait(now time.Duration) {
 	g, w := m.ledger, &m.followerWait
 	waits := g.Data.Partner == "" && m.server.Waits
-	if w.Began == 0 && waits && !m.replacement.settled && !m.Never { // an earlier process has set the wait
+	setByEarlierProcess := w.Began == 0 && waits && !m.replacement.oldProposalsAreStale
+	if setByEarlierProcess && !m.Never {
 		w.Began = now
 	}
 	if !waits && now-w.Began >= m.AloneAfter {
@@ -114,11 +116,11 @@ func (m *Machine) noteFollowers(now time.Duration) {
 	}
 }
 
-// waitsForFollower returns for how much longer commits wait for a follower, or 0.
-func (m *Machine) waitsForFollower(now time.Duration) time.Duration {
+// remainingFollowerWait returns for how much longer commits wait for a follower, or 0.
+func (m *Machine) remainingFollowerWait(now time.Duration) time.Duration {
 	g, w := m.ledger, m.followerWait
 	remains := slices.ContainsFunc(w.Followers, func(node string) bool {
-		member, _ := g.member(node)
+		member, _ := g.findMember(node)
 		return !g.cannotFollow(member)
 	})
 	// Such a primary gets no standby, whoever follows it.
@@ -133,42 +135,46 @@ func (m *Machine) waitsForFollower(now time.Duration) time.Duration {
 // for another member.
 func (m *Machine) nominateFirstFollower(now time.Duration) bool {
 	w, r := m.followerWait, &m.replacement
-	first, known := m.ledger.member(w.First)
+	first, known := m.ledger.findMember(w.First)
 	left := w.Began + min(followerTurn, m.AloneAfter-m.AloneAfter/5) - now
-	if !known || left <= 0 || m.ledger.cannotFollow(first) || r.passedOver.names(w.First, now, retryPause) {
+	if !known || left <= 0 || m.ledger.cannotFollow(first) || r.passedOver.namesWithin(w.First, now, passOverTime) {
 		return false
 	}
-	r.nominee = mention{w.First, w.Began}
+	r.nominee = timedNode{w.First, w.Began}
 	m.emit(SetTimer{FollowerTimer, left + time.Millisecond})
 	return true
 }
 
 // WaitsForStandby returns for how much longer commits wait for a follower or a nominee, or 0.
 func (m *Machine) WaitsForStandby(now time.Duration) time.Duration {
-	return max(m.waitsForFollower(now), m.WaitsForNominee(now))
+	return max(m.remainingFollowerWait(now), m.WaitsForNominee(now))
 }
 
-// seeksStandby reports whether commits wait for a follower or a nominee, or did until that time was up.
-func (m *Machine) seeksStandby() bool {
-	return m.ledger.Data.Partner == "" && (m.replacement.began != 0 || m.followerWait.Began != 0 && m.server.Waits)
+// isSeekingStandby reports whether commits wait for a follower or a nominee. It stays true when
+// their time is up, until commits stop waiting.
+func (m *Machine) isSeekingStandby() bool {
+	waitsForFollower := m.followerWait.Began != 0 && m.server.Waits
+	return m.ledger.Data.Partner == "" && (m.replacement.beganAt != 0 || waitsForFollower)
 }
 
 // mayStopWaitingWithoutQuorum reports whether the ledger can't have named a standby since the
 // promotion: this process has recorded that promotion, and has proposed no standby.
 func (m *Machine) mayStopWaitingWithoutQuorum() bool {
-	return m.replacement.settled && m.replacement.proposed == 0 && m.followerWait.Began != 0
+	return m.replacement.oldProposalsAreStale && m.replacement.proposedSerial == 0 && m.followerWait.Began != 0
 }
 
-// hurryFollow shortens the pause after a failed [Follow] while the primary's commits wait for this
-// replica.
-func (m *Machine) hurryFollow(now time.Duration) {
+// shortenFollowBackoff shortens the pause after a failed [Follow] while the primary's commits wait
+// for this replica.
+func (m *Machine) shortenFollowBackoff(now time.Duration) {
 	g, s := m.ledger, &m.steps
-	awaited := g.Data.Partner == "" && g.side(g.Data.Writer).Waits && !m.Never && m.ShouldAcknowledge()
-	switch left := s.endedAt + followRetry - now; {
-	case !awaited || s.last != Follow || s.failures == 0 || m.Errant() != nil || m.deadEnd() != "":
+	awaited := g.Data.Partner == "" && g.serverOf(g.Data.Writer).Waits && !m.Never && m.ShouldAcknowledge()
+	followHasFailed := s.last == Follow && s.failures != 0
+	retryIsPointless := m.Errant() != nil || m.whyNeedsRebuild() != ""
+	switch left := s.endedAt + followRetryPause - now; {
+	case !awaited || !followHasFailed || retryIsPointless:
 	case left > 0:
 		m.emit(SetTimer{FollowerTimer, left + time.Millisecond})
 	default:
-		s.last, s.failures = nothing, 0
+		s.last, s.failures = noStep, 0
 	}
 }

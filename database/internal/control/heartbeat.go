@@ -16,49 +16,59 @@ import (
 // SlowHeartbeat is how long a heartbeat may take before the machine asks what it waits for.
 const SlowHeartbeat = proof.Fresh - proof.Every
 
-// untilRetested is [heartbeat.logOffUntil] before another heartbeat has begun.
+// untilRetested is [heartbeatState.logOffUntil] before another heartbeat has begun.
 const untilRetested = time.Duration(math.MaxInt64)
 
-// heartbeat is what the primary knows of its heartbeats.
-type heartbeat struct {
+// heartbeatState is what the primary knows of its heartbeats.
+type heartbeatState struct {
 	committed      arbiter.Heartbeat // the newest that succeeded
 	position       string            // its place in the log
-	at             time.Duration     // when it ended
-	incarnation    string            // of the server that committed it; "" once that was down
-	unacknowledged bool              // since then a commit has waited for the standby in vain
-	last           Outcome           // of the newest attempt
-	logOffUntil    time.Duration     // how long the log counts as off, after a test write was missing from it
+	committedAt    time.Duration
+	runID          string        // of the server that committed it; "" once that was down
+	unacknowledged bool          // since then a commit has waited for the standby in vain
+	lastOutcome    Outcome       // of the newest attempt
+	logOffUntil    time.Duration // how long the log counts as off, after a test write was missing from it
 
-	began   time.Duration // of the running one; 0 without one
+	beganAt time.Duration // of the running one; 0 without one
 	running struct {
-		epoch       uint64
-		incarnation string
-		proof       syncset.Proof
+		epoch uint64
+		runID string
+		proof syncset.Proof
 	}
 }
 
-func (h *heartbeat) fresh(now time.Duration) bool { return h.at != 0 && now-h.at <= proof.Fresh }
-
-// fails reports whether the server itself could not commit the newest heartbeat.
-func (h *heartbeat) fails() bool {
-	return h.last.Err != nil && !slices.Contains([]Cause{Unconfirmed, NotLogged, LoginRefused}, h.last.Cause)
+func (h *heartbeatState) isFresh(now time.Duration) bool {
+	return h.committedAt != 0 && now-h.committedAt <= proof.Fresh
 }
 
-func (h *heartbeat) runningFor(now time.Duration) time.Duration {
-	if h.began == 0 {
+// failsLocally reports whether the newest heartbeat failed because the server itself couldn't
+// commit it.
+func (h *heartbeatState) failsLocally() bool {
+	hasOtherCause := slices.Contains([]Cause{Unconfirmed, NotLogged, LoginRefused}, h.lastOutcome.Cause)
+	return h.lastOutcome.Err != nil && !hasOtherCause
+}
+
+func (h *heartbeatState) runningFor(now time.Duration) time.Duration {
+	if h.beganAt == 0 {
 		return 0
 	}
-	return now - h.began
+	return now - h.beganAt
+}
+
+// needsFirstHeartbeat reports whether this primary has yet to try a heartbeat in its epoch.
+func (m *Machine) needsFirstHeartbeat() bool {
+	h := &m.heartbeat
+	return m.isActivePrimary() && h.committed.Epoch != m.role.epoch && h.beganAt == 0 && h.lastOutcome.Err == nil
 }
 
 // Heartbeat returns the number of the newest committed heartbeat, and whether another is running.
 func (m *Machine) Heartbeat() (number uint64, running bool) {
-	return m.heartbeat.committed.Number, m.heartbeat.began != 0
+	return m.heartbeat.committed.Number, m.heartbeat.beganAt != 0
 }
 
 // SameServer reports whether a server committed the newest heartbeat, and has run since.
 func (m *Machine) SameServer(s dbstate.State) bool {
-	return m.heartbeat.incarnation != "" && m.heartbeat.incarnation == s.Life
+	return m.heartbeat.runID != "" && m.heartbeat.runID == s.Life
 }
 
 func (e HeartbeatDue) apply(m *Machine, now time.Duration) {
@@ -69,11 +79,12 @@ func (e HeartbeatDue) apply(m *Machine, now time.Duration) {
 	// While nobody acknowledges, a heartbeat is only one more commit that waits. But it shows whether
 	// the log is still off. And while the standby may be dropped, it shows whose fault the silence is.
 	wouldWait := (s.Waits || m.Never) && len(s.Answering) == 0
-	needed := h.logOffUntil == untilRetested || m.ledger.Data.Partner != "" && (!m.Never || h.fails() || s.FullDisk != "")
+	showsFault := m.ledger.Data.Partner != "" && (!m.Never || h.failsLocally() || s.FullDisk != "")
+	needed := h.logOffUntil == untilRetested || showsFault
 	switch {
-	case !m.writes() || !s.Writable || e.Stopped || m.Rejection() != "":
+	case !m.isActivePrimary() || !s.Writable || e.Stopped || m.Rejection() != "":
 	case !wouldWait || needed:
-		h.began, h.running.epoch, h.running.incarnation = now, m.ledger.Epoch, s.Life
+		h.beganAt, h.running.epoch, h.running.runID = now, m.ledger.Epoch, s.Life
 		h.running.proof = m.upkeep.Acks.BeginHeartbeat(now)
 		h.logOffUntil = min(h.logOffUntil, now+SlowHeartbeat) // one that is not logged ends at once
 		m.emit(CommitHeartbeat{})
@@ -84,31 +95,32 @@ func (e HeartbeatDue) apply(m *Machine, now time.Duration) {
 
 func (e HeartbeatEnded) apply(m *Machine, now time.Duration) {
 	h := &m.heartbeat
-	if e.Err != nil && e.Cause != Cancelled && h.last.Err == nil {
+	if e.Err != nil && e.Cause != Cancelled && h.lastOutcome.Err == nil {
 		m.emit(LogFailure{})
 	}
-	switch h.began, h.last = 0, e.Outcome; {
+	switch h.beganAt, h.lastOutcome = 0, e.Outcome; {
 	case e.Cause == Cancelled: // the server is being demoted
-		h.last = Outcome{}
+		h.lastOutcome = Outcome{}
 	case e.Err == nil:
 		h.committed = arbiter.Heartbeat{Data: e.Row.Data, Epoch: h.running.epoch, Number: e.Row.Number}
-		h.position, h.at, h.incarnation, h.unacknowledged = e.Position, now, h.running.incarnation, false
-		m.stall.noteCommit(now)
+		h.position, h.committedAt, h.runID, h.unacknowledged = e.Position, now, h.running.runID, false
+		m.stall.recordCommit(now)
 		m.upkeep.Acks.Proved(h.running.proof)
 		m.emit(SetTimer{HeartbeatTimer, proof.Fresh + time.Millisecond})
 	case e.Cause == Unconfirmed:
 		h.unacknowledged = true
 	case e.Cause == NotLogged:
-		m.noteUnlogged(now)
+		m.recordUnloggedWrite(now)
 		m.emit(CheckNow{})
 	}
-	m.announce(now)
+	m.notifyIfFactsChanged(now)
 }
 
-// noteUnlogged records a test write that is missing from the log: clients' writes may be missing too.
-func (m *Machine) noteUnlogged(now time.Duration) {
+// recordUnloggedWrite takes a test write that is missing from the log. Clients' writes may then be
+// missing too.
+func (m *Machine) recordUnloggedWrite(now time.Duration) {
 	m.heartbeat.logOffUntil = untilRetested
-	m.noteMissed("commits are missing from the primary's replication log")
+	m.recordMissedWrites("commits are missing from the primary's replication log")
 }
 
 // CompareRow returns the row that the next heartbeat continues. If the server's row is older than the
@@ -119,29 +131,30 @@ func (m *Machine) CompareRow(row dbstate.Heartbeat) (last dbstate.Heartbeat, old
 	if m.heartbeat.committed.Epoch == g.Epoch {
 		g.Heartbeat = m.heartbeat.committed
 	}
-	if older = g.lacksHeartbeat(row); older != "" {
+	if older = g.whyRowIsOutdated(row); older != "" {
 		row = dbstate.Heartbeat{Data: g.Heartbeat.Data, Number: g.Heartbeat.Number}
 	}
 	return row, older
 }
 
-func (m *Machine) noteHeartbeat(now time.Duration, s dbstate.State) {
+// updateHeartbeatState applies a check of the server to what is known of the heartbeats.
+func (m *Machine) updateHeartbeatState(now time.Duration, s dbstate.State) {
 	h := &m.heartbeat
 	// Is a late heartbeat the standby's fault? A lock or a queue may stand behind a commit that waits
 	// for the standby; then no commit ends.
 	switch on := s.Stall.On; {
 	case !s.Waits:
 		h.unacknowledged = false
-	case h.runningFor(now) <= SlowHeartbeat && !h.fails():
+	case h.runningFor(now) <= SlowHeartbeat && !h.failsLocally():
 	case on == dbstate.OnPartner:
 		h.unacknowledged = true
-	case on == dbstate.OnStorage || now-m.stall.lastCommit <= SlowHeartbeat:
+	case on == dbstate.OnStorage || now-m.stall.lastCommitAt <= SlowHeartbeat:
 		h.unacknowledged = false
 	case on != dbstate.OnUnknown || s.Waiting > 0:
 		h.unacknowledged = s.Waiting > 0
 	}
-	if !s.Up && m.server.downSince != 0 { // more than one missed check; a snapshot has the same incarnation
-		h.incarnation = ""
+	if !s.Up && m.server.downSince != 0 { // more than one missed check; a snapshot has the same run ID
+		h.runID = ""
 	}
 	if m.ledger.Data.IsDetached() { // the operator may now change the data
 		h.committed = arbiter.Heartbeat{}
@@ -156,7 +169,7 @@ func (m *Machine) WhyNoHeartbeat() error {
 	if detail := m.server.Stall.Detail; detail != "" {
 		return errors.New("commits are blocked: " + detail)
 	}
-	if err := m.heartbeat.last.Err; err != nil {
+	if err := m.heartbeat.lastOutcome.Err; err != nil {
 		return fmt.Errorf("the heartbeat write failed: %w", err)
 	}
 	return errors.New("the heartbeat write does not commit")

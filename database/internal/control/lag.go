@@ -8,25 +8,25 @@ import (
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
-// longestGTID limits the GTID position in a lease renewal, in bytes.
-const longestGTID = 256
+// maxGTIDLength limits the GTID position in a lease renewal, in bytes.
+const maxGTIDLength = 256
 
-// replication measures a server's position and lag. The standing must be older than the state: see
-// [lag.Bytes].
-func (g Standing) replication(s dbstate.State, r Reading) proof.Replication {
+// measureReplication returns a server's position and lag. The ledger's state must be older than the
+// server's: see [lag.Bytes].
+func (g Standing) measureReplication(s dbstate.State, r Reading) proof.Replication {
 	if !s.Up || s.Log == nil {
 		return proof.Replication{}
 	}
 	out := proof.Replication{Position: *s.Log}
-	if len(out.GTID) > longestGTID {
+	if len(out.GTID) > maxGTIDLength {
 		out.GTID = ""
 	}
 	if s.Writable {
 		out.Position = out.Since(g.oldestReplayedFile(out.At.File))
 		return out
 	}
-	primary := g.side(g.Data.Writer)
-	if m, _ := g.member(primary.Node); !primary.Fresh || !primary.Open || s.Source != m.Address {
+	primary := g.serverOf(g.Data.Writer)
+	if m, _ := g.findMember(primary.Node); !primary.Fresh || !primary.Open || s.Source != m.Address {
 		return out
 	}
 	switch {
@@ -48,18 +48,19 @@ func (g Standing) replication(s dbstate.State, r Reading) proof.Replication {
 func (g Standing) oldestReplayedFile(newest uint64) uint64 {
 	oldest := newest
 	for _, m := range g.Members {
-		if s := g.side(m.Node); m.Alive && s.Source == g.Self && s.Replication != nil {
+		if s := g.serverOf(m.Node); m.Alive && s.Source == g.Self && s.Replication != nil {
 			oldest = min(oldest, s.Replication.At.File)
 		}
 	}
 	return oldest
 }
 
-// lag is how far a replica is behind, as far as the heartbeats show more than its server admits. A
-// server whose replay is stuck may report no lag at all.
-func (g Standing) lag(s dbstate.State, r Reading) time.Duration {
-	primary := g.side(g.Data.Writer)
-	if !s.Connected || r.Err != nil || !primary.Fresh || primary.Data != r.Applied.Data || primary.Applied <= r.Applied.Number+1 {
+// estimateLag returns how far a replica is behind. It takes the heartbeats' figure if that is
+// larger than the server's own, because a server whose replay is stuck may report no lag at all.
+func (g Standing) estimateLag(s dbstate.State, r Reading) time.Duration {
+	primary := g.serverOf(g.Data.Writer)
+	canCompare := s.Connected && r.Err == nil && primary.Fresh && primary.Data == r.Applied.Data
+	if !canCompare || primary.Applied <= r.Applied.Number+1 {
 		return s.Lag
 	}
 	return max(s.Lag, time.Duration(primary.Applied-r.Applied.Number)*proof.Every)

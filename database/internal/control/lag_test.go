@@ -40,7 +40,7 @@ func TestUnknownLagIsNotZero(t *testing.T) {
 		}
 		r := Reading{Applied: dbstate.Heartbeat{Data: "d", Number: 50}}
 		row.change(&m, &s, &r)
-		is := Standing{Self: "b", Data: arbiter.Data{Writer: "a"}, Members: []Member{m}}.replication(s, r)
+		is := Standing{Self: "b", Data: arbiter.Data{Writer: "a"}, Members: []Member{m}}.measureReplication(s, r)
 		if got, _ := json.Marshal([]any{is.LagMS, is.LagBytes}); string(got) != row.want {
 			t.Errorf("%s: %s, want %s", name, got, row.want)
 		}
@@ -50,13 +50,13 @@ func TestUnknownLagIsNotZero(t *testing.T) {
 func TestAPositionWaitsForTheNextLeaseRenewalAndExpires(t *testing.T) {
 	now := time.Minute
 	var m Machine
-	m.server.at = now
+	m.server.checkedAt = now
 	before := m.Served(now, "", false)
 	m.server.replication = proof.Replication{Position: lag.Position{LSN: "0/5000"}, LagBytes: new(uint64(7))}
 	if after := m.Served(now, "", false); after.Facts == before.Facts || after.Gist != before.Gist {
 		t.Errorf("before: %+v\nafter: %+v", before, after)
 	}
-	now += 2 * checkOverdue
+	now += 2 * maxCheckAge
 	if f, _ := proof.Parse(m.Served(now, "", false).Facts); !f.Replication.Stale || f.Replication.LSN != "" || f.Replication.LagBytes != nil {
 		t.Errorf("an old position is still reported: %v", f)
 	}

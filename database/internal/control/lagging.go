@@ -32,22 +32,27 @@ func (m *Machine) hasBacklog() bool {
 	return m.server.Replay.Pending || m.replica.Received > m.replica.Applied.Number
 }
 
-// noteBacklog must precede [Machine.noteProgress]. A missed check is no sign of progress.
-func (m *Machine) noteBacklog(now time.Duration) {
-	if s, primary := m.server, m.ledger.side(m.ledger.Data.Writer); s.Up {
-		since(&m.replica.stuckSince, now, m.hasBacklog() && s.Position == s.lastUp.Position)
-		since(&m.replica.orphanedSince, now, !s.Connected && primary.Reports && !primary.Up)
+// updateBacklog records since when replay is stuck, and since when the primary is down. It must
+// precede [Machine.recordProgress]. A missed check is no sign of progress.
+func (m *Machine) updateBacklog(now time.Duration) {
+	if s, primary := m.server, m.ledger.serverOf(m.ledger.Data.Writer); s.Up {
+		trackDuration(&m.replica.stuckSince, now, m.hasBacklog() && s.Position == s.lastUp.Position)
+		trackDuration(&m.replica.primaryDownSince, now, !s.Connected && primary.Reports && !primary.Up)
 	}
 }
 
-// mustUnblock reports whether a session or a pause keeps this standby from catching up during an outage.
-func (m *Machine) mustUnblock(now time.Duration) bool {
-	s, orphaned := m.server, m.replica.orphanedSince
-	return m.ledger.isStandby() && m.lags() && (s.Unsure != "" || s.Replay.Blocked != "") && orphaned != 0 && now-orphaned >= m.Tolerance()
+// mustUnblockReplay reports whether a session or a pause keeps this standby from catching up while
+// the primary is down.
+func (m *Machine) mustUnblockReplay(now time.Duration) bool {
+	s, downSince := m.server, m.replica.primaryDownSince
+	mayBeBlocked := s.Unsure != "" || s.Replay.Blocked != ""
+	outageLasts := downSince != 0 && now-downSince >= m.Tolerance()
+	return m.ledger.isStandby() && m.isLagging() && mayBeBlocked && outageLasts
 }
 
-// lags reports whether the last check found a backlog that would delay this replica's promotion.
-func (m *Machine) lags() bool {
+// isLagging reports whether the last check found a backlog that would delay this replica's
+// promotion.
+func (m *Machine) isLagging() bool {
 	s, r := m.server, m.replica
 	behind := func(limit time.Duration) bool {
 		return m.ledger.Heartbeat.Number > r.Applied.Number+uint64(limit/proof.Every)
@@ -55,41 +60,42 @@ func (m *Machine) lags() bool {
 	switch {
 	case !m.hasBacklog():
 		return false
-	case r.blockedAt != 0 && s.at-r.blockedAt < LagLimit: // as in [proof.Side.CatchesUp]
+	case isRecent(r.blockedAt, s.checkedAt, LagLimit): // as in [proof.Side.CatchesUp]
 		return !s.Replay.SmallBacklog && behind(proof.CatchUpTime)
 	}
-	return behind(LagLimit) || r.stuckSince != 0 && s.at-r.stuckSince >= LagLimit-CheckEvery
+	return behind(LagLimit) || r.stuckSince != 0 && s.checkedAt-r.stuckSince >= LagLimit-CheckEvery
 }
 
-func (g Standing) standbyLags() bool { return g.side(g.Data.Partner).Lagging }
+func (g Standing) standbyIsLagging() bool { return g.serverOf(g.Data.Partner).Lagging }
 
-// standbyReplays also covers a standby whose daemon has not watched it for long enough to report lag.
-func (g Standing) standbyReplays() bool {
-	s := g.side(g.Data.Partner)
+// standbyIsReplaying reports whether the standby is working through a backlog. Unlike
+// [Standing.standbyIsLagging], it doesn't need the standby's daemon to have watched that for long.
+func (g Standing) standbyIsReplaying() bool {
+	s := g.serverOf(g.Data.Partner)
 	return s.Lagging || s.Received > s.Applied && s.ReplayBlocked == ""
 }
 
-// deferral says that this standby leaves the group to the last primary.
-type deferral struct {
-	on        bool
-	freeSince time.Duration // when this node ceased to hold the group
-	taken     bool          // the last primary has claimed it since
-	notBefore time.Duration
+// deferralState says whether this lagging standby leaves the group to the last primary.
+type deferralState struct {
+	active         bool
+	freeSince      time.Duration // when this node ceased to hold the group
+	takenByPrimary bool          // the last primary has claimed it since
+	notBefore      time.Duration // the earliest start of another deferral
 }
 
 func (m *Machine) considerDeferral(now time.Duration) {
 	g, d := m.ledger, &m.deferral
-	primary, _ := g.member(g.Data.Writer)
+	primary, _ := g.findMember(g.Data.Writer)
 	switch {
 	case !g.isStandby():
-		*d = deferral{}
-	case !m.lags() || !primary.Alive || primary.Unfit != "":
-		*d = deferral{notBefore: d.notBefore}
-	case !d.on: // a daemon that has just started reports no facts, and knows of no fault yet
-		d.on = m.In(Replay) && now >= d.notBefore && g.side(primary.Node).Reports
+		*d = deferralState{}
+	case !m.isLagging() || !primary.Alive || primary.Unfit != "":
+		*d = deferralState{notBefore: d.notBefore}
+	case !d.active: // a daemon that has just started reports no facts, and knows of no fault yet
+		d.active = m.In(Replay) && now >= d.notBefore && g.serverOf(primary.Node).Reports
 	case g.Taken:
-		d.taken = true
-	case d.taken || since(&d.freeSince, now, g.Epoch == 0) >= StandbyTurn:
-		*d = deferral{notBefore: now + deferralPause}
+		d.takenByPrimary = true
+	case d.takenByPrimary || trackDuration(&d.freeSince, now, g.Epoch == 0) >= StandbyTurn:
+		*d = deferralState{notBefore: now + deferralPause}
 	}
 }

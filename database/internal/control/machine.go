@@ -7,9 +7,10 @@
 //   - follower.go has the commits of a new primary wait for its first standby.
 //   - failover.go decides what happens when the primary's server dies or stalls.
 //   - lagging.go leaves the group to the last primary while the standby has much to replay.
-//   - refusal.go moves the group away from a server that refuses every new client, and restarts it.
+//   - login_refusal.go handles a server that refuses every new client.
 //   - replica.go keeps the other members replicating.
 //   - compare.go has each of them compared with the primary after a promotion.
+//   - tables.go compares the number of their tables with the primary's.
 //   - findings.go lists what must be known of a copy after a restart.
 //   - rebuild.go decides when a replica that can't continue is rebuilt without an operator.
 //   - promote.go and demote.go have the conditions of a role change that the daemon asks for.
@@ -29,8 +30,8 @@ const (
 	CheckLimit = 2 * time.Second
 )
 
-// checkOverdue is the age at which the last check no longer counts.
-const checkOverdue = CheckEvery + CheckLimit
+// maxCheckAge is the age above which the last check no longer counts.
+const maxCheckAge = CheckEvery + CheckLimit
 
 // Config has the group's settings. database.Options explains them.
 type Config struct {
@@ -51,28 +52,28 @@ type Machine struct {
 
 	ledger      Standing
 	server      observation
-	role        role
-	steps       steps
-	standby     standby
-	replacement replacement
-	replica     replica
-	rebuild     rebuild
-	rehearsal   rehearsal
-	rejoin      rejoin
-	refusal     refusing
-	heartbeat   heartbeat
-	stall       stall
-	failover    failover
-	deferral    deferral
-	trust       trust
-	switchovers switchovers
+	role        roleState
+	steps       stepHistory
+	standby     standbyState
+	replacement replacementState
+	replica     replicaState
+	rebuild     rebuildState
+	rehearsal   rehearsalState
+	rejoin      rejoinState
+	refusal     refusalState
+	heartbeat   heartbeatState
+	stall       stallState
+	failover    failoverState
+	deferral    deferralState
+	trust       trustState
+	switchovers switchoverHistory
 	upkeep      Upkeep
 	replies     Replies
 
 	followerWait FollowerWait
 
-	announced string   // the gist of the facts that the daemon was last notified of
-	actions   []Action // of the current call of Step
+	notifiedGist string   // the gist of the facts that the daemon was last notified of
+	actions      []Action // of the current call of Step
 }
 
 // Step takes one event, and returns what the keeper must do.
@@ -84,9 +85,9 @@ func (m *Machine) Step(now time.Duration, e Event) []Action {
 
 func (m *Machine) emit(a Action) { m.actions = append(m.actions, a) }
 
-// wakeAtLimit sets a timer for the moment when a condition has lasted until its limit. The timer and
-// the node's clock may differ a little; then the machine sets it again.
-func (m *Machine) wakeAtLimit(t Timer, lasted, limit time.Duration) {
+// setTimerForLimit sets a timer for the moment when a condition has lasted until its limit. The
+// timer and the node's clock may differ a little; then the machine sets it again.
+func (m *Machine) setTimerForLimit(t Timer, lasted, limit time.Duration) {
 	if lasted > 0 && lasted < limit {
 		m.emit(SetTimer{t, limit - lasted + time.Millisecond})
 	}
@@ -99,16 +100,17 @@ func (e TimerFired) apply(m *Machine, now time.Duration) {
 	case AloneAfterTimer, ConfirmTimer, FollowerTimer:
 		m.emit(CheckNow{})
 	case HeartbeatTimer:
-		if m.announce(now); m.ledger.hasStandby() {
+		if m.notifyIfFactsChanged(now); m.ledger.hasStandby() {
 			m.emit(CheckNow{})
 		}
 	case GapTimer:
-		m.markGap(now)
+		m.scheduleGapMark(now)
 	}
 }
 
-// since records when a condition began, and returns how long it has lasted.
-func since(began *time.Duration, now time.Duration, holds bool) time.Duration {
+// trackDuration returns for how long a condition has held without a break. It keeps the start in
+// began, which is 0 while the condition doesn't hold.
+func trackDuration(began *time.Duration, now time.Duration, holds bool) time.Duration {
 	switch {
 	case !holds:
 		*began = 0
@@ -118,3 +120,6 @@ func since(began *time.Duration, now time.Duration, holds bool) time.Duration {
 	}
 	return now - *began
 }
+
+// isRecent reports whether something has happened, and less than limit ago.
+func isRecent(at, now, limit time.Duration) bool { return at != 0 && now-at < limit }

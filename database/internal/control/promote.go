@@ -21,50 +21,56 @@ const (
 	Switchover                  // this primary prepares to hand over
 	Swap                        // the previous primary is becoming the standby
 	Restarting                  // solevip restarts this primary in place
-	phases
+	phaseCount
 )
 
-type role struct {
-	epoch uint64 // for which the server was promoted; 0 once a demotion has begun
-	in    [phases]bool
+// roleState is how far this node has come in promoting or demoting its server.
+type roleState struct {
+	epoch   uint64 // for which the server was promoted; 0 once a demotion has begun
+	inPhase [phaseCount]bool
 	// neverWritable says that a promotion began on a read-only server, and didn't reach the ledger.
 	neverWritable bool
 }
 
 // In reports whether a phase is in progress.
-func (m *Machine) In(p Phase) bool { return m.role.in[p] }
+func (m *Machine) In(p Phase) bool { return m.role.inPhase[p] }
 
-// serves reports whether the server was promoted for the lease that this node holds.
-func (m *Machine) serves() bool { return m.role.epoch != 0 && m.role.epoch == m.ledger.Epoch }
+// isPromotedForLease reports whether the server was promoted for the lease that this node holds.
+func (m *Machine) isPromotedForLease() bool {
+	return m.role.epoch != 0 && m.role.epoch == m.ledger.Epoch
+}
 
-// writes also requires that the ledger has recorded that promotion.
-func (m *Machine) writes() bool {
+// isActivePrimary reports whether the server was promoted for this node's lease, and the ledger has
+// recorded that promotion.
+func (m *Machine) isActivePrimary() bool {
 	g := m.ledger
-	return m.serves() && !m.In(MakingWritable) && g.Data.Epoch == g.Epoch && g.isPrimary() && !g.Data.IsDetached()
+	isRecorded := g.Data.Epoch == g.Epoch && g.isPrimary() && !g.Data.IsDetached()
+	return m.isPromotedForLease() && !m.In(MakingWritable) && isRecorded
 }
 
 func (e Began) apply(m *Machine, _ time.Duration) {
-	m.role.in[e.Phase] = true
+	m.role.inPhase[e.Phase] = true
 	if g := m.ledger; e.Phase == Promotion {
-		m.role.neverWritable = m.role.epoch == 0 && !m.server.Writable && (g.isStandby() || g.isPrimary() && g.Data.Epoch != 0)
+		hadRole := g.isStandby() || g.isPrimary() && g.Data.Epoch != 0
+		m.role.neverWritable = m.role.epoch == 0 && !m.server.Writable && hadRole
 	}
 }
 
-func (e Ended) apply(m *Machine, _ time.Duration)   { m.role.in[e.Phase] = false }
+func (e Ended) apply(m *Machine, _ time.Duration)   { m.role.inPhase[e.Phase] = false }
 func (e Serving) apply(m *Machine, _ time.Duration) { m.role.epoch = e.Epoch }
 
 func (PromotionRecorded) apply(m *Machine, _ time.Duration) {
 	m.role.neverWritable = false
-	m.replacement, m.followerWait = replacement{settled: true}, FollowerWait{}
-	if m.heartbeat.fails() { // that was before this promotion, and the next may wait long for the standby
-		m.heartbeat.last = Outcome{}
+	m.replacement, m.followerWait = replacementState{oldProposalsAreStale: true}, FollowerWait{}
+	if m.heartbeat.failsLocally() { // that was before this promotion, and the next may wait long for the standby
+		m.heartbeat.lastOutcome = Outcome{}
 	}
 	m.resumeUpkeep()
 }
 
 func (e Promoted) apply(m *Machine, now time.Duration) {
 	m.role.epoch = e.Epoch
-	m.steps.ended(now, PromoteAgain, false)
+	m.steps.recordResult(now, PromoteAgain, false)
 }
 
 // Adopts reports whether db init named this node, and solevip has promoted no server since. No other
@@ -78,24 +84,27 @@ func (m *Machine) Adopts() bool {
 // nothing, unless the server was shut down cleanly after it.
 func (m *Machine) WhyIncomplete(row dbstate.Heartbeat, id string) string {
 	g := m.ledger
-	if standby := g.side(g.Data.Partner); standby.Serial == g.Data.Serial && standby.Data == g.Heartbeat.Data && standby.Applied > g.Heartbeat.Number {
+	standby := g.serverOf(g.Data.Partner)
+	reportIsCurrent := standby.Serial == g.Data.Serial && standby.Data == g.Heartbeat.Data
+	if reportIsCurrent && standby.Applied > g.Heartbeat.Number {
 		g.Heartbeat.Number, g.Heartbeat.Last = standby.Applied, false
 	}
 	switch moved := g.isPrimary() && g.Heartbeat.Last; {
-	case m.trust.missed != "" && !g.isPrimary():
-		return g.Self + ": " + m.trust.missed
+	case m.trust.missedWrites != "" && !g.isPrimary():
+		return g.Self + ": " + m.trust.missedWrites
 	case g.Data.Epoch == 0: // an operator has just named these data
 		return ""
-	case g.lacksHeartbeat(row) != "":
-		return g.lacksHeartbeat(row)
+	case g.whyRowIsOutdated(row) != "":
+		return g.whyRowIsOutdated(row)
 	case id != "" && !g.Data.Trusts(g.Self, id) && !moved:
 		return fmt.Sprintf("the data on %s were replaced or restored, and may be missing the last writes", g.Self)
 	}
 	return ""
 }
 
-// lacksHeartbeat says how a server's row falls short of the newest committed heartbeat, or "".
-func (g Standing) lacksHeartbeat(row dbstate.Heartbeat) string {
+// whyRowIsOutdated says how a server's heartbeat row falls short of the newest committed heartbeat,
+// or "".
+func (g Standing) whyRowIsOutdated(row dbstate.Heartbeat) string {
 	switch h := g.Heartbeat; {
 	case h.Number == 0:
 		return ""
@@ -114,7 +123,7 @@ func (m *Machine) PromotionNeedsDiskTest() (bool, error) {
 	if g.hasIntactStandby() && m.server.FullDisk != "" {
 		return false, fmt.Errorf("the disk of %s is full", m.server.FullDisk)
 	}
-	primary, _ := g.member(g.Data.Writer)
+	primary, _ := g.findMember(g.Data.Writer)
 	return g.hasIntactStandby() || primary.Node != g.Self && primary.Alive, nil
 }
 
@@ -126,26 +135,31 @@ func (m *Machine) MayRestoreStandby(before dbstate.Standing) bool {
 
 // ExpectsSwap reports whether this standby can count on the primary that handed over to follow it.
 func (m *Machine) ExpectsSwap() bool {
-	return m.ledger.HandedOver && m.ledger.isStandby() && m.ledger.mayFollow(m.ledger.Data.Writer)
+	return m.ledger.HandedOver && m.ledger.isStandby() && m.ledger.canFollowAtOnce(m.ledger.Data.Writer)
 }
 
-func (g Standing) mayFollow(node string) bool {
-	m, _ := g.member(node)
-	s := g.side(node)
-	return !g.Sealed && !m.Async && m.Alive && m.Report.Note == "" && s.Trusted && s.Up && !s.Stopped && s.Breaks == "" && s.FullDisk == ""
+// canFollowAtOnce reports whether a member is healthy enough to become the standby during a
+// switchover.
+func (g Standing) canFollowAtOnce(node string) bool {
+	m, _ := g.findMember(node)
+	s := g.serverOf(node)
+	daemonIsHealthy := m.Alive && m.Report.Note == ""
+	serverIsHealthy := s.Trusted && s.Up && !s.Stopped && s.Breaks == "" && s.FullDisk == ""
+	return !g.Sealed && !m.Async && daemonIsHealthy && serverIsHealthy
 }
 
 // Follower returns the member that can become the standby during a swap, or zero if there is none yet.
 // Recheck says that this server's own state is in the way. An error ends the wait.
 func (m *Machine) Follower(now time.Duration, epoch uint64, previous string) (_ Member, recheck bool, _ error) {
-	g, own := m.ledger, m.facts(now)
+	g, own := m.ledger, m.collectFacts(now)
+	servesEpoch := g.Epoch == epoch && g.Data.Epoch == epoch && own.Up
 	for _, member := range g.Members {
-		if g.Epoch == epoch && g.Data.Epoch == epoch && own.Up && g.side(member.Node).Source == g.Self && g.whyNotStandby(own, member) == "" {
+		if servesEpoch && g.serverOf(member.Node).Source == g.Self && g.whyNotStandby(own, member) == "" {
 			return member, false, nil
 		}
 	}
 	// A check in the middle of that node's step may show a passing fault, so only these end the wait.
-	if member, _ := g.member(previous); !member.Alive || member.Report.Note != "" {
+	if member, _ := g.findMember(previous); !member.Alive || member.Report.Note != "" {
 		return Member{}, false, errors.New(previous + " can't replicate")
 	}
 	return Member{}, !own.Up || own.Breaks != "", nil

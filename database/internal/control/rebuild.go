@@ -23,46 +23,48 @@ import (
 
 // A rebuild is heavy work for the primary, so the pause between attempts grows to an hour.
 const (
-	firstRebuildPause = 10 * time.Second
-	lastRebuildPause  = time.Hour
+	minRebuildPause = 10 * time.Second
+	maxRebuildPause = time.Hour
 )
 
-// deadEnd is why a replica can't continue with its data, in words for people, or "".
-type deadEnd string
+// rebuildCause is why a replica can't continue with its data, in words for people, or "".
+type rebuildCause string
 
 const (
-	rewindInterrupted deadEnd = "a rewind was interrupted"
-	aheadOfPrimary    deadEnd = "a previous primary sent it commits that were never acknowledged"
-	logMissing        deadEnd = "the primary no longer has the log that it needs"
+	rewindInterrupted rebuildCause = "a rewind was interrupted"
+	aheadOfPrimary    rebuildCause = "a previous primary sent it commits that were never acknowledged"
+	logMissing        rebuildCause = "the primary no longer has the log that it needs"
 )
 
-// rebuild is what the machine remembers for automatic rebuilds.
-type rebuild struct {
-	refusal      refusal
-	lastFailover lastFailover
-	claimed      bool          // it is this member's turn, or about to be
-	running      deadEnd       // the cause, from the step's choice to its end
-	failed       bool          // a failure was notified
-	next, pause  time.Duration // both are 0 once the replica has replicated
-	notice       dbstate.Notice
+// rebuildState is what the machine remembers for automatic rebuilds.
+type rebuildState struct {
+	followFailure   followFailure
+	lastFailover    lastFailover
+	claimed         bool         // it is this member's turn, or about to be
+	runningCause    rebuildCause // from the choice of the step to its end
+	failureNotified bool
+	notice          dbstate.Notice
+
+	nextAttemptAt, pause time.Duration // both are 0 once the replica has replicated
 }
 
-// refusal is the dead end that the last Follow met. It only counts for that primary and those data.
-type refusal struct {
-	cause           deadEnd
+// followFailure is the cause for a rebuild that the last [Follow] found. It only counts for that
+// primary and that copy.
+type followFailure struct {
+	cause           rebuildCause
 	primary, copyID string
 }
 
 // lastFailover is how the primary took over as a standby. A ledger before version 6 forgets that when
 // the previous primary is back, which may be before this node has compared its data.
 type lastFailover struct {
-	primary  string
-	previous netip.AddrPort
-	fork     string
+	primary      string
+	previous     netip.AddrPort
+	forkPosition string
 }
 
-func (f *lastFailover) note(g Standing) {
-	switch previous, known := g.member(g.Data.Former); {
+func (f *lastFailover) updateFromLedger(g Standing) {
+	switch previous, known := g.findMember(g.Data.Former); {
 	case g.Data.Clean && known:
 		*f = lastFailover{g.Data.Writer, previous.Address, g.Data.Position}
 	case g.Data.Writer != f.primary:
@@ -73,43 +75,45 @@ func (f *lastFailover) note(g Standing) {
 // Forks returns the positions at which standbys took over from the server that this replica still
 // follows, newest first. Errant transactions may be the last that it sent before one of them.
 func (m *Machine) Forks() (positions []string) {
-	if f := m.rebuild.lastFailover; f.fork != "" && f.previous == m.server.Source {
-		positions = append(positions, f.fork)
+	if f := m.rebuild.lastFailover; f.forkPosition != "" && f.previous == m.server.Source {
+		positions = append(positions, f.forkPosition)
 	}
 	for _, p := range m.ledger.Data.PastPromotions() {
-		if previous, known := m.ledger.member(p.Previous); known && previous.Address == m.server.Source {
+		if previous, known := m.ledger.findMember(p.Previous); known && previous.Address == m.server.Source {
 			positions = append(positions, p.Position)
 		}
 	}
 	return slices.Compact(positions)
 }
 
-func (m *Machine) deadEnd() deadEnd {
-	switch s, r := m.server, m.rebuild.refusal; {
+// whyNeedsRebuild says why this replica can't continue with its data, or "".
+func (m *Machine) whyNeedsRebuild() rebuildCause {
+	switch s, r := m.server, m.rebuild.followFailure; {
 	case m.WhyNotReplica() != nil:
 		return ""
-	case m.rebuild.running != "": // the files change meanwhile
-		return m.rebuild.running
+	case m.rebuild.runningCause != "": // the files change meanwhile
+		return m.rebuild.runningCause
 	case s.Rebuild.RewindInterrupted || m.RewindLostItsSource():
 		return rewindInterrupted
-	case s.Up && !m.replicates() && r.primary == m.ledger.Data.Writer && r.copyID == s.Copy:
+	case s.Up && !m.isReplicating() && r.primary == m.ledger.Data.Writer && r.copyID == s.Copy:
 		return r.cause
 	}
 	return ""
 }
 
-// rewoundPatience is how long a rewound server may wait for the log of a former primary. After a
+// rewoundWaitLimit is how long a rewound server may wait for the log of a previous primary. After a
 // switchover that one still sends it.
-const rewoundPatience = 30 * time.Second
+const rewoundWaitLimit = 30 * time.Second
 
 // RewindLostItsSource reports whether the primary changed before a rewound server became consistent.
 func (m *Machine) RewindLostItsSource() bool {
 	s, source := m.server, m.server.Rebuild.AwaitsLogFrom
-	return !s.Up && source.IsValid() && source != m.Primary().Address && s.at-s.downSince >= rewoundPatience
+	return !s.Up && source.IsValid() && source != m.Primary().Address && s.checkedAt-s.downSince >= rewoundWaitLimit
 }
 
-// replicates is false with errant transactions, because a receiver can connect in spite of them.
-func (m *Machine) replicates() bool {
+// isReplicating reports whether the server receives and replays the primary's log. It is false with
+// errant transactions, because a receiver can connect in spite of them.
+func (m *Machine) isReplicating() bool {
 	return m.server.Connected && m.server.Applying && m.server.Source == m.Primary().Address && m.Errant() == nil
 }
 
@@ -125,8 +129,8 @@ func (m *Machine) whyKeepData(copyID string) string {
 		return "the database is detached"
 	case m.mayBeOnlyCopy():
 		return "the replica may have the only complete copy"
-	case m.trust.note.err != nil:
-		return "the findings about the data can't be read (" + m.trust.note.err.Error() + ")"
+	case m.trust.findingsFile.readErr != nil:
+		return "the findings about the data can't be read (" + m.trust.findingsFile.readErr.Error() + ")"
 	case !g.Data.Trusts(g.Self, copyID) || m.server.Recovery != "":
 		return "the data were restored, or are not known to be complete"
 	case g.isStandby():
@@ -145,12 +149,14 @@ func (m *Machine) whyKeepData(copyID string) string {
 // claims. The first match wins, and the reasons that need an operator come first.
 func (m *Machine) whyNoRebuild() string {
 	g, s := m.ledger, m.server
-	primary := g.side(g.Data.Writer)
-	member, _ := g.member(primary.Node)
+	primary := g.serverOf(g.Data.Writer)
+	member, _ := g.findMember(primary.Node)
+	primaryIsReachable := !g.CutOff && g.Holds && member.Alive && primary.Fresh
+	findingsAreUnread := s.Copy != "" && s.Copy != m.trust.findingsFile.copyID
 	switch keep := m.whyKeepData(s.Copy); {
 	case !m.Rebuilds:
 		return "this node can't fetch copies from other nodes"
-	case m.deadEnd() == logMissing && !m.RebuildOnMissingLog:
+	case m.whyNeedsRebuild() == logMissing && !m.RebuildOnMissingLog:
 		return "database.rebuild_on_missing_log is off"
 	case s.Rebuild.KeptCopy != "":
 		return "the old data of an earlier automatic rebuild must first be deleted (" + s.Rebuild.KeptCopy + ")"
@@ -160,9 +166,9 @@ func (m *Machine) whyNoRebuild() string {
 		return "the disk of " + s.FullDisk + " is full"
 	case primary.FullDisk != "" || primary.NoRoomToSend:
 		return primary.Node + " has no room to make a copy"
-	case g.CutOff || !g.Holds || !member.Alive || !primary.Fresh || primary.Ails() || primary.Leaves():
+	case !primaryIsReachable || primary.Ails() || primary.Leaves():
 		return "the primary " + primary.Node + " is not known to be healthy"
-	case m.awaitsTableCount() || s.Copy != "" && s.Copy != m.trust.note.copyID:
+	case m.awaitsTableCount() || findingsAreUnread:
 		return "the check of the data has not finished"
 	}
 	return ""
@@ -176,7 +182,7 @@ func (g Standing) otherReplicas() (sides []proof.Side, earlier int) {
 		case member.Node == g.Self:
 			earlier = len(sides)
 		case member.Alive && member.Node != g.Data.Writer:
-			sides = append(sides, g.side(member.Node))
+			sides = append(sides, g.serverOf(member.Node))
 		}
 	}
 	return sides, earlier
@@ -188,13 +194,13 @@ func claimsRebuild(s proof.Side) bool { return s.ClaimsRebuild }
 // after such a step, so that each attempt has a new comparison with the primary.
 func (m *Machine) considerRebuild(now time.Duration) {
 	r := &m.rebuild
-	r.lastFailover.note(m.ledger)
-	if m.replicates() {
-		r.next, r.pause, r.failed = 0, 0, false
+	r.lastFailover.updateFromLedger(m.ledger)
+	if m.isReplicating() {
+		r.nextAttemptAt, r.pause, r.failureNotified = 0, 0, false
 	}
-	cause := m.deadEnd()
+	cause := m.whyNeedsRebuild()
 	proved := cause == rewindInterrupted || cause != "" && m.steps.last == Follow
-	if !proved || now < r.next || m.whyNoRebuild() != "" {
+	if !proved || now < r.nextAttemptAt || m.whyNoRebuild() != "" {
 		r.claimed = false
 		return
 	}
@@ -211,52 +217,60 @@ func (m *Machine) rebuildMayBegin() bool {
 	}
 	others, _ := m.ledger.otherReplicas()
 	busy := func(s proof.Side) bool { return s.ClaimsRebuild || s.Replication != nil && s.Replication.Rebuilding }
-	return len(others) == 0 || m.ledger.side(m.ledger.Self).ClaimsRebuild && !slices.ContainsFunc(others, busy)
+	ledgerShowsClaim := m.ledger.serverOf(m.ledger.Self).ClaimsRebuild
+	return len(others) == 0 || ledgerShowsClaim && !slices.ContainsFunc(others, busy)
 }
 
-// beginRebuild notifies only of the first attempt, and noteStepForRebuild only of the first failure.
+// beginRebuild records the cause of the rebuild that begins. It notifies only of the first attempt.
 func (m *Machine) beginRebuild() {
-	if m.rebuild.running = m.deadEnd(); m.rebuild.pause == 0 {
+	if m.rebuild.runningCause = m.whyNeedsRebuild(); m.rebuild.pause == 0 {
 		from := m.ledger.Data.Writer
-		m.notify(dbstate.RebuildStarted, "is being rebuilt automatically from "+from+", because "+string(m.deadEnd()))
+		m.notifyOfRebuild(dbstate.RebuildStarted,
+			"is being rebuilt automatically from "+from+", because "+string(m.whyNeedsRebuild()))
 	}
 }
 
-func (m *Machine) noteStepForRebuild(now time.Duration, e StepEnded) {
+// recordStepForRebuild takes the end of a [Follow] or a [Rebuild]. It notifies only of the first
+// failure.
+func (m *Machine) recordStepForRebuild(now time.Duration, e StepEnded) {
 	r := &m.rebuild
 	switch e.Step {
 	case Follow:
-		causes := map[Cause]deadEnd{UnacknowledgedTail: aheadOfPrimary, LogMissing: logMissing}
-		r.refusal = refusal{causes[e.Cause], m.steps.primary, m.server.copyID}
+		causes := map[Cause]rebuildCause{UnacknowledgedTail: aheadOfPrimary, LogMissing: logMissing}
+		r.followFailure = followFailure{causes[e.Cause], m.steps.primary, m.server.copyID}
 	case Rebuild:
 		if e.Err == nil {
-			m.notify(dbstate.RebuildDone, "was rebuilt automatically; no further automatic rebuild begins there "+
-				"until you delete the old data, which solevip db status "+m.Group+" lists on that node")
-		} else if !r.failed && e.Cause != Cancelled {
-			r.failed = true
-			m.notify(dbstate.RebuildFailed, "could not be rebuilt automatically, and solevip will try again: "+e.Err.Error())
+			m.notifyOfRebuild(dbstate.RebuildDone,
+				"was rebuilt automatically; no further automatic rebuild begins there "+
+					"until you delete the old data, which solevip db status "+m.Group+" lists on that node")
+		} else if !r.failureNotified && e.Cause != Cancelled {
+			r.failureNotified = true
+			m.notifyOfRebuild(dbstate.RebuildFailed,
+				"could not be rebuilt automatically, and solevip will try again: "+e.Err.Error())
 		}
-		r.pause = min(max(2*r.pause, firstRebuildPause), lastRebuildPause)
-		r.next, r.claimed, r.running = now+r.pause, false, ""
+		r.pause = min(max(2*r.pause, minRebuildPause), maxRebuildPause)
+		r.nextAttemptAt, r.claimed, r.runningCause = now+r.pause, false, ""
 	}
 }
 
-func (m *Machine) notify(outcome dbstate.RebuildOutcome, predicate string) {
+// notifyOfRebuild sets the notice for the operator. The predicate completes a sentence whose
+// subject is the replica.
+func (m *Machine) notifyOfRebuild(outcome dbstate.RebuildOutcome, predicate string) {
 	text := "the replica of " + m.Group + " on " + m.ledger.Self + " " + predicate
 	m.rebuild.notice = dbstate.Notice{Number: m.rebuild.notice.Number + 1, Outcome: outcome, Text: text}
 	m.emit(Notify{})
 }
 
-// explainDeadEnd adds the problem of a replica that needs a rebuild. That also explains a server
-// which is down.
-func (m *Machine) explainDeadEnd(problems []dbstate.Problem) []dbstate.Problem {
-	cause := m.deadEnd()
-	if cause == "" || m.trust.primaryLacks || m.mayBeOnlyCopy() {
+// addRebuildProblem adds the problem of a replica that needs a rebuild. It replaces the problem of
+// a server that is down, which it explains.
+func (m *Machine) addRebuildProblem(problems []dbstate.Problem) []dbstate.Problem {
+	cause := m.whyNeedsRebuild()
+	if cause == "" || m.trust.primaryLacksData || m.mayBeOnlyCopy() {
 		return problems
 	}
 	p := dbstate.Problem{Code: problem.NeedsRebuild, Text: "the replica needs a rebuild, because " + string(cause), Warns: true}
 	switch why := m.whyNoRebuild(); {
-	case m.rebuild.running != "" || why == "" && m.rebuild.pause == 0:
+	case m.rebuild.runningCause != "" || why == "" && m.rebuild.pause == 0:
 		p.Remedy = "wait: solevip rebuilds it automatically"
 	case why == "":
 		p.Remedy, p.Verb = "solevip tries another automatic rebuild after a pause; to rebuild it now", "rebuild"

@@ -21,88 +21,97 @@ const (
 	RehearsalLimit = 30 * time.Second
 	// rehearseEvery is doubled on the primary. The driver repeats the costly parts less often.
 	rehearseEvery = 5 * time.Second
-	// rehearsalLasts is how long a result counts while the later rehearsals end in errors.
-	rehearsalLasts = 2 * time.Minute
-	// mostFindings keeps the report short.
-	mostFindings = 16
+	// maxRehearsalAge is how long a result counts while the later rehearsals end in errors.
+	maxRehearsalAge = 2 * time.Minute
+	// maxFindings keeps the report short.
+	maxFindings = 16
 )
 
-type rehearsal struct {
-	running bool
-	started string // the server's [dbstate.State.Started], to which the next four fields belong
-	next    time.Duration
-	at      time.Duration // of the findings
-	found   []dbstate.Finding
-	err     string // of the last attempt
+// rehearsalState is what the machine remembers of the rehearsals on this server.
+type rehearsalState struct {
+	running     bool
+	serverStart string // the server's [dbstate.State.Started], to which the next four fields belong
+	nextAt      time.Duration
+	foundAt     time.Duration // of the findings
+	findings    []dbstate.Finding
+	lastError   string
 
-	// other is the last complete report of the primary or, on the primary, of its standby. It outlasts
-	// a restart of that server.
-	other proof.Rehearsal
+	// counterpartReport is the last complete report of [Machine.findCounterpart]. It outlasts a
+	// restart of that server.
+	counterpartReport proof.Rehearsal
 }
 
 func (m *Machine) scheduleRehearsal(now time.Duration) {
 	g, s, r := m.ledger, m.server, &m.rehearsal
-	if other := m.counterpart().Rehearsal; other.Done {
-		r.other = other
+	if other := m.findCounterpart().Rehearsal; other.Done {
+		r.counterpartReport = other
 	}
 	if !m.Rehearses || !s.Up || s.Started == "" || r.running {
 		return
 	}
-	if s.Started != r.started {
-		*r = rehearsal{started: s.Started, other: r.other}
+	if s.Started != r.serverStart {
+		*r = rehearsalState{serverStart: s.Started, counterpartReport: r.counterpartReport}
 	}
 	inRole := g.isPrimary() || g.isStandby() || s.Source.IsValid()
-	if inRole && now >= r.next && !m.upkeep.paused && !s.stop.Ordered && s.Recovery == "" && !g.Data.IsDetached() {
+	managed := !s.stop.Ordered && s.Recovery == "" && !g.Data.IsDetached()
+	if inRole && managed && now >= r.nextAt && !m.upkeep.paused {
 		r.running = true
 		m.emit(Rehearse{})
 	}
 }
 
-func (m *Machine) counterpart() proof.Side {
+// findCounterpart returns the server with which this one's rehearsal is compared. That is the
+// primary or, on the primary, its standby.
+func (m *Machine) findCounterpart() proof.Side {
 	if g := m.ledger; g.isPrimary() {
-		return g.side(g.Data.Partner)
+		return g.serverOf(g.Data.Partner)
 	}
-	return m.ledger.side(m.ledger.Data.Writer)
+	return m.ledger.serverOf(m.ledger.Data.Writer)
 }
 
 func (e Rehearsed) apply(m *Machine, now time.Duration) {
 	r := &m.rehearsal
-	r.running, r.next, r.err = false, now+rehearseEvery, ""
+	r.running, r.nextAt, r.lastError = false, now+rehearseEvery, ""
 	if m.ledger.isPrimary() {
-		r.next += rehearseEvery
+		r.nextAt += rehearseEvery
 	}
 	if e.Err == nil {
-		r.at, r.found = now, e.Found[:min(len(e.Found), mostFindings)]
-	} else if r.err = e.Err.Error(); r.at == 0 {
-		r.next = now + CheckEvery
+		r.foundAt, r.findings = now, e.Found[:min(len(e.Found), maxFindings)]
+	} else if r.lastError = e.Err.Error(); r.foundAt == 0 {
+		r.nextAt = now + CheckEvery
 	}
-	m.announce(now)
+	m.notifyIfFactsChanged(now)
 }
 
-// rehearsed returns the report, and the findings that count.
-func (m *Machine) rehearsed() (report proof.Rehearsal, problems []dbstate.Problem) {
+// summarizeRehearsal returns the report for the other nodes, and the findings that count as
+// problems.
+func (m *Machine) summarizeRehearsal() (report proof.Rehearsal, problems []dbstate.Problem) {
 	r, s := m.rehearsal, m.server
 	switch {
 	case !m.Rehearses || !s.Up:
 		return report, nil
-	case r.at == 0 || r.started != s.Started || s.at-r.at > rehearsalLasts:
-		report.Pending = arbiter.Brief(strings.TrimSuffix("the rehearsal of a takeover has not finished: "+r.err, ": "))
+	case r.foundAt == 0 || r.serverStart != s.Started || s.checkedAt-r.foundAt > maxRehearsalAge:
+		why := "the rehearsal of a takeover has not finished: " + r.lastError
+		report.Pending = arbiter.Brief(strings.TrimSuffix(why, ": "))
 		return report, nil
 	}
 	report.Done = true
-	for _, f := range r.found {
-		f.Warns = f.Needs == "" || r.other.Done // otherwise it is only listed, as beside an older release
-		if f.Needs == "" && m.ledger.isPrimary() {
+	for _, f := range r.findings {
+		// A missing table or library counts only if the counterpart is known to have it.
+		stepFails := f.Needs == ""
+		f.Warns = stepFails || r.counterpartReport.Done // otherwise it is only listed
+		if stepFails && m.ledger.isPrimary() {
 			f.Text += "; so the primary can't drop a failed standby, or switch over"
-		} else if f.Needs == "" {
+		} else if stepFails {
 			f.Text += "; so the server can't be promoted"
 		} else {
 			hash := fmt.Sprintf("%08x ", crc32.ChecksumIEEE([]byte(f.Needs)))
 			report.Lacks += hash
-			if !r.other.Done && m.counterpart().Rehearsal.Pending != "" { // an older release reports neither
+			// A counterpart that is down reports neither, so nothing waits for it.
+			if !r.counterpartReport.Done && m.findCounterpart().Rehearsal.Pending != "" {
 				report.Pending = "waiting for the primary's rehearsal"
 			}
-			if strings.Contains(r.other.Lacks, hash) || !f.Warns && m.ledger.isPrimary() {
+			if strings.Contains(r.counterpartReport.Lacks, hash) || !f.Warns && m.ledger.isPrimary() {
 				continue
 			}
 		}

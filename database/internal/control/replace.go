@@ -22,135 +22,157 @@ import (
 const (
 	// replaceAfter is how long a standby may be silent: four polls of the hold, less their jitter.
 	replaceAfter = 480 * time.Millisecond
-	// suspectPause is how long a member that was replaced, and was only slow, doesn't return that quickly.
-	suspectPause = 5 * time.Minute
-	// unfitLimit is how long a standby must be unfit without a break, beside a spare that is fit.
-	unfitLimit = 15 * time.Second
-	// nomineeTurn is how long a nominee has to acknowledge. Otherwise it is passed over for retryPause.
-	nomineeTurn, retryPause = 3 * time.Second, time.Minute
+	// slowStandbyPause is how long a standby that was replaced for being slow is a less trusted
+	// spare. The next standby then gets more time before it is replaced by that one.
+	slowStandbyPause = 5 * time.Minute
+	// ineligibleLimit is how long a standby must be ineligible without a break, until a spare that
+	// is ready replaces it.
+	ineligibleLimit = 15 * time.Second
+	// A nominee that doesn't acknowledge within nomineeTurn is passed over for passOverTime.
+	nomineeTurn, passOverTime = 3 * time.Second, time.Minute
 )
 
-// mention is a member, and when something happened to it.
-type mention struct {
+// timedNode is a member's name, and when something happened to that member.
+type timedNode struct {
 	node string
 	at   time.Duration
 }
 
-func (e mention) names(node string, now, within time.Duration) bool {
+// namesWithin reports whether the entry names a node, and is younger than a limit.
+func (e timedNode) namesWithin(node string, now, within time.Duration) bool {
 	return e.node == node && now-e.at < within
 }
 
-// replacement is what a primary remembers of its choice of a standby.
-type replacement struct {
-	spare                        string
-	nominee, passedOver, suspect mention
-	began                        time.Duration // when the standby fell silent, or was to be replaced
-	addedAt, unfitSince          time.Duration // of the standby
-	proposed                     uint64        // the serial that the ledger gets if it accepts the last proved standby
-	settled                      bool          // this process has changed the record, so the proposals of earlier ones are stale
+// replacementState is what a primary remembers of its choice of a standby.
+type replacementState struct {
+	spare       string    // the best member beside the standby
+	nominee     timedNode // the member that is to become the standby, and when its turn began
+	passedOver  timedNode // the last nominee that failed its turn
+	slowStandby timedNode // the last standby that was replaced for not acknowledging in time
+
+	beganAt                  time.Duration // when the standby fell silent, or was to be replaced
+	addedAt, ineligibleSince time.Duration // of the standby
+
+	// proposedSerial is the serial that the ledger gets if it accepts the last proved standby.
+	proposedSerial uint64
+	// oldProposalsAreStale says that this process has changed the ledger's record. The ledger then
+	// refuses whatever an earlier process has proposed.
+	oldProposalsAreStale bool
 }
 
-// grade says how good a standby a member would be.
-type grade int
+// candidateGrade says how good a standby a member would be.
+type candidateGrade int
 
 const (
-	unusable grade = iota
-	slow           // it may need long to connect, or to take over
-	copyOnly       // it would keep a second copy, but not take over
-	ready
+	gradeUnusable candidateGrade = iota
+	gradeSlow                    // it may need long to connect, or to take over
+	gradeCopyOnly                // it would keep a second copy, but not take over
+	gradeReady
 )
 
-func (m *Machine) grade(now time.Duration, own proof.Facts, member Member) grade {
-	p, r := m.ledger.pair(own, member.Node), m.replacement
+// gradeCandidate says how good a standby a member would be now.
+func (m *Machine) gradeCandidate(now time.Duration, own proof.Facts, member Member) candidateGrade {
+	p, r := m.ledger.combineReports(own, member.Node), m.replacement
 	// The nominee reconnects in order to acknowledge, and its failed proof has shut the others out.
-	if failed := r.nominee.node != "" && r.nominee.at == 0; (failed || member.Node == r.nominee.node) && m.ledger.Data.Partner == "" {
+	nomineeFailed := r.nominee.node != "" && r.nominee.at == 0
+	if (nomineeFailed || member.Node == r.nominee.node) && m.ledger.Data.Partner == "" {
 		p.Partner.Receiving = true
-		// A report is stale for a moment when two beats overlap. That must not end the nominee's turn.
-		p.Partner.Fresh = p.Partner.Fresh || !failed && now-r.nominee.at < CheckEvery
+		// A report is briefly stale when two renewals overlap. That must not end the turn.
+		p.Partner.Fresh = p.Partner.Fresh || !nomineeFailed && now-r.nominee.at < CheckEvery
 	}
 	switch {
 	case member.Async || !member.Alive || member.Life == "" || proof.WhyNoSpare(p) != "":
-		return unusable
-	case p.Partner.ReplaysSlowly() || r.passedOver.names(member.Node, now, retryPause):
-		return slow
+		return gradeUnusable
+	case p.Partner.ReplaysSlowly() || r.passedOver.namesWithin(member.Node, now, passOverTime):
+		return gradeSlow
 	case member.Unfit != "" || p.Partner.Obstacle != "" || p.Partner.Loses != "" || p.Partner.Rehearsal.Failed != "":
-		return copyOnly
+		return gradeCopyOnly
 	}
-	return ready
+	return gradeReady
 }
 
-// bestSpare prefers, among equals, a member that already acknowledges, and then the higher priority.
-func (m *Machine) bestSpare(now time.Duration, own proof.Facts) (node string, best grade) {
+// chooseBestSpare returns the member that would best replace the standby. Among equals it prefers
+// one that already acknowledges, and then the higher priority.
+func (m *Machine) chooseBestSpare(now time.Duration, own proof.Facts) (node string, best candidateGrade) {
 	g := m.ledger
 	for _, member := range g.Members {
 		if member.Node == g.Self || member.Node == g.Data.Partner {
 			continue
 		}
-		switch is := m.grade(now, own, member); {
-		case is == unusable:
+		switch grade := m.gradeCandidate(now, own, member); {
+		case grade == gradeUnusable:
 		case member.Node == g.Wanted && g.Data.Partner != "":
-			return member.Node, is
-		case is > best || is == best && g.side(member.Node).Acknowledges:
-			node, best = member.Node, is
+			return member.Node, grade
+		case grade > best || grade == best && g.serverOf(member.Node).Acknowledges:
+			node, best = member.Node, grade
 		}
 	}
 	return node, best
 }
 
-// nominate chooses the next standby. It returns why the present one is replaced, or "".
-func (m *Machine) nominate(now time.Duration, own proof.Facts, verdict proof.Verdict, silentFor time.Duration) (why string) {
+// nominateStandby chooses the next standby. It returns why the present one is replaced, or "".
+func (m *Machine) nominateStandby(
+	now time.Duration, own proof.Facts, verdict proof.Verdict, silentFor time.Duration,
+) (why string) {
 	g, r := m.ledger, &m.replacement
-	if s := g.side(r.suspect.node); !s.Fresh || !s.Up {
-		r.suspect = mention{}
+	if s := g.serverOf(r.slowStandby.node); !s.Fresh || !s.Up {
+		r.slowStandby = timedNode{}
 	}
 	if g.Data.Partner != "" || !m.server.Waits || m.Never && m.WaitsForNominee(now) == 0 {
-		r.began = 0
+		r.beganAt = 0
 	}
-	switch barred := !g.knowsNominees() || g.Maintenance || g.Sealed || g.CutOff || m.stallsByItself(now); {
-	case m.proposalIsOpen():
+	mustNotBegin := !g.supportsNominees() || g.Maintenance || g.Sealed || g.CutOff || m.isStalledLocally(now)
+	switch {
+	case m.hasPendingProposal():
 		return ""
-	case barred && r.began == 0 || !m.server.Writable:
-		r.spare, r.nominee, r.unfitSince = "", mention{}, 0
+	case mustNotBegin && r.beganAt == 0 || !m.server.Writable:
+		r.spare, r.nominee, r.ineligibleSince = "", timedNode{}, 0
 		return ""
 	case g.Data.Partner == "":
-		m.keepNominee(now, own)
+		m.keepOrChangeNominee(now, own)
 		return ""
-	case !m.standbyReceives(now):
+	case !m.standbyIsReceivingBacklog(now):
 		silentFor = min(max(silentFor, m.replies.Owed), now-r.addedAt, now-m.replies.Transfer.AdvancedAt)
 	}
-	spare, is := m.bestSpare(now, own)
-	r.spare, r.nominee = spare, mention{}
-	if why = m.whyReplace(now, verdict, silentFor, is); why != "" {
-		r.nominee, r.began = mention{spare, now}, now-silentFor
+	spare, grade := m.chooseBestSpare(now, own)
+	r.spare, r.nominee = spare, timedNode{}
+	if why = m.whyReplace(now, verdict, silentFor, grade); why != "" {
+		r.nominee, r.beganAt = timedNode{spare, now}, now-silentFor
 	}
 	return why
 }
 
 // whyReplace asks more of the spare the less is wrong with the standby. The first match wins.
-func (m *Machine) whyReplace(now time.Duration, verdict proof.Verdict, silentFor time.Duration, spare grade) string {
+func (m *Machine) whyReplace(
+	now time.Duration, verdict proof.Verdict, silentFor time.Duration, spare candidateGrade,
+) string {
 	g, r := m.ledger, &m.replacement
-	standby, _ := g.member(g.Data.Partner)
-	s, limit := g.side(standby.Node), replaceAfter
+	standby, _ := g.findMember(g.Data.Partner)
+	s, limit := g.serverOf(standby.Node), replaceAfter
 	handsOver := m.server.stop.Ordered || m.In(Switchover)
-	if s.Fresh && (spare < ready || handsOver || r.suspect.names(r.spare, now, suspectPause)) {
-		limit = m.patience() / 2
+	if s.Fresh && (spare < gradeReady || handsOver || r.slowStandby.namesWithin(r.spare, now, slowStandbyPause)) {
+		limit = m.standbyWaitLimit() / 2
 	}
 	obstacle := g.whyNoTakeover(standby)
-	switch unfitFor := since(&r.unfitSince, now, obstacle != "" && spare == ready); {
-	case spare == unusable:
+	ineligibleFor := trackDuration(&r.ineligibleSince, now, obstacle != "" && spare == gradeReady)
+	// One missed check is not enough.
+	serverIsDown := s.Reports && !s.Up && (verdict.Level == proof.Silent || standby.Life == "" && !s.LockedOut)
+	mayBeNeededAtOnce := handsOver && !standby.OutOfService || !m.stall.hasRecentCommit(now)
+	switch {
+	case spare == gradeUnusable:
 	case verdict.Level == proof.Broken && verdict.Node == standby.Node:
 		return verdict.Why
-	case g.whyLeaves() != "":
-		return g.whyLeaves()
-	case s.Reports && !s.Up && (verdict.Level == proof.Silent || standby.Life == "" && !s.LockedOut): // one missed check is not enough
+	case g.whyStandbyLeaves() != "":
+		return g.whyStandbyLeaves()
+	case serverIsDown:
 		return "the database server of " + standby.Node + " is down"
 	case silentFor >= limit:
 		return standby.Node + " has stopped acknowledging commits"
-	case handsOver && !standby.OutOfService || !m.stall.commitsEnd(now): // the standby may be needed at once
+	case mayBeNeededAtOnce:
 	case m.server.Backup != "": // the standby could not be shut out
 	case r.spare == g.Wanted:
 		return "a switchover to " + g.Wanted + " was requested"
-	case spare == ready && standby.OutOfService || unfitFor >= unfitLimit:
+	case spare == gradeReady && standby.OutOfService || ineligibleFor >= ineligibleLimit:
 		return obstacle
 	}
 	return ""
@@ -158,7 +180,7 @@ func (m *Machine) whyReplace(now time.Duration, verdict proof.Verdict, silentFor
 
 // whyNoTakeover says why a standby that has every commit would not replace a dead primary, or "".
 func (g Standing) whyNoTakeover(standby Member) string {
-	switch s := g.side(standby.Node); {
+	switch s := g.serverOf(standby.Node); {
 	case standby.Unfit != "":
 		return standby.Unfit
 	case !standby.Alive:
@@ -172,35 +194,38 @@ func (g Standing) whyNoTakeover(standby Member) string {
 	}
 }
 
-// keepNominee chooses while the ledger names no standby. A nominee stays for its turn.
-func (m *Machine) keepNominee(now time.Duration, own proof.Facts) {
+// keepOrChangeNominee chooses the nominee while the ledger names no standby. A nominee stays for
+// its turn.
+func (m *Machine) keepOrChangeNominee(now time.Duration, own proof.Facts) {
 	g, r := m.ledger, &m.replacement
-	r.spare, r.unfitSince = "", 0
+	r.spare, r.ineligibleSince = "", 0
 	if m.nominateFirstFollower(now) {
 		return
 	}
-	nominee, _ := g.member(r.nominee.node)
-	if m.grade(now, own, nominee) != unusable {
+	nominee, _ := g.findMember(r.nominee.node)
+	if m.gradeCandidate(now, own, nominee) != gradeUnusable {
 		if now-r.nominee.at < nomineeTurn || r.nominee.at != 0 && g.whyNotStandby(own, nominee) == "" {
 			return
 		}
-		r.passedOver = mention{nominee.Node, now}
+		r.passedOver = timedNode{nominee.Node, now}
 	}
 	// While commits wait for it, a late report or a missed check doesn't end the only chance.
-	if next, _ := m.bestSpare(now, own); next != "" || r.began == 0 || g.side(nominee.Node).Leaves() {
-		r.nominee = mention{next, now}
+	if next, _ := m.chooseBestSpare(now, own); next != "" || r.beganAt == 0 || g.serverOf(nominee.Node).Leaves() {
+		r.nominee = timedNode{next, now}
 	}
 }
 
-// proposalIsOpen reports whether the ledger may yet accept a standby whose proposal got no answer. No
-// other member may acknowledge in its place until a drop has made that proposal stale.
-func (m *Machine) proposalIsOpen() bool {
+// hasPendingProposal reports whether the ledger may yet accept a standby whose proposal got no
+// answer. No other member may acknowledge in its place until a drop has made that proposal stale.
+func (m *Machine) hasPendingProposal() bool {
 	g, r := m.ledger, m.replacement
-	return len(g.Members) > 2 && g.Data.Partner == "" && (r.proposed == g.Data.Serial+1 || !r.settled && m.server.Waits)
+	byThisProcess := r.proposedSerial == g.Data.Serial+1
+	byEarlierProcess := !r.oldProposalsAreStale && m.server.Waits
+	return len(g.Members) > 2 && g.Data.Partner == "" && (byThisProcess || byEarlierProcess)
 }
 
-// patience is alone_after, or its stand-in where that is "never".
-func (c Config) patience() time.Duration {
+// standbyWaitLimit is alone_after, or [LeastTolerance] where that is "never".
+func (c Config) standbyWaitLimit() time.Duration {
 	if c.Never {
 		return LeastTolerance
 	}
@@ -211,10 +236,10 @@ func (c Config) patience() time.Duration {
 // doesn't count as far as the former standby acknowledges.
 func (m *Machine) WaitsForNominee(now time.Duration) time.Duration {
 	r := m.replacement
-	if r.began == 0 || r.nominee.node == "" {
+	if r.beganAt == 0 || r.nominee.node == "" {
 		return 0
 	}
-	return max(min(max(m.heartbeat.at, r.began), r.began+nomineeTurn)+m.patience()-now, 0)
+	return max(min(max(m.heartbeat.committedAt, r.beganAt), r.beganAt+nomineeTurn)+m.standbyWaitLimit()-now, 0)
 }
 
 // LongestProof is how long a new standby may take to confirm the earlier commits.
@@ -226,36 +251,38 @@ func (m *Machine) ProofLimit(now time.Duration) time.Duration {
 	if left := m.WaitsForStandby(now); left > 0 {
 		return min(left, nomineeTurn)
 	} else if m.Nominee() != "" {
-		return min(max(m.patience(), nomineeTurn), LongestProof)
+		return min(max(m.standbyWaitLimit(), nomineeTurn), LongestProof)
 	}
 	return LongestProof
 }
 
 // CommitsEnd reports whether a commit has ended on this primary a moment ago.
-func (m *Machine) CommitsEnd(now time.Duration) bool { return m.stall.commitsEnd(now) }
+func (m *Machine) CommitsEnd(now time.Duration) bool { return m.stall.hasRecentCommit(now) }
 
 // Nominee returns the member that is to become the standby, or "".
 func (m *Machine) Nominee() string { return m.replacement.nominee.node }
 
-func (r *replacement) stepEnded(now time.Duration, e StepEnded) {
-	r.settled = r.settled || e.Err == nil && (e.Step == AddStandby || e.Step == DropStandby || e.Step == ReplaceStandby)
+func (r *replacementState) recordStep(now time.Duration, e StepEnded) {
+	changesRecord := e.Step == AddStandby || e.Step == DropStandby || e.Step == ReplaceStandby
+	r.oldProposalsAreStale = r.oldProposalsAreStale || e.Err == nil && changesRecord
 	switch {
 	case e.Step == AddStandby && e.Err == nil:
 		r.addedAt = now
 	case e.Step == AddStandby && e.Cause != NotInForce:
-		r.passedOver, r.nominee.at = mention{r.nominee.node, now}, 0 // its turn is over
+		r.passedOver, r.nominee.at = timedNode{r.nominee.node, now}, 0 // its turn is over
 	case e.Step == ReplaceStandby:
 		r.nominee.at = now
 	}
 }
 
-// knowsNominees reports whether the group has a third member, and no member runs an older release.
-func (g Standing) knowsNominees() bool {
+// supportsNominees reports whether the group has a third member, and no member runs a release that
+// ignores nominees.
+func (g Standing) supportsNominees() bool {
 	if len(g.Members) < 3 {
 		return false
 	}
 	for _, member := range g.Members {
-		if g.side(member.Node).IgnoresNominees() {
+		if g.serverOf(member.Node).IgnoresNominees() {
 			return false
 		}
 	}
@@ -266,7 +293,8 @@ func (g Standing) knowsNominees() bool {
 // that its server doesn't acknowledge. Without a daemon, a server reconnects as it was last set up.
 // While the ledger names no standby, any member may volunteer before its report shows that.
 func (g Standing) mayAcknowledge(member Member) bool {
-	s := g.side(member.Node)
-	known := g.Data.Partner != "" && s.Fresh && s.Up && s.Serial == g.Data.Serial && g.side(g.Self).Nominee != member.Node
+	s := g.serverOf(member.Node)
+	reportIsCurrent := s.Fresh && s.Up && s.Serial == g.Data.Serial
+	known := g.Data.Partner != "" && reportIsCurrent && g.serverOf(g.Self).Nominee != member.Node
 	return s.Acknowledges || s.Volunteers || !known && !(member.Async && s.Up)
 }

@@ -19,56 +19,59 @@ type Reading struct {
 	Err      error
 }
 
-// replica is what the machine remembers while the server follows another.
-type replica struct {
+// replicaState is what the machine remembers while the server follows another.
+type replicaState struct {
 	Reading
-	appliedAt     time.Duration // when Applied was first read
-	undated       bool          // the check before that read none, so it may have been applied long ago
-	advanced      time.Duration // when it last received or applied anything
-	stuckSince    time.Duration // since when it has had something to replay, and has not moved
-	orphanedSince time.Duration // since when it is disconnected from a primary that is down
-	blockedAt     time.Duration // when a check last found replay blocked
-	volunteers    bool          // the running Follow makes it acknowledge
-	pausedSince   time.Duration // since when replay is paused at pausedAt
-	pausedAt      string        // a position
-	following
+	appliedAt          time.Duration // when Applied was first read
+	appliedAtIsUnknown bool          // the check before that read none, so Applied may be old
+	advancedAt         time.Duration // when the server last received or applied anything
+	stuckSince         time.Duration // since when it has had something to replay, and has not moved
+	primaryDownSince   time.Duration // since when it is disconnected from a primary that is down
+	blockedAt          time.Duration // when a check last found replay blocked
+	followEnablesAcks  bool          // the running Follow makes it acknowledge
+	pausedSince        time.Duration // since when replay is paused at pausedPosition
+	pausedPosition     string
+	copyState
 }
 
-// following ends with a rebuild.
-type following struct {
+// copyState is the part of [replicaState] that belongs to one copy of the data, and ends with a
+// rebuild.
+type copyState struct {
 	interruptedSince time.Duration
 	comparison       comparison
 	tables           tableDifference
 
 	// These outlast the process: see [Findings].
-	errant   Outcome
-	onlyCopy onlyCopy
-	matched  int
+	errant        Outcome
+	onlyCopy      onlyCopyFinding
+	matchedTables int
 }
 
 // chooseAsReplica leaves working replication alone: a server may forget what it has received when
 // its receiver is started again.
 func (m *Machine) chooseAsReplica(now time.Duration) (Step, string) {
 	g, s := m.ledger, m.server
-	primary, known := g.member(g.Data.Writer)
+	primary, known := g.findMember(g.Data.Writer)
 	follows := s.Source.IsValid() && s.Source == primary.Address
 	// An incomplete check may lack the source. The former primary is known to have none.
-	unread := !s.Source.IsValid() && s.Unsure != "" && g.Data.Former != g.Self
-	interrupted := since(&m.replica.interruptedSince, now, unread || follows && !(s.Connected && s.Applying))
+	sourceUnknown := !s.Source.IsValid() && s.Unsure != "" && g.Data.Former != g.Self
+	isInterrupted := sourceUnknown || follows && !(s.Connected && s.Applying)
+	interruptedFor := trackDuration(&m.replica.interruptedSince, now, isInterrupted)
 	// A standby that has restarted can't take over, so it has nothing to lose, and commits wait for it.
 	restarted := g.isStandby() && s.Life != "" && s.Life != g.Data.Life
-	present := primary.Alive || primary.Promised && (restarted || follows && s.Connected && s.Acknowledges && g.isStandby())
+	isWorkingStandby := follows && s.Connected && s.Acknowledges && g.isStandby()
+	primaryIsPresent := primary.Alive || primary.Promised && (restarted || isWorkingStandby)
 	switch {
 	case !known:
-		return nothing, g.Data.Writer + " was the last primary, but isn't in this node's configuration"
-	case m.mustUnblock(now):
+		return noStep, g.Data.Writer + " was the last primary, but isn't in this node's configuration"
+	case m.mustUnblockReplay(now):
 		return Unblock, "replay is blocked, and the database server of " + primary.Node + " is down"
-	case !g.Holds || !present || g.side(primary.Node).Lacks != "":
-		return nothing, "waiting for " + primary.Node + ", the last primary, to be available again, or for a failover"
+	case !g.Holds || !primaryIsPresent || g.serverOf(primary.Node).Lacks != "":
+		return noStep, "waiting for " + primary.Node + ", the last primary, to be available again, or for a failover"
 	case m.ReplicatesOnlyIfVouched():
-		return nothing, "the data were replaced or restored, and stay as they are until db rebuild, db init or db accept-loss"
-	case unread && interrupted < reconnectTime:
-		return nothing, s.Unsure
+		return noStep, "the data were replaced or restored, and stay as they are until db rebuild, db init or db accept-loss"
+	case sourceUnknown && interruptedFor < reconnectTime:
+		return noStep, s.Unsure
 	case !follows:
 		return Follow, "not replicating from " + primary.Node
 	case !s.Acknowledges && m.ShouldAcknowledge():
@@ -76,34 +79,34 @@ func (m *Machine) chooseAsReplica(now time.Duration) (Step, string) {
 	case s.Acknowledges && !m.ShouldAcknowledge():
 		return Follow, "this node becomes an asynchronous replica, because it is not the synchronous standby"
 	case s.Connected && m.leavesReplayPaused(now):
-		return nothing, "replay was stopped, perhaps by a dump; solevip resumes it after " + proof.PauseTime.String()
+		return noStep, "replay was stopped, perhaps by a dump; solevip resumes it after " + proof.PauseTime.String()
 	case m.mustCompare():
 		return Follow, "this replica has not been compared with " + primary.Node + " since the last promotion"
-	case interrupted < reconnectTime:
-		return nothing, "replicating from " + primary.Node
-	case g.isStandby() && g.side(primary.Node).Ails():
-		return nothing, "no action, because " + primary.Node + " accepts no writes and a failover may follow"
+	case interruptedFor < reconnectTime:
+		return noStep, "replicating from " + primary.Node
+	case g.isStandby() && g.serverOf(primary.Node).Ails():
+		return noStep, "no action, because " + primary.Node + " accepts no writes and a failover may follow"
 	case g.isStandby() && primary.Outdated && !restarted:
-		return nothing, "no action until " + primary.Node + " reports its database state"
+		return noStep, "no action until " + primary.Node + " reports its database state"
 	case s.Connected && s.Replay.Blocked != "":
 		return Follow, s.Replay.Blocked + "; solevip keeps trying to resume it"
 	}
-	return Follow, fmt.Sprintf("replication has been interrupted for %v", interrupted.Round(time.Second))
+	return Follow, fmt.Sprintf("replication has been interrupted for %v", interruptedFor.Round(time.Second))
 }
 
 // leavesReplayPaused reports whether a pause of replay may go on. It ends early when the standby is
 // about to take over.
 func (m *Machine) leavesReplayPaused(now time.Duration) bool {
 	g := m.ledger
-	primary, _ := g.member(g.Data.Writer)
-	side := g.side(primary.Node)
+	primary, _ := g.findMember(g.Data.Writer)
+	side := g.serverOf(primary.Node)
 	needed := g.isStandby() && (g.Wanted == g.Self || primary.OutOfService || side.Leaves() || side.Ails())
 	return m.server.Replay.Paused && now-m.replica.pausedSince < proof.PauseTime && !needed
 }
 
-// completesEviction reports whether this standby only has to take the new name that an eviction gave
+// mustTakeNewName reports whether this standby only has to take the new name that an eviction gave
 // it. Commits wait until it does, so maintenance must not delay that.
-func (m *Machine) completesEviction() bool {
+func (m *Machine) mustTakeNewName() bool {
 	s := m.server
 	return s.Renamed && s.Connected && m.ledger.isStandby() && s.Source == m.Primary().Address
 }
@@ -117,20 +120,26 @@ func (m *Machine) ShouldAcknowledge() bool {
 	if g.Data.Partner != "" {
 		return g.isStandby()
 	}
-	if nominee, s := g.side(g.Data.Writer).Nominee, m.server; nominee != "" {
-		self, _ := g.member(g.Self)
-		return nominee == g.Self && !self.Async || s.Acknowledges && s.Connected && s.Source == m.Primary().Address
+	if nominee, s := g.serverOf(g.Data.Writer).Nominee, m.server; nominee != "" {
+		self, _ := g.findMember(g.Self)
+		stillAcknowledges := s.Acknowledges && s.Connected && s.Source == m.Primary().Address
+		return nominee == g.Self && !self.Async || stillAcknowledges
 	}
 	// The previous primary comes first, because a switchover waits for it.
-	previous := slices.DeleteFunc(slices.Clone(g.Members), func(o Member) bool { return o.Node != g.Data.Former || !g.Data.Clean || !g.knowsNominees() })
+	prefersPrevious := g.Data.Clean && g.supportsNominees()
+	previous := slices.DeleteFunc(slices.Clone(g.Members), func(o Member) bool {
+		return o.Node != g.Data.Former || !prefersPrevious
+	})
 	for _, member := range append(previous, g.Members...) {
-		s, self := g.side(member.Node), member.Node == g.Self
+		s, self := g.serverOf(member.Node), member.Node == g.Self
 		if self {
 			s.Trusted = g.Data.Trusts(g.Self, m.server.Copy)
 		}
+		isDown := !self && (!member.Alive || member.Life == "")
+		isLeaving := (member.OutOfService || s.Leaves()) && g.supportsNominees()
 		switch {
-		case member.Node == g.Data.Writer || member.Async || !s.Trusted || !self && (!member.Alive || member.Life == ""):
-		case s.Breaks == "" && s.FullDisk == "" && !((member.OutOfService || s.Leaves()) && g.knowsNominees()):
+		case member.Node == g.Data.Writer || member.Async || !s.Trusted || isDown:
+		case s.Breaks == "" && s.FullDisk == "" && !isLeaving:
 			return self
 		case fallback == "":
 			fallback = member.Node
@@ -142,32 +151,33 @@ func (m *Machine) ShouldAcknowledge() bool {
 // Errant returns the error of the last comparison if that found errant transactions, or nil.
 func (m *Machine) Errant() error { return m.replica.errant.Err }
 
-func (r *replica) note(now time.Duration, s dbstate.State, is Reading) {
+// recordReading takes the state of replay and the heartbeats that a check has read.
+func (r *replicaState) recordReading(now time.Duration, s dbstate.State, reading Reading) {
 	if s.Replay.Blocked != "" {
 		r.blockedAt = now
 	}
-	if s.Position != r.pausedAt { // replay has run since the last check, so this is another pause
-		r.pausedSince, r.pausedAt = 0, s.Position
+	if s.Position != r.pausedPosition { // replay has run since the last check, so this is another pause
+		r.pausedSince, r.pausedPosition = 0, s.Position
 	}
-	since(&r.pausedSince, now, s.Replay.Paused)
-	if r.Err = is.Err; is.Err != nil {
+	trackDuration(&r.pausedSince, now, s.Replay.Paused)
+	if r.Err = reading.Err; reading.Err != nil {
 		return
 	}
-	if is.Applied != r.Applied {
-		r.appliedAt, r.undated = now, r.Applied.Number == 0
+	if reading.Applied != r.Applied {
+		r.appliedAt, r.appliedAtIsUnknown = now, r.Applied.Number == 0
 	}
-	if is.Applied.Data == r.Applied.Data && is.Applied.Number >= r.Applied.Number {
-		is.Received = max(is.Received, r.Received) // the primary's newest may be on its way
+	if reading.Applied.Data == r.Applied.Data && reading.Applied.Number >= r.Applied.Number {
+		reading.Received = max(reading.Received, r.Received) // the primary's newest may be on its way
 	}
-	r.Reading = is
+	r.Reading = reading
 }
 
-// advances reports whether replay had applied a new heartbeat shortly before a check.
-func (r *replica) advances(checked time.Duration) bool {
+// isReplayAdvancing reports whether replay had applied a new heartbeat shortly before a check.
+func (r *replicaState) isReplayAdvancing(checked time.Duration) bool {
 	// Several heartbeats that wait behind one of unknown age prove nothing.
-	mayStand := r.undated && r.Received >= r.Applied.Number+uint64(proof.Standstill/proof.Every)
-	return r.appliedAt != 0 && !mayStand && checked-r.appliedAt < proof.Standstill-proof.Every/2 // checks come a second apart
+	mayStand := r.appliedAtIsUnknown && r.Received >= r.Applied.Number+uint64(proof.Standstill/proof.Every)
+	return !mayStand && isRecent(r.appliedAt, checked, proof.Standstill-proof.Every/2) // checks come a second apart
 }
 
 // Volunteers reports whether the [Follow] that was chosen last makes this replica acknowledge.
-func (m *Machine) Volunteers() bool { return m.replica.volunteers }
+func (m *Machine) Volunteers() bool { return m.replica.followEnablesAcks }

@@ -15,21 +15,24 @@ import (
 //     PostgreSQL shows one. The other standbys lose that right when they are stopped.
 //  4. The server is promoted when db accept-loss has named it, and its recovery has ended.
 
-// restored reports whether an operator has replaced the data that the ledger lists for this node.
-func (m *Machine) restored() bool {
+// wasRestored reports whether an operator has replaced the data that the ledger lists for this
+// node.
+func (m *Machine) wasRestored() bool {
 	g, s := m.ledger, m.server
 	replaced := s.Copy != "" && g.Data.CopyOf(g.Self) != "" && !g.Data.Trusts(g.Self, s.Copy)
 	return s.Recovery != "" || replaced && !m.hasNewCopy()
 }
 
-// anyRestored reports whether that has happened on this node or another.
-func (m *Machine) anyRestored() bool {
-	return m.restored() || slices.ContainsFunc(m.ledger.Members, func(o Member) bool { return o.Alive && m.Side(o.Node).Restored })
+// anyMemberWasRestored reports whether an operator has replaced the data of this node, or of
+// another that is alive.
+func (m *Machine) anyMemberWasRestored() bool {
+	reportsRestore := func(o Member) bool { return o.Alive && m.Side(o.Node).Restored }
+	return m.wasRestored() || slices.ContainsFunc(m.ledger.Members, reportsRestore)
 }
 
 // ReplicatesOnlyIfVouched reports whether a restored replica is kept disconnected.
 func (m *Machine) ReplicatesOnlyIfVouched() bool {
-	return m.restored() && !m.server.Connected && m.server.Recovery == "" && m.WhyNotReplica() == nil
+	return m.wasRestored() && !m.server.Connected && m.server.Recovery == "" && m.WhyNotReplica() == nil
 }
 
 // WhyRecoveryWaits says why an operator's recovery must not be ended by a promotion, or "".
@@ -50,5 +53,5 @@ func (m *Machine) demotionSparesRestore() bool {
 	if s.Recovery != "" {
 		return m.ledger.Data.Epoch != 0 // after db accept-loss, a promotion may have begun
 	}
-	return m.restored() && s.Up && !s.Writable && (m.role.neverWritable || m.Rejection() != "")
+	return m.wasRestored() && s.Up && !s.Writable && (m.role.neverWritable || m.Rejection() != "")
 }

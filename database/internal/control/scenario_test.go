@@ -46,7 +46,7 @@ import (
 // Indented lines are the machine's answers. -rewrite writes them.
 func TestScenarios(t *testing.T) {
 	golden.Scenarios(t, "testdata/*.txt", func(t *testing.T, text string) string {
-		p := &player{t: t, now: time.Hour, said: map[string]string{}}
+		p := &player{t: t, now: time.Hour, lastReported: map[string]string{}}
 		p.m.Config = Config{Group: "orders", AloneAfter: 5 * time.Second, DownAfter: 4 * time.Second}
 		for line := range strings.Lines(text) {
 			if !strings.HasPrefix(line, " ") {
@@ -64,16 +64,16 @@ type player struct {
 	now time.Duration
 	out strings.Builder
 
-	ledger   dbstate.Standing
-	server   dbstate.State
-	stop     dbstate.Stop
-	db2, db3 proof.Facts
-	row      dbstate.Heartbeat
-	transfer string
-	replies  Replies
-	hangs    bool
-	roleLane string            // what runs there
-	said     map[string]string // the last value of each part of the status
+	ledger       dbstate.Standing
+	server       dbstate.State
+	stop         dbstate.Stop
+	db2, db3     proof.Facts
+	row          dbstate.Heartbeat
+	transfer     string
+	replies      Replies
+	hangs        bool
+	roleLane     string            // what runs there
+	lastReported map[string]string // the last value of each part of the status
 
 	showsError, showsReport bool
 	notes                   map[string]Findings // by copy
@@ -83,23 +83,23 @@ func (p *player) play(line string) {
 	switch verb, rest, _ := strings.Cut(line, " "); verb {
 	case "", "#":
 	case "primary", "standby":
-		p.begin(verb == "primary")
+		p.beginPair(verb == "primary")
 	case "config":
-		p.set(&p.m.Config, rest)
+		p.setFields(&p.m.Config, rest)
 	case "server":
 		rest, fresh := strings.CutPrefix(rest, "new ")
 		if fresh {
 			p.server = dbstate.State{}
 		}
-		p.set(&p.server, rest)
+		p.setFields(&p.server, rest)
 	case "unit":
-		p.set(&p.stop, rest)
+		p.setFields(&p.stop, rest)
 	case "ledger":
-		p.set(&p.ledger, rest)
+		p.setFields(&p.ledger, rest)
 	case "db2":
-		p.set(&p.db2, rest)
+		p.setFields(&p.db2, rest)
 	case "db3":
-		p.set(&p.db3, rest)
+		p.setFields(&p.db3, rest)
 	case "third":
 		p.ledger.Members = append(slices.Clone(p.ledger.Members), Member{Peer: dbstate.Peer{Node: "db3"}})
 		p.ledger.Data.Copies += " db3=c3"
@@ -109,7 +109,7 @@ func (p *player) play(line string) {
 	case "member":
 		name, fields, _ := strings.Cut(rest, " ")
 		p.ledger.Members = slices.Clone(p.ledger.Members)
-		p.set(&p.ledger.Members[slices.IndexFunc(p.ledger.Members, func(m Member) bool { return m.Node == name })], fields)
+		p.setFields(&p.ledger.Members[slices.IndexFunc(p.ledger.Members, func(m Member) bool { return m.Node == name })], fields)
 	case "heartbeats":
 		p.hangs = rest == "hang"
 	case "held":
@@ -122,10 +122,10 @@ func (p *player) play(line string) {
 			p.t.Fatal(err)
 		}
 		for range d / CheckEvery {
-			p.second()
+			p.playSecond()
 		}
 	case "done":
-		p.end(rest)
+		p.endStepOrTask(rest)
 	case "errors":
 		p.showsError = true
 	case "report":
@@ -176,7 +176,7 @@ var (
 	}
 )
 
-func (p *player) set(into any, fields string) {
+func (p *player) setFields(into any, fields string) {
 	d := json.NewDecoder(strings.NewReader("{" + constants.Replace(fieldName.ReplaceAllString(fields, `"$1":`)) + "}"))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
@@ -184,7 +184,7 @@ func (p *player) set(into any, fields string) {
 	}
 }
 
-func (p *player) begin(primary bool) {
+func (p *player) beginPair(primary bool) {
 	p.row = dbstate.Heartbeat{Data: "D", Number: 50}
 	p.play(`ledger Self: "db1", Holds: true, Data: {Epoch: 3, Life: "1", Copies: "db1=c1 db2=c2"}, Members: [
 		{Node: "db1", Address: "10.0.0.1:3306", Life: "1", Alive: true},
@@ -194,7 +194,7 @@ func (p *player) begin(primary bool) {
 		p.play(`ledger Data: {Writer: "db2", Partner: "db1"}`)
 		p.play(`server Source: "10.0.0.2:3306", Connected: true, Applying: true, Acknowledges: true`)
 		p.play(`db2 up: true, open: true`)
-		p.m.replica.comparison.epoch = p.ledger.Data.Epoch
+		p.m.replica.comparison.passedEpoch = p.ledger.Data.Epoch
 		return
 	}
 	p.play(`ledger Epoch: 3, Data: {Writer: "db1", Partner: "db2"}`)
@@ -203,15 +203,15 @@ func (p *player) begin(primary bool) {
 	p.step(Serving{3})
 }
 
-// second is one round of the keeper's loop, with its heartbeat.
-func (p *player) second() {
+// playSecond is one round of the keeper's loop, with its heartbeat.
+func (p *player) playSecond() {
 	p.now += CheckEvery
 	p.db2.Data, p.db2.Applied, p.db2.Received = p.row.Data, p.row.Number, p.row.Number
 	p.ledger.Members = slices.Clone(p.ledger.Members)
 	p.ledger.Members[1].Report = arbiter.Served{Copy: "c2", Facts: p.db2.String()}
 	if len(p.ledger.Members) > 2 {
 		p.db3.Data, p.db3.Applied, p.db3.Received = p.row.Data, p.row.Number, p.row.Number
-		p.ledger.Members[0].Report = arbiter.Served{Copy: "c1", Facts: p.m.facts(p.now).String()}
+		p.ledger.Members[0].Report = arbiter.Served{Copy: "c1", Facts: p.m.collectFacts(p.now).String()}
 		p.ledger.Members[2].Report = arbiter.Served{Copy: "c3", Facts: p.db3.String()}
 	}
 	p.step(Recorded{p.ledger})
@@ -225,7 +225,7 @@ func (p *player) second() {
 		}
 		p.step(p.replies)
 	}
-	if p.m.trust.note.copyID != p.server.Copy && p.server.Copy != "" {
+	if p.m.trust.findingsFile.copyID != p.server.Copy && p.server.Copy != "" {
 		p.step(NoteRead{Copy: p.server.Copy, Findings: p.notes[p.server.Copy]})
 	}
 	p.step(Observed{Observe: p.m.Step(p.now, CheckBegan{})[0].(Observe), State: p.server, Stop: p.stop})
@@ -243,14 +243,14 @@ func (p *player) second() {
 	p.report("unsure", p.m.State().Unsure)
 	p.report("fault", p.m.Fault(p.now))
 	p.step(Decide{RoleLaneFree: p.roleLane == ""})
-	rehearsal := p.m.facts(p.now).Rehearsal
+	rehearsal := p.m.collectFacts(p.now).Rehearsal
 	p.report("rehearsal", cmp.Or(rehearsal.Failed, rehearsal.Pending))
 	p.report("nominee", p.m.Nominee())
 	p.report("status", p.m.Status().Doing)
 	if p.showsError {
 		p.report("error", p.m.Status().Failed)
 	}
-	if f := p.m.facts(p.now); p.showsReport {
+	if f := p.m.collectFacts(p.now); p.showsReport {
 		p.report("receiving", fmt.Sprint(f.Receiving))
 		p.report("errant", map[bool]string{true: "yes"}[f.Extra])
 		p.report("only copy", p.m.Findings().OnlyCopy)
@@ -266,7 +266,7 @@ func (p *player) second() {
 	p.report("next", remedy)
 }
 
-func (p *player) end(words string) {
+func (p *player) endStepOrTask(words string) {
 	name, failure, failed := strings.Cut(words, " ")
 	switch task := dbstate.Task(name); {
 	case p.m.upkeep.tasks[task].running:
@@ -297,7 +297,7 @@ func (p *player) step(e Event) {
 	for _, action := range p.m.Step(p.now, e) {
 		switch a := action.(type) {
 		case RunStep:
-			p.roleLane, p.said["status"] = stepNames[a.Step], p.m.Status().Doing
+			p.roleLane, p.lastReported["status"] = stepNames[a.Step], p.m.Status().Doing
 			p.print("-> " + p.roleLane + ": " + a.Why)
 		case RunTask:
 			p.print("-> upkeep: " + string(a.Task))
@@ -321,8 +321,8 @@ func (p *player) step(e Event) {
 }
 
 func (p *player) report(part, is string) {
-	if p.said[part] != is {
-		p.said[part] = is
+	if p.lastReported[part] != is {
+		p.lastReported[part] = is
 		p.print(part + ": " + cmp.Or(is, "(none)"))
 	}
 }

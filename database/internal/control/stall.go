@@ -13,27 +13,28 @@ import (
 type stallCause int
 
 const (
-	noStall     stallCause = iota // also where nothing is known
-	behindLock                    // this and the next two cause no failover
-	behindQueue                   // of clients' work
-	behindStandby
-	onStorage // from here on another server does better
-	onServer
+	noStall        stallCause = iota // also where nothing is known
+	stalledByLock                    // this and the next two cause no failover
+	stalledByQueue                   // of clients' work
+	stalledByStandby
+	stalledByStorage // from here on another server does better
+	stalledByServer
 	heartbeatsFail
 	staysReadOnly
-	unresponsive
-	dead
+	serverUnresponsive
+	serverDown
 )
 
 // isLocal reports whether the cause lies in this node's storage or server.
-func (c stallCause) isLocal() bool { return c >= onStorage }
+func (c stallCause) isLocal() bool { return c >= stalledByStorage }
 
-// code is "" where another problem reports the cause.
-func (c stallCause) code() problem.Code {
+// problemCode returns the code under which the stall is reported. It is "" where another problem
+// reports the cause.
+func (c stallCause) problemCode() problem.Code {
 	switch c {
-	case behindLock, behindQueue:
+	case stalledByLock, stalledByQueue:
 		return problem.WritesHeldUp
-	case onStorage, onServer, heartbeatsFail:
+	case stalledByStorage, stalledByServer, heartbeatsFail:
 		return problem.WritesHang
 	}
 	return ""
@@ -47,134 +48,140 @@ func (c stallCause) String() string {
 	}[c]
 }
 
-// causeOf explains a check of the primary. The order matters: a wait that is no fault of this node
-// excuses a full disk, and a heartbeat that timed out.
-func causeOf(s dbstate.State, heartbeat time.Duration, failing bool) stallCause {
+// findStallCause explains a check of the primary. The order matters: a wait that is no fault of
+// this node excuses a full disk, and a heartbeat that timed out.
+func findStallCause(s dbstate.State, heartbeat time.Duration, failing bool) stallCause {
 	switch on, late := s.Stall.On, heartbeat > SlowHeartbeat || failing; {
 	case !s.Up && (s.Process == dbstate.ProcessGone || s.Exiting):
-		return dead
+		return serverDown
 	case !s.Up && s.Process == dbstate.ProcessRuns:
-		return unresponsive
+		return serverUnresponsive
 	case !s.Up:
 		return noStall
 	case !s.Writable:
 		return staysReadOnly
 	case on == dbstate.OnLock:
-		return behindLock
+		return stalledByLock
 	case on == dbstate.OnPartner:
-		return behindStandby
+		return stalledByStandby
 	case late && (on == dbstate.OnStorage || s.FullDisk != ""):
-		return onStorage
+		return stalledByStorage
 	case on == dbstate.OnQueue:
-		return behindQueue
+		return stalledByQueue
 	case failing:
 		return heartbeatsFail
 	case late && on == dbstate.OnServer:
-		return onServer
+		return stalledByServer
 	}
 	return noStall
 }
 
-// stall measures for how long, and why, no commit has ended on the primary.
-type stall struct {
+// stallState measures for how long, and why, no commit has ended on the primary.
+type stallState struct {
 	cause      stallCause
 	since      time.Duration // when any cause began
 	localSince time.Duration // when a local one did
-	updated    time.Duration
+	updatedAt  time.Duration
 
-	lastCommit    time.Duration
-	diskExhausted bool          // only heartbeats commit, so they don't count
-	witnessed     bool          // the standby receives commits from a server that responds to no check
-	unwitnessed   time.Duration // until when such a server may have committed unseen
-	cutOff        time.Duration // when the ledger was last unreachable
+	lastCommitAt       time.Duration
+	diskExhausted      bool          // only heartbeats commit, so they don't count
+	standbySeesCommits bool          // it receives them from a server that responds to no check
+	unseenUntil        time.Duration // until when such a server may have committed unseen
+	cutOffAt           time.Duration // when the ledger was last unreachable
 }
 
 func (e DiskTested) apply(m *Machine, _ time.Duration) { m.stall.diskExhausted = e.Exhausted }
 
 // WritesOnFullDisk reports whether the keeper must look for clients' commits between two heartbeats.
 // A heartbeat needs no new block, so it may commit on a disk on which every client's write fails.
-func (m *Machine) WritesOnFullDisk() bool { return m.writes() && m.server.FullDisk != "" }
+func (m *Machine) WritesOnFullDisk() bool { return m.isActivePrimary() && m.server.FullDisk != "" }
 
-func (v *stall) noteCommit(now time.Duration) {
+func (v *stallState) recordCommit(now time.Duration) {
 	if !v.diskExhausted {
-		v.lastCommit = now
+		v.lastCommitAt = now
 	}
 }
 
-// commitsEnd reports whether a commit has ended a moment ago.
-func (v *stall) commitsEnd(now time.Duration) bool {
-	return v.lastCommit != 0 && now-v.lastCommit <= proof.Fresh
+// hasRecentCommit reports whether a commit has ended a moment ago.
+func (v *stallState) hasRecentCommit(now time.Duration) bool {
+	return v.lastCommitAt != 0 && now-v.lastCommitAt <= proof.Fresh
 }
 
-// duration is how long no commit has ended because of this node's storage or server.
-func (v *stall) duration(now time.Duration) time.Duration {
-	if !v.cause.isLocal() || v.witnessed && v.cause == unresponsive {
+// localDuration is how long no commit has ended because of this node's storage or server.
+func (v *stallState) localDuration(now time.Duration) time.Duration {
+	if !v.cause.isLocal() || v.standbySeesCommits && v.cause == serverUnresponsive {
 		return 0
 	}
-	return now - max(v.localSince, v.lastCommit)
+	return now - max(v.localSince, v.lastCommitAt)
 }
 
-func (m *Machine) noteStall(now time.Duration) {
+// updateStall finds the present cause of a stall, on a server that is the primary or is being
+// promoted.
+func (m *Machine) updateStall(now time.Duration) {
 	g, s, v := m.ledger, m.server.State, &m.stall
-	if !g.isPrimary() || m.role.epoch == 0 && !m.In(Promotion) || m.server.stop.Ordered || m.In(Restarting) {
+	shouldServe := g.isPrimary() && (m.role.epoch != 0 || m.In(Promotion))
+	if !shouldServe || m.server.stop.Ordered || m.In(Restarting) {
 		v.cause, v.localSince, v.since = noStall, 0, 0
 		return
 	}
-	if now-m.server.at > checkOverdue { // a check can hang on the server's disk
+	if now-m.server.checkedAt > maxCheckAge { // a check can hang on the server's disk
 		s = dbstate.State{Process: dbstate.ProcessRuns}
 	}
 	if g.CutOff {
-		v.cutOff = now
+		v.cutOffAt = now
 	}
 	if s.LockedOut { // the server has responded, so an earlier stall is over
 		v.localSince = 0
 	}
 	// The standby may see commits end on a server that is too busy for checks. Its report lags a little.
-	standby, _ := g.member(g.Data.Partner)
-	if !s.Up && !s.Hangs && m.role.epoch != 0 && g.witnessFails(v.witnessed) {
-		v.unwitnessed = now - CheckEvery
+	standby, _ := g.findMember(g.Data.Partner)
+	mayBeBusy := !s.Up && !s.Hangs
+	if mayBeBusy && m.role.epoch != 0 && g.standbyCannotSeeCommits(v.standbySeesCommits) {
+		v.unseenUntil = now - CheckEvery
 	}
-	if v.witnessed = !s.Up && !s.Hangs && standby.Alive && g.side(standby.Node).Fed; v.witnessed {
-		v.lastCommit = max(v.lastCommit, now-proof.Standstill-proof.Every/2)
+	v.standbySeesCommits = mayBeBusy && standby.Alive && g.serverOf(standby.Node).Fed
+	if v.standbySeesCommits {
+		v.lastCommitAt = max(v.lastCommitAt, now-proof.Standstill-proof.Every/2)
 	}
 	exhausted := v.diskExhausted && s.FullDisk != ""
-	if exhausted && m.heartbeat.fresh(now) { // a heartbeat that commits waits for nothing
+	if exhausted && m.heartbeat.isFresh(now) { // a heartbeat that commits waits for nothing
 		s.Stall = dbstate.Stall{}
 	}
-	v.note(now, m.server.began, causeOf(s, m.heartbeat.runningFor(now), m.heartbeat.fails() || exhausted))
+	cause := findStallCause(s, m.heartbeat.runningFor(now), m.heartbeat.failsLocally() || exhausted)
+	v.recordCause(now, m.server.checkBeganAt, cause)
 }
 
-// note takes the current cause. An unknown one neither begins nor ends a stall.
-func (v *stall) note(now, checkBegan time.Duration, c stallCause) {
-	if now-v.updated > checkOverdue { // this process was suspended, and saw nothing meanwhile
+// recordCause takes the current cause. An unknown one neither begins nor ends a stall.
+func (v *stallState) recordCause(now, checkBegan time.Duration, c stallCause) {
+	if now-v.updatedAt > maxCheckAge { // this process was suspended, and saw nothing meanwhile
 		v.localSince, v.since = 0, 0
 	}
-	v.cause, v.updated = c, now
-	if c == unresponsive && v.localSince == 0 { // the check has already waited
+	v.cause, v.updatedAt = c, now
+	if c == serverUnresponsive && v.localSince == 0 { // the check has already waited
 		v.localSince = max(checkBegan, now-CheckEvery)
 	}
-	if c != noStall || v.commitsEnd(now) {
-		since(&v.localSince, now, c.isLocal())
+	if c != noStall || v.hasRecentCommit(now) {
+		trackDuration(&v.localSince, now, c.isLocal())
 	}
-	since(&v.since, now, c != noStall)
+	trackDuration(&v.since, now, c != noStall)
 }
 
-// witnessFails reports whether the standby can't say that commits have stopped: it is away, or it
-// received them until its link broke.
-func (g Standing) witnessFails(witnessed bool) bool {
-	m, paired := g.member(g.Data.Partner)
-	p := g.side(m.Node)
-	return paired && (!m.Alive || p.Reports && !p.Up || witnessed && !p.Receiving)
+// standbyCannotSeeCommits reports whether the standby is unable to say that commits have stopped.
+// It is away, or it saw commits until its link broke.
+func (g Standing) standbyCannotSeeCommits(sawCommits bool) bool {
+	m, hasStandby := g.findMember(g.Data.Partner)
+	p := g.serverOf(m.Node)
+	return hasStandby && (!m.Alive || p.Reports && !p.Up || sawCommits && !p.Receiving)
 }
 
 // describeStall says what the primary's heartbeat waits for.
 func (m *Machine) describeStall(now time.Duration) (problem.Code, string) {
 	c := m.stall.cause
-	if m.heartbeat.fresh(now) && !m.stall.diskExhausted || c.code() == "" {
+	if m.heartbeat.isFresh(now) && !m.stall.diskExhausted || c.problemCode() == "" {
 		return "", ""
 	}
-	code, text := c.code(), c.String()
-	if c.isLocal() && m.stall.commitsEnd(now) {
+	code, text := c.problemCode(), c.String()
+	if c.isLocal() && m.stall.hasRecentCommit(now) {
 		code, text = problem.WritesHeldUp, "the heartbeat write is slow; client commits still succeed"
 	}
 	if detail := m.server.Stall.Detail; detail != "" {
@@ -209,26 +216,28 @@ func (m *Machine) stallProblems(now time.Duration) []dbstate.Problem {
 // A commit waits this many times alone_after for a standby that is receiving: at a trickle, and at all.
 const trickleFactor, transferFactor = 10, 100
 
-// standbyReceives reports whether commits wait only because the standby is receiving a backlog. It
-// doesn't count as silent then.
-func (m *Machine) standbyReceives(now time.Duration) bool {
+// standbyIsReceivingBacklog reports whether commits wait only because the standby is receiving a
+// backlog. It doesn't count as silent then.
+func (m *Machine) standbyIsReceivingBacklog(now time.Duration) bool {
 	t, waited := m.replies.Transfer, m.replies.Owed
 	inTime := min(waited, now-t.FastAt) < trickleFactor*m.AloneAfter && waited < transferFactor*m.AloneAfter
-	return m.ledger.hasStandby() && t.Runs(now) && (inTime || m.Never) && !m.holdsTooLong(now)
+	return m.ledger.hasStandby() && t.Runs(now) && (inTime || m.Never) && !m.hasHeldRepliesTooLong(now)
 }
 
-// holdsTooLong reports whether all clients have been held for alone_after during a transfer, as after a
-// cancel. The standby then counts as silent, even if it acknowledges earlier commits.
-func (m *Machine) holdsTooLong(now time.Duration) bool {
+// hasHeldRepliesTooLong reports whether all clients have been held for alone_after during a
+// transfer, as after a cancel. The standby then counts as silent, even if it acknowledges earlier
+// commits.
+func (m *Machine) hasHeldRepliesTooLong(now time.Duration) bool {
 	return m.replies.Held && m.replies.Transfer.Runs(now) && now-m.replies.HeldAt >= max(m.AloneAfter, hold.Pause)
 }
 
 // StreamToStandby returns the standby's connection among those of all members, or zero. The only
 // other member may connect from another of its addresses.
 func (m *Machine) StreamToStandby(all []dbstate.Stream) dbstate.Stream {
-	standby, paired := m.ledger.member(m.ledger.Data.Partner)
+	standby, hasStandby := m.ledger.findMember(m.ledger.Data.Partner)
+	isOnlyOne := len(all) == 1 && len(m.ledger.Members) == 2
 	for _, s := range all {
-		if paired && (s.To.Addr() == standby.Address.Addr().Unmap().WithZone("") || len(all) == 1 && len(m.ledger.Members) == 2) {
+		if hasStandby && (s.To.Addr() == standby.Address.Addr().Unmap().WithZone("") || isOnlyOne) {
 			return s
 		}
 	}

@@ -23,7 +23,7 @@ import (
 //     MySQL, also when it hasn't confirmed such a replica's commits within [syncset.ConfirmLimit].
 //  3. After alone_after, when it doesn't acknowledge ([proof.Silent]). It is kept if alone_after
 //     is "never", if the primary's disks take no writes, or if a stalled primary may fail over to it.
-//     One that is receiving a backlog is not silent, within the limits of [Machine.standbyReceives].
+//     One that is receiving a backlog is not silent: see [Machine.standbyIsReceivingBacklog].
 //  4. When adding it again fails, as after its restart. It stays with alone_after: never.
 //  5. At once, when it announces an orderly stop. It acknowledges until commits no longer wait for it,
 //     so clients don't pause. The exceptions of case 3 apply.
@@ -35,119 +35,126 @@ import (
 // when the standby itself reports missed writes or a new copy. Lag in replay alone never does.
 // In failsafe mode, cases 1 and 2 demote the primary instead.
 
-// standby is what a primary remembers of its synchronous standby.
-type standby struct {
-	silentSince time.Duration
-	breached    bool // the last check of the writable server showed that the standby may lack writes
-	waits       waitWatch
+// standbyState is what a primary remembers of its synchronous standby.
+type standbyState struct {
+	silentSince   time.Duration
+	mayLackWrites bool // as of the last check of the writable server
+	commitWait    waitEstimate
 }
 
 // chooseAsPrimary keeps a synchronous standby for as long as there is one. The first match wins.
 func (m *Machine) chooseAsPrimary(now time.Duration, own proof.Facts) (Step, string) {
-	g, s, paired := m.ledger, m.server, m.ledger.Data.Partner != ""
+	g, s, hasStandby := m.ledger, m.server, m.ledger.Data.Partner != ""
 	var verdict proof.Verdict
-	if paired {
-		verdict = proof.Judge(g.pair(own, g.Data.Partner))
+	if hasStandby {
+		verdict = proof.Judge(g.combineReports(own, g.Data.Partner))
 	}
-	silent, ownFault := verdict.Level == proof.Silent, m.stallsByItself(now)
-	silentFor := m.noteSilence(now, silent && !ownFault)
-	replace := m.nominate(now, own, verdict, silentFor)
-	m.noteFollowers(now)
-	seeks, waits := m.seeksStandby(), m.WaitsForStandby(now) > 0
+	silent, ownFault := verdict.Level == proof.Silent, m.isStalledLocally(now)
+	silentFor := m.measureSilence(now, silent && !ownFault)
+	whyReplace := m.nominateStandby(now, own, verdict, silentFor)
+	m.updateFollowerWait(now)
+	seeking, waits := m.isSeekingStandby(), m.WaitsForStandby(now) > 0
 	candidate, acknowledges := m.Candidate()
-	unfit := "no replica is ready to become one"
+	whyNoStandby := "no replica is ready to become one"
 	if acknowledges {
-		unfit = g.whyNotStandby(own, candidate)
+		whyNoStandby = g.whyNotStandby(own, candidate)
 	}
+	candidateIsReady := whyNoStandby == ""
+	candidateIsRecorded := g.Data.Partner == candidate.Node && g.Data.Life == candidate.Life
+	nomineeIsReported := g.serverOf(g.Self).Nominee == m.Nominee()
+	searchTimedOut := seeking && !waits
+	onlySettingIsLate := m.followerWait.settingIsLate && candidateIsReady
 	switch {
 	case !s.Writable && g.CutOff:
-		return nothing, "the server is read-only, and will be promoted once there is a quorum"
+		return noStep, "the server is read-only, and will be promoted once there is a quorum"
 	case !s.Writable:
 		return PromoteAgain, "the primary was made read-only, or has restarted"
 	case !g.isPrimary() || g.Data.Epoch != g.Epoch:
 		return PromoteAgain, "the ledger doesn't list this node as the primary yet"
-	case replace != "" && (verdict.Level == proof.Broken || g.side(g.Self).Nominee == m.Nominee()):
+	case whyReplace != "" && (verdict.Level == proof.Broken || nomineeIsReported):
 		// The report comes first. It shows that the ledger works, and keeps the standby acknowledging.
 		if silent || m.replies.Owed >= replaceAfter {
-			m.replacement.suspect = mention{g.Data.Partner, now}
+			m.replacement.slowStandby = timedNode{g.Data.Partner, now}
 		}
-		return ReplaceStandby, replace
-	case replace != "" && m.WaitsForNominee(now) > 0:
-		return nothing, m.Nominee() + " is about to become the synchronous standby, because " + replace
+		return ReplaceStandby, whyReplace
+	case whyReplace != "" && m.WaitsForNominee(now) > 0:
+		return noStep, m.Nominee() + " is about to become the synchronous standby, because " + whyReplace
 	case verdict.Level == proof.Broken:
 		return DropStandby, verdict.Why
-	case paired && ownFault:
-		return nothing, "commits hang on the primary itself, so " + g.Data.Partner + " stays the synchronous standby"
+	case hasStandby && ownFault:
+		return noStep, "commits hang on the primary itself, so " + g.Data.Partner + " stays the synchronous standby"
 	case m.StandbyLeaves():
-		return DropStandby, g.whyLeaves()
+		return DropStandby, g.whyStandbyLeaves()
 	case silent && g.CutOff: // the ledger could accept the command long after its reason has passed
-		return nothing, verdict.Why + "; the primary can't switch to asynchronous commits without a quorum"
+		return noStep, verdict.Why + "; the primary can't switch to asynchronous commits without a quorum"
 	case silent && !m.Never && silentFor >= m.AloneAfter:
 		return DropStandby, fmt.Sprintf("%s has not acknowledged commits for %v", g.Data.Partner, silentFor.Round(100*time.Millisecond))
-	case m.proposalIsOpen() && (g.CutOff || now-m.replacement.addedAt < CheckEvery):
-		return nothing, "waiting for the ledger to record the synchronous standby"
-	case m.proposalIsOpen():
+	case m.hasPendingProposal() && (g.CutOff || now-m.replacement.addedAt < CheckEvery):
+		return noStep, "waiting for the ledger to record the synchronous standby"
+	case m.hasPendingProposal():
 		return DropStandby, "the ledger has not confirmed the synchronous standby"
-	case seeks && !waits && !m.Never && !g.CutOff && !(m.followerWait.notInForce && unfit == ""):
+	case searchTimedOut && !m.Never && !g.CutOff && !onlySettingIsLate:
 		return DropStandby, "no other member has become the synchronous standby in time"
-	case seeks && !waits && m.mayStopWaitingWithoutQuorum() && !m.CommitsEnd(now):
+	case searchTimedOut && m.mayStopWaitingWithoutQuorum() && !m.CommitsEnd(now):
 		return DisableSync, "no other member has become the synchronous standby in time"
-	case silent || m.steps.backsOff(now) && !seeks:
-		return nothing, verdict.Why
-	case !paired && !s.Waits && m.Never && (m.steps.last != EnableSync || unfit != ""): // AddStandby enables it, too
+	case silent || m.steps.isBackingOff(now) && !seeking:
+		return noStep, verdict.Why
+	case !hasStandby && !s.Waits && m.Never && (m.steps.last != EnableSync || !candidateIsReady):
+		// AddStandby enables it, too.
 		return EnableSync, "commits are asynchronous, which the configuration forbids (alone_after: never)"
-	case unfit == "" && (g.Data.Partner != candidate.Node || g.Data.Life != candidate.Life):
-		if !paired && m.Nominee() == "" && g.knowsNominees() { // or it could give way to another volunteer
-			m.replacement.nominee = mention{candidate.Node, now}
+	case candidateIsReady && !candidateIsRecorded:
+		if !hasStandby && m.Nominee() == "" && g.supportsNominees() { // or it could give way to another volunteer
+			m.replacement.nominee = timedNode{candidate.Node, now}
 		}
 		return AddStandby, candidate.Node + " is connected and replicating"
-	case seeks && waits && m.Nominee() != "":
-		return nothing, m.Nominee() + " is becoming the synchronous standby"
-	case seeks && waits:
-		return nothing, "commits wait until another member has become the synchronous standby"
-	case !paired && s.Waits && !m.Never && !g.CutOff:
+	case seeking && waits && m.Nominee() != "":
+		return noStep, m.Nominee() + " is becoming the synchronous standby"
+	case seeking && waits:
+		return noStep, "commits wait until another member has become the synchronous standby"
+	case !hasStandby && s.Waits && !m.Never && !g.CutOff:
 		return DropStandby, "commits are waiting, but there is no synchronous standby"
-	case !paired && s.Waits:
-		return nothing, "commits wait, because there is no synchronous standby: " + unfit
-	case !paired:
-		return nothing, "commits are asynchronous, because there is no synchronous standby: " + unfit
+	case !hasStandby && s.Waits:
+		return noStep, "commits wait, because there is no synchronous standby: " + whyNoStandby
+	case !hasStandby:
+		return noStep, "commits are asynchronous, because there is no synchronous standby: " + whyNoStandby
 	case !verdict.Whole():
-		return nothing, verdict.Why
+		return noStep, verdict.Why
 	}
-	return nothing, g.Data.Partner + " is the synchronous standby"
+	return noStep, g.Data.Partner + " is the synchronous standby"
 }
 
-// noteSilence returns how long the standby has not acknowledged. Commits waited before a check showed
-// that, but two more checks must show it too.
-func (m *Machine) noteSilence(now time.Duration, silent bool) time.Duration {
+// measureSilence returns how long the standby has not acknowledged. The time that commits waited
+// before a check showed that counts too, but two more checks must show it.
+func (m *Machine) measureSilence(now time.Duration, silent bool) time.Duration {
 	if silent && m.standby.silentSince == 0 {
-		m.standby.silentSince = now - max(min(m.replies.Owed, checkOverdue, m.AloneAfter-2*CheckEvery), 0)
+		m.standby.silentSince = now - max(min(m.replies.Owed, maxCheckAge, m.AloneAfter-2*CheckEvery), 0)
 	}
-	if silent && m.holdsTooLong(now) {
+	if silent && m.hasHeldRepliesTooLong(now) {
 		m.standby.silentSince = min(m.standby.silentSince, m.replies.HeldAt)
 	}
-	return since(&m.standby.silentSince, now, silent)
+	return trackDuration(&m.standby.silentSince, now, silent)
 }
 
-// stallsByItself reports whether the primary could not write without its standby either. A disk that
-// hangs also stops what is sent to the standby.
-func (m *Machine) stallsByItself(now time.Duration) bool {
+// isStalledLocally reports whether the primary could not write without its standby either. A disk
+// that hangs also stops what is sent to the standby.
+func (m *Machine) isStalledLocally(now time.Duration) bool {
 	c := m.stall.cause
-	return c.isLocal() && !m.stall.commitsEnd(now) && (c == onStorage || !m.ledger.Maintenance && m.ledger.standbyIsReady())
+	mayFailOver := !m.ledger.Maintenance && m.ledger.standbyCanServeSoon()
+	return c.isLocal() && !m.stall.hasRecentCommit(now) && (c == stalledByStorage || mayFailOver)
 }
 
 // StandbyLeaves reports whether the standby has announced a stop, and this primary can go on without it.
 func (m *Machine) StandbyLeaves() bool {
 	g := m.ledger
-	return g.hasStandby() && g.whyLeaves() != "" && !m.Never && !g.CutOff
+	return g.hasStandby() && g.whyStandbyLeaves() != "" && !m.Never && !g.CutOff
 }
 
-// whyLeaves says why an operator wants the standby to give up its role, or "".
-func (g Standing) whyLeaves() string {
-	switch standby, _ := g.member(g.Data.Partner); {
+// whyStandbyLeaves says why an operator wants the standby to give up its role, or "".
+func (g Standing) whyStandbyLeaves() string {
+	switch standby, _ := g.findMember(g.Data.Partner); {
 	case standby.Async:
 		return standby.Node + " is configured as asynchronous"
-	case g.side(standby.Node).Leaves():
+	case g.serverOf(standby.Node).Leaves():
 		return "the database server of " + standby.Node + " is being stopped"
 	}
 	return ""
@@ -156,21 +163,24 @@ func (g Standing) whyLeaves() string {
 // AwaitsDrop reports whether commits wait for this replica, and an announced stop would end that.
 func (m *Machine) AwaitsDrop() bool {
 	g := m.ledger
-	primary := g.side(g.Data.Writer)
+	primary := g.serverOf(g.Data.Writer)
 	waits := g.isStandby() || g.Data.Partner == "" && primary.Waits
-	return waits && primary.Open && g.Holds && (!m.Never || primary.Spare != "" || primary.Nominee != "") && !g.CutOff
+	canDoWithout := !m.Never || primary.Spare != "" || primary.Nominee != ""
+	return waits && primary.Open && g.Holds && canDoWithout && !g.CutOff
 }
 
 // MustTakeOver reports whether this standby may have the only copy of acknowledged commits that is left.
 func (m *Machine) MustTakeOver() bool {
 	g := m.ledger
-	primary, _ := g.member(g.Data.Writer)
-	return g.isStandby() && (!g.Holds || !primary.Alive || g.side(primary.Node).Ails())
+	primary, _ := g.findMember(g.Data.Writer)
+	return g.isStandby() && (!g.Holds || !primary.Alive || g.serverOf(primary.Node).Ails())
 }
 
 // DropNeedsDiskTest reports whether the primary's disks must take a write before the standby is
 // dropped. One that may lack writes is dropped whatever they do.
-func (m *Machine) DropNeedsDiskTest() bool { return !m.standby.breached && m.ledger.hasIntactStandby() }
+func (m *Machine) DropNeedsDiskTest() bool {
+	return !m.standby.mayLackWrites && m.ledger.hasIntactStandby()
+}
 
 // DropNeedsVerifiedData reports whether somebody may have started the server writable with older
 // data. The standby would then have the only complete copy.
@@ -185,32 +195,35 @@ func (m *Machine) DropsAfterFailedAdd(cause Cause) bool {
 
 // Breach says why the standby must be dropped at once, or "". With gap, no other copy stays trusted.
 func (m *Machine) Breach(now time.Duration) (why string, gap bool) {
-	if !m.writes() || !m.ledger.hasStandby() {
+	if !m.isActivePrimary() || !m.ledger.hasStandby() {
 		return "", false
 	}
-	g, own := m.ledger, m.facts(now)
-	if verdict := proof.Judge(g.pair(own, g.Data.Partner)); verdict.Level == proof.Broken {
+	g, own := m.ledger, m.collectFacts(now)
+	if verdict := proof.Judge(g.combineReports(own, g.Data.Partner)); verdict.Level == proof.Broken {
 		return verdict.Why, own.Gap && !g.Sealed
 	}
 	return "", false
 }
 
-// noteBreach remembers a breach, in case the server dies before the ledger has dropped the standby.
-func (m *Machine) noteBreach(now time.Duration) {
-	if !m.ledger.hasStandby() || m.server.Writable && m.writes() {
+// recordBreach remembers that the standby may lack writes, in case the server dies before the
+// ledger has dropped it.
+func (m *Machine) recordBreach(now time.Duration) {
+	if !m.ledger.hasStandby() || m.server.Writable && m.isActivePrimary() {
 		why, _ := m.Breach(now)
-		m.standby.breached = why != ""
+		m.standby.mayLackWrites = why != ""
 	}
 }
 
 // standbyMayLackWrites reports what this primary knows, and the ledger doesn't yet.
-func (m *Machine) standbyMayLackWrites() bool { return m.standby.breached || m.trust.missed != "" }
+func (m *Machine) standbyMayLackWrites() bool {
+	return m.standby.mayLackWrites || m.trust.missedWrites != ""
+}
 
 // Candidate returns the nominee, or else the one member whose server acknowledges commits.
 func (m *Machine) Candidate() (Member, bool) {
 	g, from := m.ledger, m.server.Answering
 	if m.Nominee() != "" && g.Data.Partner == "" {
-		return g.member(m.Nominee())
+		return g.findMember(m.Nominee())
 	}
 	if len(from) != 1 {
 		return Member{}, false
@@ -237,7 +250,7 @@ func (g Standing) whyNotStandby(own proof.Facts, m Member) string {
 	case m.Life == "" || !m.Alive:
 		return "waiting for a report on the database server of " + m.Node
 	}
-	return proof.WhyNotPair(g.pair(own, m.Node))
+	return proof.WhyNotPair(g.combineReports(own, m.Node))
 }
 
 // BeginProof is called before a standby is added. [StandbyProved] returns the result.
@@ -245,6 +258,6 @@ func (m *Machine) BeginProof(now time.Duration) syncset.Proof { return m.upkeep.
 
 func (e StandbyProved) apply(m *Machine, now time.Duration) {
 	m.upkeep.Acks.Proved(e.Proof)
-	m.replacement.proposed, m.replacement.addedAt = m.ledger.Data.Serial+1, now
+	m.replacement.proposedSerial, m.replacement.addedAt = m.ledger.Data.Serial+1, now
 	m.upkeep.Expedite(dbstate.RecordEvents) // the standby needs them to take over
 }

@@ -14,8 +14,8 @@ import (
 type Standing struct {
 	dbstate.Standing
 
-	sides     []proof.Side // of Members, parsed once for the many decisions that read them
-	positions []string     // of [arbiter.Data.PastPromotions], likewise
+	servers            []proof.Side // of Members, parsed once for the many decisions that read them
+	promotionPositions []string     // of [arbiter.Data.PastPromotions], likewise
 }
 
 // Member is one node that may hold the group.
@@ -23,38 +23,39 @@ type Member = dbstate.Member
 
 func (e Recorded) apply(m *Machine, _ time.Duration) {
 	was, g := m.ledger, Standing{Standing: e.Standing}
-	if g.sides = was.sides; g.Data != was.Data || !slices.Equal(g.Members, was.Members) {
-		g.sides = nil // copies of the machine share the old slice
+	if g.servers = was.servers; g.Data != was.Data || !slices.Equal(g.Members, was.Members) {
+		g.servers = nil // copies of the machine share the old slice
 		for _, member := range g.Members {
-			g.sides = append(g.sides, g.side(member.Node))
+			g.servers = append(g.servers, g.serverOf(member.Node))
 		}
 	}
-	if g.positions = was.positions; g.Data.Promotions != was.Data.Promotions {
-		g.positions = nil
+	if g.promotionPositions = was.promotionPositions; g.Data.Promotions != was.Data.Promotions {
+		g.promotionPositions = nil
 		for _, p := range g.Data.PastPromotions() {
-			g.positions = append(g.positions, p.Position)
+			g.promotionPositions = append(g.promotionPositions, p.Position)
 		}
 	}
 	m.ledger = g
 	if g.Data.Writer != was.Data.Writer {
-		m.noteMove(was)
+		m.beginRejoin(was)
 	}
 	reported := g.Data.Writer != was.Data.Writer || !slices.Equal(g.Members, was.Members)
 	if reported {
-		m.trust.primaryLacks = !g.isPrimary() && g.side(g.Data.Writer).Lacks != ""
+		m.trust.primaryLacksData = !g.isPrimary() && g.serverOf(g.Data.Writer).Lacks != ""
 	}
-	if g.losesHistory() {
-		m.trust.gap.note()
+	if g.mayLoseHistory() {
+		m.trust.gap.recordGap()
 	}
-	if was.Self == "" || !reflect.DeepEqual(was.expected(), g.expected()) {
-		expect := g.expected()
+	if was.Self == "" || !reflect.DeepEqual(was.buildExpect(), g.buildExpect()) {
+		expect := g.buildExpect()
 		if expect.Unfenced = m.Unfenced; !m.Never {
 			expect.AloneAfter = m.AloneAfter
 		}
 		m.emit(Expect{expect})
 	}
-	if g.Data.Serial != was.Data.Serial || g.Data.Copies != was.Data.Copies || reported && g.gists() != was.gists() ||
-		g.Failsafe != was.Failsafe || g.Wanted != was.Wanted || !maps.Equal(g.CheckRequests, was.CheckRequests) {
+	recordChanged := g.Data.Serial != was.Data.Serial || g.Data.Copies != was.Data.Copies || g.Failsafe != was.Failsafe
+	requestsChanged := g.Wanted != was.Wanted || !maps.Equal(g.CheckRequests, was.CheckRequests)
+	if recordChanged || requestsChanged || reported && g.summarizeReports() != was.summarizeReports() {
 		m.emit(CheckNow{})
 	}
 }
@@ -64,24 +65,25 @@ func (m *Machine) Standing() dbstate.Standing { return m.ledger.Standing }
 
 // Primary returns the primary that the ledger names.
 func (m *Machine) Primary() dbstate.Peer {
-	primary, _ := m.ledger.member(m.ledger.Data.Writer)
+	primary, _ := m.ledger.findMember(m.ledger.Data.Writer)
 	return primary.Peer
 }
 
 // Side returns a member's server as its daemon last reported it.
-func (m *Machine) Side(node string) proof.Side { return m.ledger.side(node) }
+func (m *Machine) Side(node string) proof.Side { return m.ledger.serverOf(node) }
 
-func (g Standing) side(node string) proof.Side {
-	if i := slices.IndexFunc(g.sides, func(s proof.Side) bool { return s.Node == node }); i >= 0 {
-		return g.sides[i]
+// serverOf returns a member's server as its daemon last reported it.
+func (g Standing) serverOf(node string) proof.Side {
+	if i := slices.IndexFunc(g.servers, func(s proof.Side) bool { return s.Node == node }); i >= 0 {
+		return g.servers[i]
 	}
-	m, _ := g.member(node)
+	m, _ := g.findMember(node)
 	report := m.Report
 	report.Life = m.Life
 	return proof.SideOf(node, report, g.Data, m.Fresh)
 }
 
-func (g Standing) member(name string) (Member, bool) {
+func (g Standing) findMember(name string) (Member, bool) {
 	i := slices.IndexFunc(g.Members, func(m Member) bool { return m.Node == name })
 	if i < 0 {
 		return Member{}, false
@@ -97,35 +99,40 @@ func (g Standing) hasStandby() bool { return g.isPrimary() && g.Data.Partner != 
 
 // hasIntactStandby also requires that the standby has reported no restart.
 func (g Standing) hasIntactStandby() bool {
-	standby, _ := g.member(g.Data.Partner)
+	standby, _ := g.findMember(g.Data.Partner)
 	return g.hasStandby() && standby.Life == g.Data.Life
 }
 
-// pair combines this primary's own facts with a member's report.
-func (g Standing) pair(own proof.Facts, node string) proof.Pair {
+// combineReports puts this primary's own facts beside a member's report, for package proof to
+// judge.
+func (g Standing) combineReports(own proof.Facts, node string) proof.Pair {
 	primary := proof.Side{Node: g.Self, Facts: own, Reports: true, Fresh: true, Trusted: true}
-	m, _ := g.member(node)
-	return proof.Pair{Writer: primary, Partner: g.side(node), Serial: g.Data.Serial, Life: g.Data.Life, Outdated: m.Outdated}
+	m, _ := g.findMember(node)
+	return proof.Pair{
+		Writer: primary, Partner: g.serverOf(node), Serial: g.Data.Serial, Life: g.Data.Life, Outdated: m.Outdated,
+	}
 }
 
-// gists changes when a member reports something that this node must act on.
-func (g Standing) gists() (all string) {
+// summarizeReports returns a text that changes when a member reports something that this node must
+// act on.
+func (g Standing) summarizeReports() (all string) {
 	if len(g.Members) > 2 {
-		all = g.side(g.Data.Writer).Nominee
+		all = g.serverOf(g.Data.Writer).Nominee
 	}
-	if !g.isPrimary() && g.Data.Partner == "" && g.side(g.Data.Writer).Waits {
+	if !g.isPrimary() && g.Data.Partner == "" && g.serverOf(g.Data.Writer).Waits {
 		all += " waits"
 	}
 	for _, m := range g.Members {
 		if m.Node != g.Self && g.isPrimary() {
-			all += m.Life + m.Unfit + g.side(m.Node).Gist()
+			all += m.Life + m.Unfit + g.serverOf(m.Node).Gist()
 		}
 	}
 	return all
 }
 
-func (g Standing) expected() (e dbstate.Expected) {
-	shutsOut := g.isPrimary() && g.knowsNominees()
+// buildExpect lists what the driver must know of the other members.
+func (g Standing) buildExpect() (e dbstate.Expected) {
+	shutsOut := g.isPrimary() && g.supportsNominees()
 	for _, m := range g.Members {
 		if m.Node == g.Self {
 			continue
@@ -135,13 +142,13 @@ func (g Standing) expected() (e dbstate.Expected) {
 			e.MayAcknowledge = append(e.MayAcknowledge, m.Peer)
 		}
 	}
-	if standby, _ := g.member(g.Data.Partner); g.isPrimary() {
+	if standby, _ := g.findMember(g.Data.Partner); g.isPrimary() {
 		e.Partner = standby.Peer
 	}
 	e.Deposed = g.Data.Former == g.Self && !g.isPrimary() || g.Data.Fork(g.Self) != ""
 	if g.Data.Clean {
 		e.Fork = g.Data.Position
 	}
-	e.Promotions = g.positions
+	e.Promotions = g.promotionPositions
 	return e
 }

@@ -24,18 +24,19 @@ type Status struct {
 func (m *Machine) Status() Status {
 	g := m.ledger
 	r := Status{
-		State: m.server.State, At: m.server.at, Stop: m.server.stop, Serves: m.role.epoch != 0, Nominee: m.Nominee(),
-		Doing: m.steps.doing, Failed: m.steps.failed, Errant: m.Errant(), OldestWait: m.oldestWait(), Replies: m.replies,
+		State: m.server.State, At: m.server.checkedAt, Stop: m.server.stop, Serves: m.role.epoch != 0,
+		Nominee: m.Nominee(), Doing: m.steps.activity, Failed: m.steps.lastError, Errant: m.Errant(),
+		OldestWait: m.oldestWait(), Replies: m.replies,
 		Undecided: g.hasStandby() && !m.In(Startup) && !m.In(MakingWritable) && !g.Maintenance,
 	}
-	_, rehearsed := m.rehearsed()
+	_, rehearsed := m.summarizeRehearsal()
 	r.Problems = slices.Concat(r.Problems, m.stallProblems(r.At), rehearsed)
-	r.Problems, r.Notice = m.explainDeadEnd(r.Problems), m.rebuild.notice
-	if m.trust.primaryLacks { // nothing may advise a rebuild
+	r.Problems, r.Notice = m.addRebuildProblem(r.Problems), m.rebuild.notice
+	if m.trust.primaryLacksData { // nothing may advise a rebuild
 		r.Failed, r.Errant, r.Doing = "", nil, "don't rebuild this node: "+g.Data.Writer+" may be missing writes that this node has"
 	}
 	for i, p := range r.Problems {
-		if p.Breaks && (m.trust.primaryLacks || m.mayBeOnlyCopy()) {
+		if p.Breaks && (m.trust.primaryLacksData || m.mayBeOnlyCopy()) {
 			r.Problems[i].Remedy, r.Problems[i].Command, r.Problems[i].Verb = "", "", ""
 		}
 	}
@@ -50,7 +51,8 @@ func (e Replies) apply(m *Machine, _ time.Duration) {
 	if m.replacement.spare != "" && m.replies.Owed < replaceAfter && e.Owed >= replaceAfter {
 		m.emit(CheckNow{})
 	}
-	if at := m.replacement.addedAt; len(m.ledger.Members) > 2 && at != 0 && m.server.at-at < CheckEvery && (e.Held || m.heartbeat.unacknowledged) {
+	standbyIsNew := isRecent(m.replacement.addedAt, m.server.checkedAt, CheckEvery)
+	if len(m.ledger.Members) > 2 && standbyIsNew && (e.Held || m.heartbeat.unacknowledged) {
 		m.emit(HeartbeatNow{}) // only a later commit confirms those that the driver has released
 	}
 	m.replies = e
@@ -67,25 +69,25 @@ func (m *Machine) HoldLedger() hold.Ledger {
 	return hold.Paired
 }
 
-// waitWatch estimates from checks how long commits have waited for the standby. Commits are
+// waitEstimate works out from checks how long commits have waited for the standby. Commits are
 // acknowledged in the order of the log, so the heartbeat waits as long as any of them.
-type waitWatch struct {
-	nobodySince time.Duration // since when commits wait and no replica acknowledges; no heartbeat begins then
-	waited      time.Duration // as of the last check
+type waitEstimate struct {
+	noReplicaSince time.Duration // since when commits wait and no replica acknowledges; no heartbeat begins then
+	waited         time.Duration // as of the last check
 }
 
-func (w *waitWatch) note(now time.Duration, s dbstate.State, heartbeat time.Duration) {
+func (w *waitEstimate) recordCheck(now time.Duration, s dbstate.State, heartbeat time.Duration) {
 	if !s.Waits || s.Waiting == 0 {
-		*w = waitWatch{}
+		*w = waitEstimate{}
 		return
 	}
-	w.waited = max(heartbeat, since(&w.nobodySince, now, len(s.Answering) == 0))
+	w.waited = max(heartbeat, trackDuration(&w.noReplicaSince, now, len(s.Answering) == 0))
 }
 
 // oldestWait prefers the polls of the hold, which are exact and single out the commits of clients. A
 // healthy standby acknowledges well within the resolution of one second.
 func (m *Machine) oldestWait() time.Duration {
-	waited := m.standby.waits.waited
+	waited := m.standby.commitWait.waited
 	if m.HoldsReplies {
 		waited = max(m.replies.ClientWaited, min(waited, m.replies.Owed))
 	}

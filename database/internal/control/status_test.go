@@ -12,7 +12,7 @@ import (
 
 func TestProblemsGetTheirGroupAndAFullDisk(t *testing.T) {
 	s := dbstate.State{FullDisk: "/data", Problems: []dbstate.Problem{{Code: problem.DiskLow}, {Remedy: "to write it", Verb: "init"}}}
-	got := problemsIn(s, "my orders")
+	got := prepareProblems(s, "my orders")
 	if len(got) != 2 || (problem.Problem{Remedy: got[0].Remedy, Command: got[0].Command}).Advice() != "to write it: solevip db init 'my orders'" || got[1].Code != problem.DiskFull || !got[1].Warns {
 		t.Errorf("%+v", got)
 	}
@@ -35,9 +35,9 @@ func TestWhenReplayIsReportedAsBlocked(t *testing.T) {
 		"when it stalls instead":   {"", proof.Facts{Applying: true}, time.Second, false},
 		"when that takes too long": {"", advances, proof.CatchUpTime, false},
 	} {
-		m := Machine{replica: replica{blockedAt: time.Hour}}
+		m := Machine{replica: replicaState{blockedAt: time.Hour}}
 		m.server.Replay.Blocked = row.blocked
-		if got := m.replayBlocked(time.Hour+row.after, row.facts); (got != "") != row.want {
+		if got := m.whyReplayIsBlocked(time.Hour+row.after, row.facts); (got != "") != row.want {
 			t.Errorf("%s: %q", name, got)
 		}
 	}
@@ -59,7 +59,7 @@ func TestChecksShowTheWaitWithoutAGuard(t *testing.T) {
 		{"and stays away", dbstate.State{Waits: true, Waiting: 1}, 0, 10 * time.Second},
 		{"the standby was dropped", dbstate.State{}, 0, 0},
 	} {
-		m.standby.waits.note(time.Duration(i+1)*10*time.Second, check.state, check.heartbeat)
+		m.standby.commitWait.recordCheck(time.Duration(i+1)*10*time.Second, check.state, check.heartbeat)
 		if got := m.oldestWait(); got != check.want {
 			t.Errorf("%s: %v, want %v", check.name, got, check.want)
 		}
@@ -69,7 +69,7 @@ func TestChecksShowTheWaitWithoutAGuard(t *testing.T) {
 func TestAReplicaReportsThatItsOwnFileListsIt(t *testing.T) {
 	for self, want := range map[string]bool{"db2": false, "db3": true} {
 		m := &Machine{ledger: Standing{Self: self, Members: []Member{{Peer: dbstate.Peer{Node: "db2"}}, {Peer: dbstate.Peer{Node: "db3"}, Async: true}}}}
-		if got := m.replicaFacts(0, proof.Facts{}).Async; got != want {
+		if got := m.addReplicaFacts(0, proof.Facts{}).Async; got != want {
 			t.Errorf("%s reports async: %v", self, got)
 		}
 	}

@@ -12,70 +12,75 @@ import (
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
-// trust is what this node knows about the completeness of copies, beyond what the ledger knows.
-type trust struct {
-	missed       string // why writes may have been left out, until the ledger knows
-	missedAt     uint64 // [arbiter.Data.Distrusts] when that was first seen
-	recalled     string // the same from an earlier process; it becomes missed
-	note         note
-	gap          gapMark
-	newCopy      newCopy
-	rejected     rejection
-	primaryLacks bool // another node is the primary, and reports that it lacks data
+// trustState is what this node knows about the completeness of copies, beyond what the ledger
+// knows.
+type trustState struct {
+	missedWrites         string // why writes may have been left out, until the ledger knows
+	distrustsWhenMissed  uint64 // [arbiter.Data.Distrusts] when that was first seen
+	recalledMissedWrites string // from an earlier process; it becomes missedWrites
+	findingsFile         findingsFile
+	gap                  gapMark
+	newCopy              newCopy
+	rejection            rejection
+	primaryLacksData     bool // another node is the primary, and reports that
 }
 
 // newCopy is a copy that solevip has made, until the ledger trusts it.
 type newCopy struct {
-	pending bool
-	seen    uint64 // [arbiter.Data.Distrusts] when it began
-	id      string // as of the first check that showed one
+	pending          bool
+	distrustsAtStart uint64 // [arbiter.Data.Distrusts] when it began
+	id               string // as of the first check that showed one
 }
 
 // rejection is why a server must stay read-only. It lasts while the data and the ledger's record stay.
 type rejection struct {
-	why, incarnation, copyID string
-	serial                   uint64
+	why, runID, copyID string
+	serial             uint64
 }
 
-func (m *Machine) noteTrust(now time.Duration, s dbstate.State) {
+// updateTrust applies a check to what is known of a new copy, of missed writes and of a rejection.
+func (m *Machine) updateTrust(now time.Duration, s dbstate.State) {
 	c := &m.trust.newCopy
 	c.id = cmp.Or(c.id, s.Copy)
 	c.pending = c.pending && (s.Copy == "" || s.Copy == c.id) // otherwise somebody has replaced it
-	m.noteGap(now, s)
-	if r := m.trust.rejected; m.ledger.Data.Serial != r.serial || s.Up && (s.Life != r.incarnation || s.Copy != r.copyID) {
-		m.trust.rejected = rejection{}
+	m.updateMissedWrites(now, s)
+	r := m.trust.rejection
+	isOtherServer := s.Up && (s.Life != r.runID || s.Copy != r.copyID)
+	if m.ledger.Data.Serial != r.serial || isOtherServer {
+		m.trust.rejection = rejection{}
 	}
 }
 
-func gapIn(s dbstate.State) string {
+// describeGap says why a server leaves writes out of replication, or "".
+func describeGap(s dbstate.State) string {
 	return dbstate.FirstProblem(s, func(p dbstate.Problem) bool { return p.Gap })
 }
 
-// noteGap remembers that writes were left out, until the ledger knows: the cause may be gone by then.
-// A primary also remembers it while it lasts, so that no copy begins.
-func (m *Machine) noteGap(now time.Duration, s dbstate.State) {
-	g, why := m.ledger, gapIn(s)
-	if m.trust.recalled != "" && g.Data.Writer != "" {
-		m.noteMissed(m.trust.recalled)
-		m.trust.recalled = ""
+// updateMissedWrites remembers that writes were left out until the ledger knows, because the cause
+// may be gone by then. A primary also remembers it while the cause lasts, so that no copy begins.
+func (m *Machine) updateMissedWrites(now time.Duration, s dbstate.State) {
+	g, why := m.ledger, describeGap(s)
+	if m.trust.recalledMissedWrites != "" && g.Data.Writer != "" {
+		m.recordMissedWrites(m.trust.recalledMissedWrites)
+		m.trust.recalledMissedWrites = ""
 	}
 	lasts := g.isPrimary() && s.Writable && (why != "" || now < m.heartbeat.logOffUntil)
 	switch {
 	case g.Data.Writer == "" || g.Data.IsDetached() || !lasts && !m.trustsAffectedCopy():
-		m.trust.missed = ""
+		m.trust.missedWrites = ""
 	case why != "" && s.Writable == g.isPrimary(): // a read-only primary has committed nothing
-		m.noteMissed(why)
-	case g.isStandby() && g.side(g.Data.Writer).Recovering:
-		m.noteMissed(g.Data.Writer + " is being recovered from a backup, which a failover would undo")
+		m.recordMissedWrites(why)
+	case g.isStandby() && g.serverOf(g.Data.Writer).Recovering:
+		m.recordMissedWrites(g.Data.Writer + " is being recovered from a backup, which a failover would undo")
 	}
 }
 
-func (m *Machine) noteMissed(why string) {
-	if m.trust.missed == "" {
-		m.trust.missedAt = m.ledger.Data.Distrusts
+func (m *Machine) recordMissedWrites(why string) {
+	if m.trust.missedWrites == "" {
+		m.trust.distrustsWhenMissed = m.ledger.Data.Distrusts
 	}
-	if m.trust.missed = why; m.ledger.isPrimary() {
-		m.trust.gap.note()
+	if m.trust.missedWrites = why; m.ledger.isPrimary() {
+		m.trust.gap.recordGap()
 	}
 }
 
@@ -84,19 +89,19 @@ func (m *Machine) noteMissed(why string) {
 // [arbiter.Data.Distrusts] has grown since the gap was seen.
 func (m *Machine) trustsAffectedCopy() bool {
 	if m.ledger.isPrimary() {
-		return m.ledger.Data.TrustsReplica() || m.ledger.Data.Distrusts == m.trust.missedAt
+		return m.ledger.Data.TrustsReplica() || m.ledger.Data.Distrusts == m.trust.distrustsWhenMissed
 	}
 	return m.ledger.Data.CopyOf(m.ledger.Self) != ""
 }
 
 func (m *Machine) mustReportGap() bool {
-	return m.trust.missed != "" && !m.ledger.Sealed && m.trustsAffectedCopy()
+	return m.trust.missedWrites != "" && !m.ledger.Sealed && m.trustsAffectedCopy()
 }
 
 // Missed says why a copy may have missed writes while the ledger doesn't know that, or is "".
-func (m *Machine) Missed() string { return cmp.Or(m.trust.missed, m.trust.recalled) }
+func (m *Machine) Missed() string { return cmp.Or(m.trust.missedWrites, m.trust.recalledMissedWrites) }
 
-func (e Recalled) apply(m *Machine, _ time.Duration) { m.trust.recalled = e.Missed }
+func (e Recalled) apply(m *Machine, _ time.Duration) { m.trust.recalledMissedWrites = e.Missed }
 
 // hasNewCopy reports whether solevip has made the data, and the ledger has yet to list them. The files
 // remember an automatic rebuild, because nobody would repeat it after a restart of the daemon.
@@ -118,7 +123,7 @@ func (m *Machine) copyIsUnregistered(own proof.Facts) bool {
 	case g.Sealed || s.Copy == "" || listed == s.Copy:
 		return false
 	case g.isPrimary():
-		return m.serves() && s.Writable && own.Beating
+		return m.isPromotedForLease() && s.Writable && own.Beating
 	}
 	return m.hasNewCopy() || listed == arbiter.AnyCopy && s.Connected && !own.Gap
 }
@@ -137,7 +142,7 @@ func (m *Machine) TrustCommand() (c arbiter.Trust, possible bool) {
 	c = m.DistrustCommand()
 	c.Copy, c.Seen = m.server.Copy, m.ledger.Data.Distrusts
 	if m.trust.newCopy.pending {
-		c.Seen = m.trust.newCopy.seen
+		c.Seen = m.trust.newCopy.distrustsAtStart
 	}
 	return c, c.Copy != ""
 }
@@ -146,11 +151,11 @@ func (CopyRegistered) apply(m *Machine, _ time.Duration) { m.trust.newCopy.pendi
 
 // A rebuild makes the machine forget what it knew of the old data.
 func (e Rebuilt) apply(m *Machine, _ time.Duration) {
-	m.steps, m.replica.following = steps{doing: m.steps.doing}, following{}
-	m.rebuild.refusal, m.server.Rebuild = refusal{}, dbstate.Rebuild{}
-	m.trust.missed, m.trust.newCopy = "", newCopy{pending: true, seen: e.Distrusts}
+	m.steps, m.replica.copyState = stepHistory{activity: m.steps.activity}, copyState{}
+	m.rebuild.followFailure, m.server.Rebuild = followFailure{}, dbstate.Rebuild{}
+	m.trust.missedWrites, m.trust.newCopy = "", newCopy{pending: true, distrustsAtStart: e.Distrusts}
 	m.server.Copy, m.server.downSince, m.standby.silentSince = "", 0, 0
-	m.server.number = m.server.begun // a check that has begun may be of the old data
+	m.server.checkNumber = m.server.lastBegunCheck // a check that has begun may be of the old data
 }
 
 // WhyNotVouch says why an operator's word can't make a server in this state trusted.
@@ -160,8 +165,8 @@ func (m *Machine) WhyNotVouch(s dbstate.State) error {
 		return fmt.Errorf("%s is not a replica", g.Self)
 	case s.Recovery != "":
 		return errors.New("the database server was restored with recovery.signal, so it doesn't replicate")
-	case gapIn(s) != "":
-		return errors.New(gapIn(s))
+	case describeGap(s) != "":
+		return errors.New(describeGap(s))
 	case m.Errant() != nil:
 		return m.Errant()
 	case !s.Up || s.Source != primary.Address || !s.Connected:
@@ -213,10 +218,10 @@ func (m *Machine) GapMayEnd() bool {
 }
 
 // Rejection says why this server must stay read-only, or "".
-func (m *Machine) Rejection() string { return cmp.Or(m.WhyRecoveryWaits(), m.trust.rejected.why) }
+func (m *Machine) Rejection() string { return cmp.Or(m.WhyRecoveryWaits(), m.trust.rejection.why) }
 
 func (e DataRejected) apply(m *Machine, now time.Duration) {
-	m.trust.rejected = rejection{e.Why, e.State.Life, e.State.Copy, m.ledger.Data.Serial}
-	m.announce(now)
+	m.trust.rejection = rejection{e.Why, e.State.Life, e.State.Copy, m.ledger.Data.Serial}
+	m.notifyIfFactsChanged(now)
 	m.emit(CheckNow{})
 }

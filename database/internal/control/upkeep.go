@@ -27,14 +27,14 @@ type Upkeep struct {
 	Acks  syncset.Tracker
 	tasks map[dbstate.Task]taskRun
 
-	paused   bool   // the server is being made read-only
-	outdated uint64 // the checks up to this one began before the last pause ended
+	paused            bool   // the server is being made read-only
+	lastOutdatedCheck uint64 // the checks up to this one began before the last pause ended
 }
 
 // taskRun is the latest run of a task.
 type taskRun struct {
 	running bool
-	next    time.Duration // the earliest start of another
+	nextAt  time.Duration // the earliest start of another
 	proof   syncset.Proof
 }
 
@@ -42,33 +42,33 @@ type taskRun struct {
 // whatever else is going on.
 func (m *Machine) scheduleUpkeep(now time.Duration) {
 	for _, task := range m.server.Due {
-		inVain := task == dbstate.ReleaseCommits && m.standbyReceives(now) // no acknowledgement was lost
-		if !inVain && m.allows(task) && m.upkeep.Begin(now, task) {
+		inVain := task == dbstate.ReleaseCommits && m.standbyIsReceivingBacklog(now) // no acknowledgement was lost
+		if !inVain && m.mayRunTask(task) && m.upkeep.Begin(now, task) {
 			m.emit(RunTask{task})
 		}
 		if task == dbstate.Confirm && m.server.Unsure == "" {
 			m.emit(SetTimer{ConfirmTimer, syncset.ConfirmGrace + time.Millisecond})
 		}
 	}
-	m.markGap(now)
+	m.scheduleGapMark(now)
 }
 
-// allows keeps tasks from a server that may have been demoted. They can write past read-only, which
-// would then be an errant transaction.
-func (m *Machine) allows(task dbstate.Task) bool {
+// mayRunTask reports whether a task may start now. It keeps tasks from a server that may have been
+// demoted: they can write in spite of read-only, which would be an errant transaction.
+func (m *Machine) mayRunTask(task dbstate.Task) bool {
 	switch {
 	case task == dbstate.EndOwnSessions:
 		return true
-	case m.upkeep.paused || m.server.number <= m.upkeep.outdated || !m.server.Writable:
+	case m.upkeep.paused || m.server.checkNumber <= m.upkeep.lastOutdatedCheck || !m.server.Writable:
 		return false
 	case m.ledger.Data.IsDetached():
 		return task == dbstate.CancelWaits && m.steps.last == DisableSync
 	case task == dbstate.RecordEvents && m.Never && !m.server.Waits: // its commit could meet the wait that is being set
 		return false
 	case task == dbstate.RecordEvents || task == dbstate.AcceptOffers || task == MarkGapTask: // they commit rows
-		return m.writes()
+		return m.isActivePrimary()
 	case task == dbstate.LetMembersIn: // an outdated ledger may not show the standby
-		return m.writes() && m.ledger.isPrimary() && !m.ledger.CutOff && !m.proposalIsOpen()
+		return m.isActivePrimary() && m.ledger.isPrimary() && !m.ledger.CutOff && !m.hasPendingProposal()
 	case task == dbstate.UnlockAccounts && m.MayBeDeposed() && !m.ledger.Failsafe: // an evicted replica would return
 		return false
 	case task == dbstate.CancelWaits: // otherwise somebody else has switched the wait off
@@ -83,7 +83,7 @@ func (UpkeepPaused) apply(m *Machine, _ time.Duration) { m.upkeep.paused = true 
 
 func (m *Machine) resumeUpkeep() {
 	if m.upkeep.paused {
-		m.upkeep.paused, m.upkeep.outdated = false, m.server.begun
+		m.upkeep.paused, m.upkeep.lastOutdatedCheck = false, m.server.lastBegunCheck
 		m.upkeep.Expedite(dbstate.RecordEvents)
 	}
 }
@@ -93,7 +93,7 @@ func (e TaskEnded) apply(m *Machine, _ time.Duration) {
 		m.emit(CheckNow{})
 	}
 	if e.Task == MarkGapTask {
-		m.gapMarked(e.Succeeded)
+		m.finishGapMark(e.Succeeded)
 	}
 }
 
@@ -114,13 +114,13 @@ func (u *Upkeep) Observe(now time.Duration, s dbstate.State, members []dbstate.P
 
 // Begin reports whether a task that is due starts now. The caller must then call [Upkeep.Ended].
 func (u *Upkeep) Begin(now time.Duration, task dbstate.Task) bool {
-	if last := u.tasks[task]; last.running || now < last.next {
+	if last := u.tasks[task]; last.running || now < last.nextAt {
 		return false
 	}
 	if u.tasks == nil {
 		u.tasks = map[dbstate.Task]taskRun{}
 	}
-	u.tasks[task] = taskRun{running: true, next: now + taskInterval(task), proof: u.Acks.BeginQuery(now)}
+	u.tasks[task] = taskRun{running: true, nextAt: now + taskInterval(task), proof: u.Acks.BeginQuery(now)}
 	return true
 }
 
@@ -141,7 +141,7 @@ func (u *Upkeep) Ended(task dbstate.Task, succeeded bool) (recheck bool) {
 // Expedite lets a task start as soon as it is due.
 func (u *Upkeep) Expedite(task dbstate.Task) {
 	if run, known := u.tasks[task]; known {
-		run.next = 0
+		run.nextAt = 0
 		u.tasks[task] = run
 	}
 }

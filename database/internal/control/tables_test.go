@@ -16,13 +16,13 @@ func TestDivergedFormerPrimaryMayBeTheOnlyCopy(t *testing.T) {
 		"the primary has not counted": {"db2 tables: {count: 0, to: 0}", false},
 		"its loss was accepted":       {"ledger Data: {Clean: false}", false},
 	} {
-		p := &player{t: t, now: time.Hour, said: map[string]string{}}
+		p := &player{t: t, now: time.Hour, lastReported: map[string]string{}}
 		p.m.replica.errant.Err = errors.New("errant")
 		for _, line := range []string{"standby", `ledger Data: {Partner: "", Former: "db1", Clean: true, Position: "7"}`,
 			"server Connected: false, Tables: {count: 4}", "db2 tables: {count: 3, from: 60, to: 70}", row.change, "wait 1s"} {
 			p.play(line)
 		}
-		if got := p.m.facts(p.now).OnlyCopy; got != row.want {
+		if got := p.m.collectFacts(p.now).OnlyCopy; got != row.want {
 			t.Errorf("%s: %v", name, got)
 		}
 	}
