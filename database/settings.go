@@ -5,8 +5,7 @@ package database
 type Setting struct {
 	Name  string `json:"name"`
 	Value string `json:"value,omitempty"` // in force now
-	// At most one of Explicit and Default is set. Neither is if the value's origin is unknown, and in
-	// the reports of older releases.
+	// At most one of Explicit and Default is set. Neither is if the value's origin is unknown.
 	Explicit bool `json:"explicit,omitempty"`
 	Default  bool `json:"default,omitempty"`
 	// Pending says that the server's files have another value, Next, for its next start.

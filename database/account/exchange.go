@@ -215,8 +215,7 @@ func (s *Store) each(do func(node string) error) error {
 }
 
 // Obstacle says why the password can't leave its table, while some hosts replicate with it. A member
-// of an earlier release doesn't answer, and would not find it elsewhere. A further replica would be
-// locked out.
+// that doesn't answer would not find it elsewhere. A further replica would be locked out.
 func (s *Store) Obstacle(ctx context.Context, hosts []string) error {
 	var mu sync.Mutex
 	sources := s.Addresses()

@@ -44,7 +44,7 @@ type seeder struct {
 type header struct {
 	Version string `json:"Version"` // of the server that sends
 	State   string `json:"State"`   // its gtid_binlog_state: what its data hold, by server
-	// Before is its gtid_binlog_pos before the backup began; older releases send none.
+	// Before is its gtid_binlog_pos before the backup began.
 	Before  string `json:"Before"`
 	Bytes   uint64 `json:"Bytes"`   // about how large the data are
 	HasKeys bool   `json:"HasKeys"` // a key management plugin is loaded

@@ -225,7 +225,7 @@ func (s *seeder) Renew(ctx context.Context, from io.Reader, errant database.Extr
 // header comes before the copy, which is a tar archive.
 type header struct {
 	Bytes   uint64 `json:"Bytes"`   // about how large the data are
-	Version string `json:"Version"` // of the server that sends; older releases send none
+	Version string `json:"Version"` // of the server that sends
 	HasKeys bool   `json:"HasKeys"` // its keyring isn't empty
 }
 

@@ -29,7 +29,7 @@ type Header struct {
 	Spaces  []local.Space `json:"Spaces,omitempty"`
 }
 
-// withSpaces ends the version in a stream with tablespaces. An earlier release then refuses it.
+// withSpaces ends the version in a stream with tablespaces. It is part of the stream's format.
 const withSpaces = " with tablespaces"
 
 // Layout is what the data need on a node's disks.
