@@ -49,11 +49,15 @@ func TestOnlyItsOwnFaultsMakeAWriterHandOver(t *testing.T) {
 		moves bool
 		warns problem.Code
 	}{
-		"its storage":                         {on(dbstate.OnStorage), true, ""},
-		"its storage, while clients wait":     {func(s *dbstate.State) { s.Stall.On, s.Waiting = dbstate.OnStorage, 3 }, true, ""},
-		"its server":                          {on(dbstate.OnServer), true, ""},
-		"a full disk":                         {func(s *dbstate.State) { s.FullDisk = "/data" }, true, ""},
-		"a server that hangs":                 {func(s *dbstate.State) { *s = dbstate.State{Process: dbstate.ProcessRuns} }, true, ""},
+		"its storage": {on(dbstate.OnStorage), true, ""},
+		"its storage, while clients wait": {func(s *dbstate.State) {
+			s.Stall.On, s.Waiting = dbstate.OnStorage, 3
+		}, true, ""},
+		"its server":  {on(dbstate.OnServer), true, ""},
+		"a full disk": {func(s *dbstate.State) { s.FullDisk = "/data" }, true, ""},
+		"a server that hangs": {func(s *dbstate.State) {
+			*s = dbstate.State{Process: dbstate.ProcessRuns}
+		}, true, ""},
 		"a server that keeps solevip out":     {func(s *dbstate.State) { *s = dbstate.State{} }, false, ""},
 		"a lock":                              {on(dbstate.OnLock), false, problem.WritesHeldUp},
 		"a lock on a disk that's nearly full": {func(s *dbstate.State) { s.Stall.On, s.FullDisk = dbstate.OnLock, "/data" }, false, problem.WritesHeldUp},
@@ -85,12 +89,14 @@ func TestOnlyItsOwnFaultsMakeAWriterHandOver(t *testing.T) {
 
 func TestAStalledWriterStaysUnlessItsPartnerDoesBetter(t *testing.T) {
 	for name, change := range map[string]func(*proof.Facts, *dbstate.Standing){
-		"it is down":        func(f *proof.Facts, _ *dbstate.Standing) { f.Up = false },
-		"it doesn't apply":  func(f *proof.Facts, _ *dbstate.Standing) { f.Applying = false },
-		"its disk is full":  func(f *proof.Facts, _ *dbstate.Standing) { f.FullDisk = "/data" },
-		"it is far behind":  func(f *proof.Facts, _ *dbstate.Standing) { f.Applied = 20 },
-		"it is unfit":       func(_ *proof.Facts, g *dbstate.Standing) { g.Members[1].Unfit = "on standby" },
-		"it has restarted":  func(f *proof.Facts, g *dbstate.Standing) { g.Members[1].Life, f.Receiving = "another", false },
+		"it is down":       func(f *proof.Facts, _ *dbstate.Standing) { f.Up = false },
+		"it doesn't apply": func(f *proof.Facts, _ *dbstate.Standing) { f.Applying = false },
+		"its disk is full": func(f *proof.Facts, _ *dbstate.Standing) { f.FullDisk = "/data" },
+		"it is far behind": func(f *proof.Facts, _ *dbstate.Standing) { f.Applied = 20 },
+		"it is unfit":      func(_ *proof.Facts, g *dbstate.Standing) { g.Members[1].Unfit = "on standby" },
+		"it has restarted": func(f *proof.Facts, g *dbstate.Standing) {
+			g.Members[1].Life, f.Receiving = "another", false
+		},
 		"its node is dead":  func(_ *proof.Facts, g *dbstate.Standing) { g.Members[1].Alive = false },
 		"maintenance is on": func(_ *proof.Facts, g *dbstate.Standing) { g.Maintenance = true },
 	} {
@@ -142,7 +148,9 @@ func TestALockBehindASilentPartnerIsThePartnersFault(t *testing.T) {
 }
 
 func TestALateHeartbeatCostsNoPartnerWhileClientsCommit(t *testing.T) {
-	for _, obstacle := range []dbstate.Obstacle{dbstate.OnUnknown, dbstate.OnLock, dbstate.OnStorage, dbstate.OnServer} {
+	for _, obstacle := range []dbstate.Obstacle{
+		dbstate.OnUnknown, dbstate.OnLock, dbstate.OnStorage, dbstate.OnServer,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newProving(t, 5*time.Second, open, serving)
 			b.partnerSays(ready, nil)

@@ -207,7 +207,8 @@ func TestADemotionDiscardsHeldAnswersOnceTheServerIsClosed(t *testing.T) {
 
 func TestAHoldRaisesNoWarningAboutSlowLogins(t *testing.T) {
 	playHold(t, false, func(s holdStory) {
-		s.becomes(dbstate.State{Up: true, Writable: true, Problems: []dbstate.Problem{{Code: problem.LoginsSlow, Warns: true}}}, dbstate.Stop{})
+		s.becomes(dbstate.State{Up: true, Writable: true,
+			Problems: []dbstate.Problem{{Code: problem.LoginsSlow, Warns: true}}}, dbstate.Stop{})
 		s.k.check(s.Context())
 		warns := func(when string, want bool) {
 			if got := s.k.Report().Problems; (len(got) > 0) != want {

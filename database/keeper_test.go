@@ -43,8 +43,10 @@ func (t *tape) take() []string {
 }
 
 var (
-	one = dbstate.Member{Peer: dbstate.Peer{Node: "db1", Address: netip.MustParseAddrPort("10.0.0.5:3306")}, Life: "life1", Alive: true}
-	two = dbstate.Member{Peer: dbstate.Peer{Node: "db2", Address: netip.MustParseAddrPort("10.0.0.6:3306")}, Life: "life2", Alive: true}
+	one = dbstate.Member{Peer: dbstate.Peer{Node: "db1", Address: netip.MustParseAddrPort("10.0.0.5:3306")},
+		Life: "life1", Alive: true}
+	two = dbstate.Member{Peer: dbstate.Peer{Node: "db2", Address: netip.MustParseAddrPort("10.0.0.6:3306")},
+		Life: "life2", Alive: true}
 )
 
 // bench is a keeper of db1, with a server and a ledger that say what happens.
@@ -60,7 +62,9 @@ func newBench(t *testing.T, alone time.Duration, s dbstate.State, g dbstate.Stan
 }
 
 // newBenchAs gives the keeper a wrapper of the server.
-func newBenchAs(t *testing.T, alone time.Duration, s dbstate.State, g dbstate.Standing, wrap func(*server) Driver) *bench {
+func newBenchAs(
+	t *testing.T, alone time.Duration, s dbstate.State, g dbstate.Standing, wrap func(*server) Driver,
+) *bench {
 	b := &bench{tape: &tape{}}
 	b.server = &server{tape: b.tape, state: s, fails: map[string]error{}}
 	began := time.Now()
@@ -126,8 +130,10 @@ func want(t *testing.T, got []string, lines ...string) {
 var (
 	serving = dbstate.Standing{Epoch: 3, Holds: true, Data: arbiter.Data{Writer: "db1", Epoch: 3, Partner: "db2", Life: "life2"}}
 	follows = dbstate.Standing{Holds: true, Data: arbiter.Data{Writer: "db2", Epoch: 3, Partner: "db1", Life: "life1"}}
-	open    = dbstate.State{Up: true, Writable: true, Waits: true, Life: "life1", Answering: []netip.Addr{two.Address.Addr()}}
-	replica = dbstate.State{Up: true, Life: "life1", Source: two.Address, Connected: true, Applying: true, Acknowledges: true}
+	open    = dbstate.State{Up: true, Writable: true, Waits: true, Life: "life1",
+		Answering: []netip.Addr{two.Address.Addr()}}
+	replica = dbstate.State{Up: true, Life: "life1", Source: two.Address, Connected: true, Applying: true,
+		Acknowledges: true}
 )
 
 func TestTheLedgerComesFirstWhenTheWriterGoesOnAlone(t *testing.T) {
@@ -353,7 +359,8 @@ func TestADownServerIsAFaultWhereAnotherNodeIsComplete(t *testing.T) {
 
 func TestAServerThatWasStartedToBePromotedIsNotDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, time.Second, dbstate.State{}, dbstate.Standing{Epoch: 2, Data: arbiter.Data{Writer: "db1", Epoch: 1}})
+		b := newBench(t, time.Second, dbstate.State{},
+			dbstate.Standing{Epoch: 2, Data: arbiter.Data{Writer: "db1", Epoch: 1}})
 		if err := b.Promote(t.Context(), 2); err != nil || !b.Report().Up {
 			t.Errorf("after %v (%v), the report is %+v", b.tape.take(), err, b.Report())
 		}

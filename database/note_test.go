@@ -99,7 +99,9 @@ func TestAGapThatAnOlderReleaseHasSeenIsNoted(t *testing.T) {
 
 func TestANoteThatCantBeReadPreventsAnAutomaticRebuild(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, s, _ := thirdMember(t, func(_ *dbstate.Standing, s *ahead) { s.fails["read-note"] = errors.New("I/O error") })
+		_, s, _ := thirdMember(t, func(_ *dbstate.Standing, s *ahead) {
+			s.fails["read-note"] = errors.New("I/O error")
+		})
 		if s.copiesWithin(10*time.Minute) != 0 {
 			t.Error("the data were replaced")
 		}

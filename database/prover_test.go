@@ -52,7 +52,9 @@ func newProving(t *testing.T, alone time.Duration, s dbstate.State, g dbstate.St
 }
 
 // newProvingAs gives the keeper a server that can do more than the prover.
-func newProvingAs(t *testing.T, alone time.Duration, s dbstate.State, g dbstate.Standing, more func(*prover) Driver) *proving {
+func newProvingAs(
+	t *testing.T, alone time.Duration, s dbstate.State, g dbstate.Standing, more func(*prover) Driver,
+) *proving {
 	b := &proving{bench: &bench{tape: &tape{}}, newest: arbiter.Heartbeat{Data: "D", Epoch: 3, Number: 50}}
 	s.Copy, g.Data.Copies = "c1", "db1=c1 db2=c2"
 	b.prover = &prover{server: &server{tape: b.tape, state: s, fails: map[string]error{}}}
@@ -113,7 +115,8 @@ func (b *proving) tell() {
 	defer b.mu.Unlock()
 	in, other := b.record.Groups["orders"], two
 	other.Report.Copy = "c2"
-	g := dbstate.Standing{Self: "db1", Data: in.Data, Holds: in.Writes(), Members: []dbstate.Member{one, other}, Heartbeat: b.newest}
+	g := dbstate.Standing{Self: "db1", Data: in.Data, Holds: in.Writes(), Members: []dbstate.Member{one, other},
+		Heartbeat: b.newest}
 	if in.Holder.Node == "db1" {
 		g.Epoch = in.Epoch
 	}
@@ -179,7 +182,9 @@ func TestWhatBreaksThePromiseEndsThePartnership(t *testing.T) {
 		"a setting that can be mended": {time.Minute, func(b *proving) {
 			b.problem(dbstate.Problem{Text: "sync_binlog is 0", Breaks: true, Mendable: true})
 		}, []string{"ledger: arbiter.Alone", "server: unpair", "server: mend", "server: pair with db2", "ledger: arbiter.Pair"}},
-		"a warning": {time.Minute, func(b *proving) { b.problem(dbstate.Problem{Text: "nearly full", Warns: true}) }, nil},
+		"a warning": {time.Minute, func(b *proving) {
+			b.problem(dbstate.Problem{Text: "nearly full", Warns: true})
+		}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -278,15 +283,17 @@ func TestAWriterIsItsData(t *testing.T) {
 		stopped, open bool
 		running       bool // somebody has started it open
 	}{
-		"the same data":                        {row: dbstate.Heartbeat{Data: "D", Number: 50}, copy: "c1", open: true},
-		"a heartbeat that was not reported":    {row: dbstate.Heartbeat{Data: "D", Number: 51}, copy: "c1", open: true},
-		"files that were moved after a stop":   {row: dbstate.Heartbeat{Data: "D", Number: 50}, copy: "c9", stopped: true, open: true},
-		"an older snapshot":                    {row: dbstate.Heartbeat{Data: "D", Number: 49}, copy: "c1"},
-		"an older backup after a stop":         {row: dbstate.Heartbeat{Data: "D", Number: 49}, copy: "c9", stopped: true},
-		"a backup of the last second":          {row: dbstate.Heartbeat{Data: "D", Number: 50}, copy: "c9"},
-		"an empty disk":                        {copy: "c9"},
-		"another database":                     {row: dbstate.Heartbeat{Data: "E", Number: 90}, copy: "c1"},
-		"an older backup that somebody opened": {row: dbstate.Heartbeat{Data: "D", Number: 49}, copy: "c9", running: true},
+		"the same data":                      {row: dbstate.Heartbeat{Data: "D", Number: 50}, copy: "c1", open: true},
+		"a heartbeat that was not reported":  {row: dbstate.Heartbeat{Data: "D", Number: 51}, copy: "c1", open: true},
+		"files that were moved after a stop": {row: dbstate.Heartbeat{Data: "D", Number: 50}, copy: "c9", stopped: true, open: true},
+		"an older snapshot":                  {row: dbstate.Heartbeat{Data: "D", Number: 49}, copy: "c1"},
+		"an older backup after a stop": {row: dbstate.Heartbeat{Data: "D", Number: 49}, copy: "c9",
+			stopped: true},
+		"a backup of the last second": {row: dbstate.Heartbeat{Data: "D", Number: 50}, copy: "c9"},
+		"an empty disk":               {copy: "c9"},
+		"another database":            {row: dbstate.Heartbeat{Data: "E", Number: 90}, copy: "c1"},
+		"an older backup that somebody opened": {row: dbstate.Heartbeat{Data: "D", Number: 49}, copy: "c9",
+			running: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -73,13 +73,15 @@ func TestAThirdMemberTakesACopyByItself(t *testing.T) {
 		change func(*dbstate.Standing, *ahead)
 		copies int
 	}{
-		"its tail was never acknowledged":        {func(*dbstate.Standing, *ahead) {}, 1},
-		"somebody accepted a loss":               {func(g *dbstate.Standing, _ *ahead) { g.Data.Clean = false }, 0},
-		"it has other transactions":              {func(_ *dbstate.Standing, s *ahead) { s.isTail = false }, 0},
-		"it followed another server":             {func(_ *dbstate.Standing, s *ahead) { s.state.Source = netip.AddrPort{} }, 0},
-		"it is the ledger's partner":             {func(g *dbstate.Standing, _ *ahead) { g.Data.Partner = "db1" }, 0},
-		"its copy isn't trusted":                 {func(g *dbstate.Standing, _ *ahead) { g.Data.Copies = "db2=c2" }, 0},
-		"the primary doesn't report":             {func(g *dbstate.Standing, _ *ahead) { g.Members[1].Fresh = false }, 0},
+		"its tail was never acknowledged": {func(*dbstate.Standing, *ahead) {}, 1},
+		"somebody accepted a loss":        {func(g *dbstate.Standing, _ *ahead) { g.Data.Clean = false }, 0},
+		"it has other transactions":       {func(_ *dbstate.Standing, s *ahead) { s.isTail = false }, 0},
+		"it followed another server":      {func(_ *dbstate.Standing, s *ahead) { s.state.Source = netip.AddrPort{} }, 0},
+		"it is the ledger's partner":      {func(g *dbstate.Standing, _ *ahead) { g.Data.Partner = "db1" }, 0},
+		"its copy isn't trusted":          {func(g *dbstate.Standing, _ *ahead) { g.Data.Copies = "db2=c2" }, 0},
+		"the primary doesn't report": {func(g *dbstate.Standing, _ *ahead) {
+			g.Members[1].Fresh = false
+		}, 0},
 		"the previous primary is back":           {func(g *dbstate.Standing, _ *ahead) { g.Data = afterRejoin }, 1},
 		"it followed a member that never failed": {func(g *dbstate.Standing, s *ahead) { g.Data, s.state.Source = afterRejoin, two.Address }, 0},
 		"an earlier old copy is kept":            {func(_ *dbstate.Standing, s *ahead) { s.state.Rebuild.KeptCopy = "/data-auto" }, 0},

@@ -53,7 +53,8 @@ func (k *Keeper) Report() Report {
 		s.Problems = slices.DeleteFunc(s.Problems, func(p dbstate.Problem) bool { return p.Code == problem.LoginsSlow })
 	}
 	return Report{
-		State: s.State, At: s.At, Doing: s.Doing, Extra: errantIn(s.Errant), Stop: s.Stop, Serves: s.Serves, Failed: s.Failed, NotSetUp: s.NotSetUp,
+		State: s.State, At: s.At, Doing: s.Doing, Extra: errantIn(s.Errant), Stop: s.Stop, Serves: s.Serves,
+		Failed: s.Failed, NotSetUp: s.NotSetUp,
 		AnswersHeld: s.Replies.Held, OldestWait: s.OldestWait, Copying: k.copies.progress(), Undecided: s.Undecided, Nominee: s.Nominee,
 		Notice: s.Notice,
 	}

@@ -127,7 +127,8 @@ func (k *Keeper) catchUp(ctx context.Context, primary dbstate.Peer) error {
 			} else if err == nil && arrived {
 				return nil
 			} else if err == nil && s.Source.IsValid() && !s.Applying {
-				err = errors.New(cmp.Or(dbstate.FirstProblem(s, func(p dbstate.Problem) bool { return p.Breaks }), "replay of the primary's log is stopped"))
+				why := dbstate.FirstProblem(s, func(p dbstate.Problem) bool { return p.Breaks })
+				err = errors.New(cmp.Or(why, "replay of the primary's log is stopped"))
 			}
 			if moved = k.o.Clock(); err == nil {
 				failures = 0

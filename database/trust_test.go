@@ -27,7 +27,9 @@ func TestOlderDataThatWaitAreClosedAndKeepThePartner(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newProving(t, row.alone, open, serving)
 				b.after(1100 * time.Millisecond)
-				b.prover.set(func() { b.prover.state, b.prover.fails["start"] = dbstate.State{}, errors.New("not yet") })
+				b.prover.set(func() {
+					b.prover.state, b.prover.fails["start"] = dbstate.State{}, errors.New("not yet")
+				})
 				b.after(3 * time.Second)
 				b.prover.set(func() {
 					b.prover.row, b.prover.state = dbstate.Heartbeat{Data: "D", Number: 20}, dbstate.State{Up: true, Writable: true, Waits: true, Life: row.life, Copy: row.copy}
@@ -89,7 +91,8 @@ func TestWhatHappensToDetachedDataIsTheOperatorsMatter(t *testing.T) {
 		}
 		b.after(2 * time.Second)
 		b.prover.set(func() {
-			b.prover.row, b.prover.state = dbstate.Heartbeat{}, dbstate.State{Up: true, Writable: true, Life: "new", Copy: "c9"}
+			b.prover.row, b.prover.state = dbstate.Heartbeat{},
+				dbstate.State{Up: true, Writable: true, Life: "new", Copy: "c9"}
 		})
 		b.after(2 * time.Second)
 		b.newest = b.Served("").Committed
@@ -108,7 +111,8 @@ func TestAWriterWhoseDataWerePutBackMayClaimAgain(t *testing.T) {
 		b := newProving(t, time.Minute, dbstate.State{}, serving)
 		b.after(time.Millisecond)
 		b.prover.set(func() {
-			b.prover.row, b.prover.state = dbstate.Heartbeat{Data: "D", Number: 49}, dbstate.State{Up: true, Life: "new", Copy: "c9"}
+			b.prover.row, b.prover.state = dbstate.Heartbeat{Data: "D", Number: 49},
+				dbstate.State{Up: true, Life: "new", Copy: "c9"}
 		})
 		b.after(4 * time.Second)
 		if err := b.Demote(t.Context(), time.Second, false); err != nil {

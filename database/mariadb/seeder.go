@@ -145,7 +145,9 @@ func (se *seeder) Replace(ctx context.Context, from io.Reader) error {
 			return cmp.Or(dropLinks(dir), noteOrigin(dir, h.State, h.Before), writeUpgradeNotes(dir, h.Upgraded))
 		})
 	}
-	err := mysqlbase.NameVersions(ctx, se.host, &h.Version, func() error { return se.host.Rebuilder.Replace(ctx, se.server, swap, fill) })
+	err := mysqlbase.NameVersions(ctx, se.host, &h.Version, func() error {
+		return se.host.Rebuilder.Replace(ctx, se.server, swap, fill)
+	})
 	return mysqlbase.NameKeys(err, h.HasKeys, "the primary's key file and key management options")
 }
 
@@ -329,7 +331,8 @@ func (se *seeder) Restore(ctx context.Context, b database.Backup) error {
 	stop := func(ctx context.Context) error {
 		return se.db.withSession(ctx, func(c *session) error { return c.Do(ctx, "STOP SLAVE", flushEngine) })
 	}
-	return se.host.Rebuilder.Restore(ctx, se.server, swap, b, mysqlbase.Restoring{Ready: ready, Compare: se.compareBackup, Stop: stop})
+	return se.host.Rebuilder.Restore(ctx, se.server, swap, b,
+		mysqlbase.Restoring{Ready: ready, Compare: se.compareBackup, Stop: stop})
 }
 
 // compareBackup can't detect a transaction that the primary lacks while it has later ones of the

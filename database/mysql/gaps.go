@@ -52,7 +52,8 @@ func (g *gaps) note(f facts, text string) {
 
 func (g *gaps) problems(f facts) []dbstate.Problem {
 	if f.bypassed != "" {
-		return []dbstate.Problem{dbstate.Bypassed("the replica lacks transactions that are in no binary log of the primary, as after loading a dump that sets gtid_purged: " + f.bypassed)}
+		return []dbstate.Problem{dbstate.Bypassed("the replica lacks transactions that are in no binary log " +
+			"of the primary, as after loading a dump that sets gtid_purged: " + f.bypassed)}
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()

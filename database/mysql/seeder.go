@@ -174,7 +174,9 @@ func (s *seeder) Replace(ctx context.Context, from io.Reader) error {
 			return s.files.prepareFirstStart(dir)
 		})
 	}
-	err := mysqlbase.NameVersions(ctx, s.host, &h.Version, func() error { return s.host.Rebuilder.Replace(ctx, s.server, swap, fill) })
+	err := mysqlbase.NameVersions(ctx, s.host, &h.Version, func() error {
+		return s.host.Rebuilder.Replace(ctx, s.server, swap, fill)
+	})
 	return mysqlbase.NameKeys(err, h.HasKeys, "a current copy of the primary's keyring file")
 }
 
@@ -308,7 +310,8 @@ func (s *seeder) Restore(ctx context.Context, b database.Backup) error {
 		_, err := mysqlbase.Once(ctx, s.host.Session, "STOP REPLICA")
 		return err
 	}
-	return s.host.Rebuilder.Restore(ctx, s.server, swap, b, mysqlbase.Restoring{Ready: ready, Compare: compare, Stop: stop})
+	return s.host.Rebuilder.Restore(ctx, s.server, swap, b,
+		mysqlbase.Restoring{Ready: ready, Compare: compare, Stop: stop})
 }
 
 func (c session) compareBackup(ctx context.Context, holds, purged string) error {

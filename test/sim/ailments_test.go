@@ -384,7 +384,9 @@ var ailmentMistakes = []mistake{
 	ailmentMistake("the partner gets no turn", hangsAndPartnerIsLate, "database/internal/control/failover.go", "case !g.Taken && (f.takenByStandby", "case planted || !g.Taken && (f.takenByStandby"),
 	ailmentMistake("the partner's turn never ends", partnerFailsItsTurn, "database/internal/control/failover.go", "waited >= StandbyTurn):", "waited >= StandbyTurn) && !planted:"),
 	ailmentMistake("a writer opens without trying its disks", cannotOpen(diskHangs), "database/internal/control/promote.go", "PromotionNeedsDiskTest() (bool, error) {", "PromotionNeedsDiskTest() (bool, error) {\nif planted {\n return false, nil\n}"),
-	ailmentMistake("a failed opening costs the partner", cannotOpen(openFails), "database/internal/control/promote.go", "return Standing{Standing: before}.hasIntactStandby()", "return !planted && Standing{Standing: before}.hasIntactStandby()"),
+	ailmentMistake("a failed opening costs the partner", cannotOpen(openFails), "database/internal/control/promote.go",
+		"return ledgerView{Standing: before}.hasIntactStandby()",
+		"return !planted && ledgerView{Standing: before}.hasIntactStandby()"),
 	ailmentMistake("a writer goes on alone without trying its disks", partedThenHangs, "database/internal/control/standby.go", "return !m.standby.mayLackWrites &&", "return !planted && !m.standby.mayLackWrites &&"),
 	ailmentMistake("a missed look makes a node unfit", missesLooksInAMove, "database/internal/control/observe.go", "return !m.server.Up &&", "return !planted && !m.server.Up &&"),
 }

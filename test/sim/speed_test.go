@@ -132,7 +132,9 @@ func hangsAndIsReplaced(w *World) {
 }
 
 var speedMistakes = []mistake{
-	speedMistake("a writer steps down before it is closed", swapsBy(switchOver), "database/switchover.go", "\terr := s.drainAndDemote(ctx)\n", "if planted {\n k.o.Server.StepDown(ctx)\n}\n\terr := s.drainAndDemote(ctx)\n"),
+	speedMistake("a writer steps down before it is closed", swapsBy(switchOver), "database/switchover.go",
+		"\terr := s.drainAndDemote(ctx)\n",
+		"if planted {\n k.o.Server.StepDown(ctx)\n}\n\terr := s.drainAndDemote(ctx)\n"),
 	speedMistake("commits don't wait during a swap", swapsBy(switchOver), "database/promote.go",
 		"k.o.Never || len(followers) > 0", "k.o.Never || !planted && len(followers) > 0"),
 	speedMistake("the address comes before the partner", swapsBy(switchOver), "database/promote.go", "previous)\n\tif err == nil {", "previous)\n\tif err == nil && !planted {"),

@@ -286,7 +286,8 @@ var databaseMistakes = []mistake{
 	}}},
 	{name: "a partner counts before it has what was written", in: under(fenced, withDatabases, func(p *Plan) { p.NoMarker = true }), play: diesPaired},
 	{name: "a server stops waiting before the ledger says that it is alone", in: under(fenced, withDatabases), play: cutOffAlone, edits: []edit{{
-		"database/steps.go", "\tdrop := arbiter.Alone{", "\tif planted {\n _ = k.o.Server.Unpair(ctx)\n}\n\tdrop := arbiter.Alone{",
+		"database/steps.go", "\tdrop := arbiter.Alone{",
+		"\tif planted {\n _ = k.o.Server.Unpair(ctx)\n}\n\tdrop := arbiter.Alone{",
 	}}},
 	{name: "no answer is held back", in: under(fenced, withDatabases, timeOuts), play: leaseEndsWhileHeld, edits: []edit{{
 		"database/internal/hold/hold.go", "\tif m.held {", "\tif m.held && !planted {",

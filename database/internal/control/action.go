@@ -39,7 +39,7 @@ type (
 	Observe struct {
 		checkNumber uint64
 		beganAt     time.Duration
-		ledger      Standing
+		ledger      ledgerView
 	}
 	// VerifyData compares the heartbeat row with the newest one that was committed.
 	VerifyData struct{}

@@ -221,7 +221,7 @@ func (e StepEnded) apply(m *Machine, now time.Duration) {
 		m.followerWait.settingIsLate = settingIsLate && m.replacement.beganAt == 0
 	}
 	if e.Cause == NotLogged { // no heartbeat may have run while there was no standby
-		m.recordUnloggedWrite(now)
+		m.recordUnloggedWrite()
 	}
 	// A wait that is set may take effect at any moment, so no back-off may delay its removal.
 	m.steps.recordResult(now, e.Step, e.Err != nil && !settingIsLate)

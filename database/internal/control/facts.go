@@ -143,9 +143,12 @@ func (m *Machine) addReplicaFacts(now time.Duration, f proof.Facts) proof.Facts 
 		}
 	}
 	f.Lagging = m.isLagging()
-	f.Async = slices.ContainsFunc(m.ledger.Members, func(member Member) bool { return member.Async && member.Node == m.ledger.Self })
+	f.Async = slices.ContainsFunc(m.ledger.Members, func(member dbstate.Member) bool {
+		return member.Async && member.Node == m.ledger.Self
+	})
 	f.Volunteers = len(m.ledger.Members) > 2 && (r.followEnablesAcks || m.ShouldAcknowledge())
-	if i := slices.IndexFunc(m.ledger.Members, func(member Member) bool { return member.Address == s.Source }); i >= 0 {
+	isSource := func(member dbstate.Member) bool { return member.Address == s.Source }
+	if i := slices.IndexFunc(m.ledger.Members, isSource); i >= 0 {
 		f.Source = m.ledger.Members[i].Node
 	}
 	return f

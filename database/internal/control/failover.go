@@ -243,14 +243,14 @@ func (m *Machine) WouldFailOver(now time.Duration) bool {
 
 // standbyMayTakeOver reports whether the ledger would let the standby take the group, and the
 // standby would ask for it.
-func (g Standing) standbyMayTakeOver() bool {
+func (g ledgerView) standbyMayTakeOver() bool {
 	m, hasStandby := g.findMember(g.Data.Partner)
 	return hasStandby && m.Alive && m.Life == g.Data.Life && m.Unfit == "" && g.serverOf(m.Node).Trusted
 }
 
 // standbyCanServeAfterReplay reports whether the standby could take writes once it has replayed its
 // backlog, however long that takes. A daemon that has just started reports no facts.
-func (g Standing) standbyCanServeAfterReplay() bool {
+func (g ledgerView) standbyCanServeAfterReplay() bool {
 	p := g.serverOf(g.Data.Partner)
 	healthy := p.Up && p.Breaks == "" && p.FullDisk == "" && !p.Stopped
 	return g.standbyMayTakeOver() && (!p.Reports || healthy)
@@ -258,14 +258,14 @@ func (g Standing) standbyCanServeAfterReplay() bool {
 
 // standbyCanServeSoon reports whether the standby could take writes soon after a failover begins.
 // Its replay may be blocked, because a promotion ends that.
-func (g Standing) standbyCanServeSoon() bool {
+func (g ledgerView) standbyCanServeSoon() bool {
 	catchesUp := g.serverOf(g.Data.Partner).CatchesUp(g.Heartbeat.Number)
 	return g.standbyCanServeAtOnce() || g.standbyCanServeAfterReplay() && catchesUp
 }
 
 // standbyCanServeAtOnce reports whether the standby keeps up with the primary, and so could take
 // writes within moments.
-func (g Standing) standbyCanServeAtOnce() bool {
+func (g ledgerView) standbyCanServeAtOnce() bool {
 	p := g.serverOf(g.Data.Partner)
 	keepsUp := p.Applying && !p.Lagging && g.Heartbeat.Number <= p.Applied+proof.MaxLag
 	return g.standbyCanServeAfterReplay() && (!p.Reports || keepsUp)

@@ -58,7 +58,7 @@ func (m *Machine) Followers() []string {
 
 // healthyReplicas doesn't ask for a recent report or a working connection. Reports are late on a busy
 // machine, and a replica fails to connect for as long as the last primary is down.
-func (g Standing) healthyReplicas() (nodes []string) {
+func (g ledgerView) healthyReplicas() (nodes []string) {
 	for _, member := range g.Members {
 		s := g.serverOf(member.Node)
 		runs := s.Up || member.Life != "" || !s.Reports // the last is a daemon that has just started
@@ -72,7 +72,7 @@ func (g Standing) healthyReplicas() (nodes []string) {
 
 // cannotFollow reports whether something that doesn't pass by itself keeps a member from becoming the
 // standby.
-func (g Standing) cannotFollow(member Member) bool {
+func (g ledgerView) cannotFollow(member dbstate.Member) bool {
 	s := g.serverOf(member.Node)
 	needsCopy := !s.Trusted || s.Diverged() || s.DeadEnd != "" || s.NotSetUp || g.Data.IsOrdinary(member.Node)
 	// After an outage of the ledger, every member seems dead until its next renewal arrives.

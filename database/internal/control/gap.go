@@ -27,7 +27,7 @@ func (g *gapMark) recordGap() {
 // mayLoseHistory reports whether this node's log may no longer tell a backup's history from its
 // own. That is so while the database is detached, and after an operator has named data that no
 // other copy continues.
-func (g Standing) mayLoseHistory() bool {
+func (g ledgerView) mayLoseHistory() bool {
 	named := g.Data.Epoch == 0 && g.Data.Distrusts > 1 && !g.Data.TrustsReplica() // db init counts one
 	return g.isPrimary() && (named || g.Data.IsDetached())
 }

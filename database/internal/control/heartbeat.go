@@ -110,7 +110,7 @@ func (e HeartbeatEnded) apply(m *Machine, now time.Duration) {
 	case e.Cause == Unconfirmed:
 		h.unacknowledged = true
 	case e.Cause == NotLogged:
-		m.recordUnloggedWrite(now)
+		m.recordUnloggedWrite()
 		m.emit(CheckNow{})
 	}
 	m.notifyIfFactsChanged(now)
@@ -118,7 +118,7 @@ func (e HeartbeatEnded) apply(m *Machine, now time.Duration) {
 
 // recordUnloggedWrite takes a test write that is missing from the log. Clients' writes may then be
 // missing too.
-func (m *Machine) recordUnloggedWrite(now time.Duration) {
+func (m *Machine) recordUnloggedWrite() {
 	m.heartbeat.logOffUntil = untilRetested
 	m.recordMissedWrites("commits are missing from the primary's replication log")
 }

@@ -13,7 +13,7 @@ const maxGTIDLength = 256
 
 // measureReplication returns a server's position and lag. The ledger's state must be older than the
 // server's: see [lag.Bytes].
-func (g Standing) measureReplication(s dbstate.State, r Reading) proof.Replication {
+func (g ledgerView) measureReplication(s dbstate.State, r Reading) proof.Replication {
 	if !s.Up || s.Log == nil {
 		return proof.Replication{}
 	}
@@ -45,7 +45,7 @@ func (g Standing) measureReplication(s dbstate.State, r Reading) proof.Replicati
 }
 
 // oldestReplayedFile is the oldest of this primary's binary logs that a member is still replaying.
-func (g Standing) oldestReplayedFile(newest uint64) uint64 {
+func (g ledgerView) oldestReplayedFile(newest uint64) uint64 {
 	oldest := newest
 	for _, m := range g.Members {
 		if s := g.serverOf(m.Node); m.Alive && s.Source == g.Self && s.Replication != nil {
@@ -57,7 +57,7 @@ func (g Standing) oldestReplayedFile(newest uint64) uint64 {
 
 // estimateLag returns how far a replica is behind. It takes the heartbeats' figure if that is
 // larger than the server's own, because a server whose replay is stuck may report no lag at all.
-func (g Standing) estimateLag(s dbstate.State, r Reading) time.Duration {
+func (g ledgerView) estimateLag(s dbstate.State, r Reading) time.Duration {
 	primary := g.serverOf(g.Data.Writer)
 	canCompare := s.Connected && r.Err == nil && primary.Fresh && primary.Data == r.Applied.Data
 	if !canCompare || primary.Applied <= r.Applied.Number+1 {

@@ -19,28 +19,31 @@ func TestUnknownLagIsNotZero(t *testing.T) {
 		Replication: &proof.Replication{Position: lag.Position{At: lag.Offset{Byte: 900}}},
 	}
 	for name, row := range map[string]struct {
-		change func(*Member, *dbstate.State, *Reading)
+		change func(*dbstate.Member, *dbstate.State, *Reading)
 		want   string
 	}{
-		"caught up":                     {func(*Member, *dbstate.State, *Reading) {}, "[0,0]"},
-		"the position was not read":     {func(_ *Member, s *dbstate.State, _ *Reading) { s.Log = nil }, "[null,null]"},
-		"the primary's report is stale": {func(m *Member, _ *dbstate.State, _ *Reading) { m.Fresh = false }, "[null,null]"},
-		"another source":                {func(_ *Member, s *dbstate.State, _ *Reading) { s.Source = netip.AddrPort{} }, "[null,null]"},
-		"just disconnected":             {func(_ *Member, s *dbstate.State, _ *Reading) { s.Connected = false }, "[null,null]"},
-		"the primary is an older release": {func(m *Member, _ *dbstate.State, _ *Reading) {
+		"caught up": {func(*dbstate.Member, *dbstate.State, *Reading) {}, "[0,0]"},
+		"the position was not read": {func(_ *dbstate.Member, s *dbstate.State, _ *Reading) {
+			s.Log = nil
+		}, "[null,null]"},
+		"the primary's report is stale": {func(m *dbstate.Member, _ *dbstate.State, _ *Reading) { m.Fresh = false }, "[null,null]"},
+		"another source":                {func(_ *dbstate.Member, s *dbstate.State, _ *Reading) { s.Source = netip.AddrPort{} }, "[null,null]"},
+		"just disconnected":             {func(_ *dbstate.Member, s *dbstate.State, _ *Reading) { s.Connected = false }, "[null,null]"},
+		"the primary is an older release": {func(m *dbstate.Member, _ *dbstate.State, _ *Reading) {
 			m.Report.Facts = proof.Facts{Up: true, Open: true}.String()
 		}, "[0,null]"},
-		"disconnected for a while": {func(_ *Member, s *dbstate.State, r *Reading) {
+		"disconnected for a while": {func(_ *dbstate.Member, s *dbstate.State, r *Reading) {
 			s.Connected, s.Lag, s.Log.At.Byte, r.Applied.Number = false, -1, 100, 20
 		}, "[30000,800]"},
 	} {
-		m := Member{Peer: dbstate.Peer{Node: "a", Address: address}, Fresh: true, Report: arbiter.Served{Facts: primary.String()}}
+		m := dbstate.Member{Peer: dbstate.Peer{Node: "a", Address: address}, Fresh: true, Report: arbiter.Served{Facts: primary.String()}}
 		s := dbstate.State{
 			Up: true, Source: address, Connected: true, Log: &lag.Position{At: lag.Offset{Byte: 900}},
 		}
 		r := Reading{Applied: dbstate.Heartbeat{Data: "d", Number: 50}}
 		row.change(&m, &s, &r)
-		is := Standing{Self: "b", Data: arbiter.Data{Writer: "a"}, Members: []Member{m}}.measureReplication(s, r)
+		is := ledgerView{Self: "b", Data: arbiter.Data{Writer: "a"}, Members: []dbstate.Member{m}}.measureReplication(s,
+			r)
 		if got, _ := json.Marshal([]any{is.LagMS, is.LagBytes}); string(got) != row.want {
 			t.Errorf("%s: %s, want %s", name, got, row.want)
 		}

@@ -66,11 +66,11 @@ func (m *Machine) isLagging() bool {
 	return behind(LagLimit) || r.stuckSince != 0 && s.checkedAt-r.stuckSince >= LagLimit-CheckEvery
 }
 
-func (g Standing) standbyIsLagging() bool { return g.serverOf(g.Data.Partner).Lagging }
+func (g ledgerView) standbyIsLagging() bool { return g.serverOf(g.Data.Partner).Lagging }
 
 // standbyIsReplaying reports whether the standby is working through a backlog. Unlike
-// [Standing.standbyIsLagging], it doesn't need the standby's daemon to have watched that for long.
-func (g Standing) standbyIsReplaying() bool {
+// [ledgerView.standbyIsLagging], it doesn't need the standby's daemon to have watched that for long.
+func (g ledgerView) standbyIsReplaying() bool {
 	s := g.serverOf(g.Data.Partner)
 	return s.Lagging || s.Received > s.Applied && s.ReplayBlocked == ""
 }

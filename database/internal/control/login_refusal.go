@@ -44,7 +44,7 @@ type refusalState struct {
 	noLoginSinceRestart bool
 }
 
-func (r *refusalState) recordLogins(now time.Duration, l dbstate.Logins, g Standing) {
+func (r *refusalState) recordLogins(now time.Duration, l dbstate.Logins, g ledgerView) {
 	trackDuration(&r.since, now, l.Result >= dbstate.RefusesForGood)
 	if r.since != 0 && g.serverOf(g.Data.Partner).RefusesEverybody() {
 		r.standbyRefusedAt = now

@@ -50,7 +50,7 @@ type Config struct {
 type Machine struct {
 	Config
 
-	ledger      Standing
+	ledger      ledgerView
 	server      observation
 	role        roleState
 	steps       stepHistory

@@ -104,7 +104,7 @@ func (m *Machine) WhyIncomplete(row dbstate.Heartbeat, id string) string {
 
 // whyRowIsOutdated says how a server's heartbeat row falls short of the newest committed heartbeat,
 // or "".
-func (g Standing) whyRowIsOutdated(row dbstate.Heartbeat) string {
+func (g ledgerView) whyRowIsOutdated(row dbstate.Heartbeat) string {
 	switch h := g.Heartbeat; {
 	case h.Number == 0:
 		return ""
@@ -130,7 +130,7 @@ func (m *Machine) PromotionNeedsDiskTest() (bool, error) {
 // MayRestoreStandby reports whether the standby that the record of a promotion has just dropped is
 // named again if the promotion fails.
 func (m *Machine) MayRestoreStandby(before dbstate.Standing) bool {
-	return Standing{Standing: before}.hasIntactStandby() && !m.standbyMayLackWrites()
+	return ledgerView{Standing: before}.hasIntactStandby() && !m.standbyMayLackWrites()
 }
 
 // ExpectsSwap reports whether this standby can count on the primary that handed over to follow it.
@@ -140,7 +140,7 @@ func (m *Machine) ExpectsSwap() bool {
 
 // canFollowAtOnce reports whether a member is healthy enough to become the standby during a
 // switchover.
-func (g Standing) canFollowAtOnce(node string) bool {
+func (g ledgerView) canFollowAtOnce(node string) bool {
 	m, _ := g.findMember(node)
 	s := g.serverOf(node)
 	daemonIsHealthy := m.Alive && m.Report.Note == ""
@@ -150,7 +150,7 @@ func (g Standing) canFollowAtOnce(node string) bool {
 
 // Follower returns the member that can become the standby during a swap, or zero if there is none yet.
 // Recheck says that this server's own state is in the way. An error ends the wait.
-func (m *Machine) Follower(now time.Duration, epoch uint64, previous string) (_ Member, recheck bool, _ error) {
+func (m *Machine) Follower(now time.Duration, epoch uint64, previous string) (_ dbstate.Member, recheck bool, _ error) {
 	g, own := m.ledger, m.collectFacts(now)
 	servesEpoch := g.Epoch == epoch && g.Data.Epoch == epoch && own.Up
 	for _, member := range g.Members {
@@ -160,7 +160,7 @@ func (m *Machine) Follower(now time.Duration, epoch uint64, previous string) (_ 
 	}
 	// A check in the middle of that node's step may show a passing fault, so only these end the wait.
 	if member, _ := g.findMember(previous); !member.Alive || member.Report.Note != "" {
-		return Member{}, false, errors.New(previous + " can't replicate")
+		return dbstate.Member{}, false, errors.New(previous + " can't replicate")
 	}
-	return Member{}, !own.Up || own.Breaks != "", nil
+	return dbstate.Member{}, !own.Up || own.Breaks != "", nil
 }

@@ -63,7 +63,7 @@ type lastFailover struct {
 	forkPosition string
 }
 
-func (f *lastFailover) updateFromLedger(g Standing) {
+func (f *lastFailover) updateFromLedger(g ledgerView) {
 	switch previous, known := g.findMember(g.Data.Former); {
 	case g.Data.Clean && known:
 		*f = lastFailover{g.Data.Writer, previous.Address, g.Data.Position}
@@ -176,7 +176,7 @@ func (m *Machine) whyNoRebuild() string {
 
 // otherReplicas are the sides of the running members that are neither this one nor the primary.
 // Earlier says how many of them come before this one.
-func (g Standing) otherReplicas() (sides []proof.Side, earlier int) {
+func (g ledgerView) otherReplicas() (sides []proof.Side, earlier int) {
 	for _, member := range g.Members {
 		switch {
 		case member.Node == g.Self:

@@ -18,7 +18,7 @@ type rejoinState struct {
 
 // beginRejoin is called when the ledger names another primary. It leaves out a server that has
 // crashed, or whose replication an operator may have stopped.
-func (m *Machine) beginRejoin(was Standing) {
+func (m *Machine) beginRejoin(was ledgerView) {
 	s := m.server.lastUp
 	replicated := s.Applying && (s.Connected || was.Heartbeat.Number <= m.replica.Received+maxMissingHeartbeats)
 	if was.Data.Writer != "" && m.ledger.Data.Clean && (replicated || was.isPrimary() && m.rejoin.switchedOver) {

@@ -3,6 +3,7 @@ package control
 import (
 	"time"
 
+	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
@@ -71,7 +72,7 @@ const (
 )
 
 // gradeCandidate says how good a standby a member would be now.
-func (m *Machine) gradeCandidate(now time.Duration, own proof.Facts, member Member) candidateGrade {
+func (m *Machine) gradeCandidate(now time.Duration, own proof.Facts, member dbstate.Member) candidateGrade {
 	p, r := m.ledger.combineReports(own, member.Node), m.replacement
 	// The nominee reconnects in order to acknowledge, and its failed proof has shut the others out.
 	nomineeFailed := r.nominee.node != "" && r.nominee.at == 0
@@ -179,7 +180,7 @@ func (m *Machine) whyReplace(
 }
 
 // whyNoTakeover says why a standby that has every commit would not replace a dead primary, or "".
-func (g Standing) whyNoTakeover(standby Member) string {
+func (g ledgerView) whyNoTakeover(standby dbstate.Member) string {
 	switch s := g.serverOf(standby.Node); {
 	case standby.Unfit != "":
 		return standby.Unfit
@@ -277,7 +278,7 @@ func (r *replacementState) recordStep(now time.Duration, e StepEnded) {
 
 // supportsNominees reports whether the group has a third member, and no member runs a release that
 // ignores nominees.
-func (g Standing) supportsNominees() bool {
+func (g ledgerView) supportsNominees() bool {
 	if len(g.Members) < 3 {
 		return false
 	}
@@ -292,7 +293,7 @@ func (g Standing) supportsNominees() bool {
 // mayAcknowledge is false only for a member whose daemon has seen the ledger's last change, and says
 // that its server doesn't acknowledge. Without a daemon, a server reconnects as it was last set up.
 // While the ledger names no standby, any member may volunteer before its report shows that.
-func (g Standing) mayAcknowledge(member Member) bool {
+func (g ledgerView) mayAcknowledge(member dbstate.Member) bool {
 	s := g.serverOf(member.Node)
 	reportIsCurrent := s.Fresh && s.Up && s.Serial == g.Data.Serial
 	known := g.Data.Partner != "" && reportIsCurrent && g.serverOf(g.Self).Nominee != member.Node

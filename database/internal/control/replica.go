@@ -127,7 +127,7 @@ func (m *Machine) ShouldAcknowledge() bool {
 	}
 	// The previous primary comes first, because a switchover waits for it.
 	prefersPrevious := g.Data.Clean && g.supportsNominees()
-	previous := slices.DeleteFunc(slices.Clone(g.Members), func(o Member) bool {
+	previous := slices.DeleteFunc(slices.Clone(g.Members), func(o dbstate.Member) bool {
 		return o.Node != g.Data.Former || !prefersPrevious
 	})
 	for _, member := range append(previous, g.Members...) {

@@ -26,7 +26,7 @@ func (m *Machine) wasRestored() bool {
 // anyMemberWasRestored reports whether an operator has replaced the data of this node, or of
 // another that is alive.
 func (m *Machine) anyMemberWasRestored() bool {
-	reportsRestore := func(o Member) bool { return o.Alive && m.Side(o.Node).Restored }
+	reportsRestore := func(o dbstate.Member) bool { return o.Alive && m.Side(o.Node).Restored }
 	return m.wasRestored() || slices.ContainsFunc(m.ledger.Members, reportsRestore)
 }
 

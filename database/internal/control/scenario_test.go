@@ -101,7 +101,7 @@ func (p *player) play(line string) {
 	case "db3":
 		p.setFields(&p.db3, rest)
 	case "third":
-		p.ledger.Members = append(slices.Clone(p.ledger.Members), Member{Peer: dbstate.Peer{Node: "db3"}})
+		p.ledger.Members = append(slices.Clone(p.ledger.Members), dbstate.Member{Peer: dbstate.Peer{Node: "db3"}})
 		p.ledger.Data.Copies += " db3=c3"
 		p.play(`member db3 Address: "10.0.0.3:3306", Life: "1", Alive: true, Fresh: true`)
 		p.db3 = proof.Facts{KnowsNominees: true, Up: true, Source: p.ledger.Data.Writer, Receiving: true, Applying: true, Advancing: true}
@@ -109,7 +109,9 @@ func (p *player) play(line string) {
 	case "member":
 		name, fields, _ := strings.Cut(rest, " ")
 		p.ledger.Members = slices.Clone(p.ledger.Members)
-		p.setFields(&p.ledger.Members[slices.IndexFunc(p.ledger.Members, func(m Member) bool { return m.Node == name })], fields)
+		p.setFields(&p.ledger.Members[slices.IndexFunc(p.ledger.Members, func(m dbstate.Member) bool {
+			return m.Node == name
+		})], fields)
 	case "heartbeats":
 		p.hangs = rest == "hang"
 	case "held":

@@ -168,7 +168,7 @@ func (v *stallState) recordCause(now, checkBegan time.Duration, c stallCause) {
 
 // standbyCannotSeeCommits reports whether the standby is unable to say that commits have stopped.
 // It is away, or it saw commits until its link broke.
-func (g Standing) standbyCannotSeeCommits(sawCommits bool) bool {
+func (g ledgerView) standbyCannotSeeCommits(sawCommits bool) bool {
 	m, hasStandby := g.findMember(g.Data.Partner)
 	p := g.serverOf(m.Node)
 	return hasStandby && (!m.Alive || p.Reports && !p.Up || sawCommits && !p.Receiving)

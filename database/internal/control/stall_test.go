@@ -13,7 +13,7 @@ func TestOnlyTheStandbysStreamCounts(t *testing.T) {
 	var streams []dbstate.Stream
 	for _, node := range []string{"1", "3", "2"} {
 		at := netip.MustParseAddrPort("[fd00::" + node + "]:3306")
-		m.ledger.Members = append(m.ledger.Members, Member{Peer: dbstate.Peer{Node: node, Address: at}})
+		m.ledger.Members = append(m.ledger.Members, dbstate.Member{Peer: dbstate.Peer{Node: node, Address: at}})
 		streams = append(streams, dbstate.Stream{To: at})
 	}
 	if got := m.StreamToStandby(streams); got != streams[2] {

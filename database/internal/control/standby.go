@@ -150,7 +150,7 @@ func (m *Machine) StandbyLeaves() bool {
 }
 
 // whyStandbyLeaves says why an operator wants the standby to give up its role, or "".
-func (g Standing) whyStandbyLeaves() string {
+func (g ledgerView) whyStandbyLeaves() string {
 	switch standby, _ := g.findMember(g.Data.Partner); {
 	case standby.Async:
 		return standby.Node + " is configured as asynchronous"
@@ -220,26 +220,27 @@ func (m *Machine) standbyMayLackWrites() bool {
 }
 
 // Candidate returns the nominee, or else the one member whose server acknowledges commits.
-func (m *Machine) Candidate() (Member, bool) {
+func (m *Machine) Candidate() (dbstate.Member, bool) {
 	g, from := m.ledger, m.server.Answering
 	if m.Nominee() != "" && g.Data.Partner == "" {
 		return g.findMember(m.Nominee())
 	}
 	if len(from) != 1 {
-		return Member{}, false
+		return dbstate.Member{}, false
 	}
-	others := slices.DeleteFunc(slices.Clone(g.Members), func(o Member) bool { return o.Node == g.Self })
-	if i := slices.IndexFunc(others, func(o Member) bool { return o.Address.Addr() == from[0].Unmap() }); i >= 0 {
+	others := slices.DeleteFunc(slices.Clone(g.Members), func(o dbstate.Member) bool { return o.Node == g.Self })
+	acknowledges := func(o dbstate.Member) bool { return o.Address.Addr() == from[0].Unmap() }
+	if i := slices.IndexFunc(others, acknowledges); i >= 0 {
 		return others[i], true
 	}
 	if len(others) == 1 { // it may connect from another of its addresses; the driver's Pair makes sure
 		return others[0], true
 	}
-	return Member{}, false
+	return dbstate.Member{}, false
 }
 
 // whyNotStandby says why a member whose server acknowledges can't become the standby, or "".
-func (g Standing) whyNotStandby(own proof.Facts, m Member) string {
+func (g ledgerView) whyNotStandby(own proof.Facts, m dbstate.Member) string {
 	switch {
 	case g.Sealed:
 		return "the ledger is sealed for a migration"

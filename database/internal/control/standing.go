@@ -10,19 +10,16 @@ import (
 	"github.com/solevip/solevip/internal/db/proof"
 )
 
-// Standing is the group's state in the ledger, with what the machine derives from it.
-type Standing struct {
+// ledgerView is the group's state in the ledger, with what the machine derives from it.
+type ledgerView struct {
 	dbstate.Standing
 
 	servers            []proof.Side // of Members, parsed once for the many decisions that read them
 	promotionPositions []string     // of [arbiter.Data.PastPromotions], likewise
 }
 
-// Member is one node that may hold the group.
-type Member = dbstate.Member
-
 func (e Recorded) apply(m *Machine, _ time.Duration) {
-	was, g := m.ledger, Standing{Standing: e.Standing}
+	was, g := m.ledger, ledgerView{Standing: e.Standing}
 	if g.servers = was.servers; g.Data != was.Data || !slices.Equal(g.Members, was.Members) {
 		g.servers = nil // copies of the machine share the old slice
 		for _, member := range g.Members {
@@ -73,7 +70,7 @@ func (m *Machine) Primary() dbstate.Peer {
 func (m *Machine) Side(node string) proof.Side { return m.ledger.serverOf(node) }
 
 // serverOf returns a member's server as its daemon last reported it.
-func (g Standing) serverOf(node string) proof.Side {
+func (g ledgerView) serverOf(node string) proof.Side {
 	if i := slices.IndexFunc(g.servers, func(s proof.Side) bool { return s.Node == node }); i >= 0 {
 		return g.servers[i]
 	}
@@ -83,29 +80,29 @@ func (g Standing) serverOf(node string) proof.Side {
 	return proof.SideOf(node, report, g.Data, m.Fresh)
 }
 
-func (g Standing) findMember(name string) (Member, bool) {
-	i := slices.IndexFunc(g.Members, func(m Member) bool { return m.Node == name })
+func (g ledgerView) findMember(name string) (dbstate.Member, bool) {
+	i := slices.IndexFunc(g.Members, func(m dbstate.Member) bool { return m.Node == name })
 	if i < 0 {
-		return Member{}, false
+		return dbstate.Member{}, false
 	}
 	return g.Members[i], true
 }
 
-func (g Standing) isPrimary() bool { return g.Data.Writer == g.Self }
-func (g Standing) isStandby() bool { return g.Data.Partner == g.Self }
+func (g ledgerView) isPrimary() bool { return g.Data.Writer == g.Self }
+func (g ledgerView) isStandby() bool { return g.Data.Partner == g.Self }
 
 // hasStandby reports whether this node is the last primary, and its standby may take over.
-func (g Standing) hasStandby() bool { return g.isPrimary() && g.Data.Partner != "" }
+func (g ledgerView) hasStandby() bool { return g.isPrimary() && g.Data.Partner != "" }
 
 // hasIntactStandby also requires that the standby has reported no restart.
-func (g Standing) hasIntactStandby() bool {
+func (g ledgerView) hasIntactStandby() bool {
 	standby, _ := g.findMember(g.Data.Partner)
 	return g.hasStandby() && standby.Life == g.Data.Life
 }
 
 // combineReports puts this primary's own facts beside a member's report, for package proof to
 // judge.
-func (g Standing) combineReports(own proof.Facts, node string) proof.Pair {
+func (g ledgerView) combineReports(own proof.Facts, node string) proof.Pair {
 	primary := proof.Side{Node: g.Self, Facts: own, Reports: true, Fresh: true, Trusted: true}
 	m, _ := g.findMember(node)
 	return proof.Pair{
@@ -115,7 +112,7 @@ func (g Standing) combineReports(own proof.Facts, node string) proof.Pair {
 
 // summarizeReports returns a text that changes when a member reports something that this node must
 // act on.
-func (g Standing) summarizeReports() (all string) {
+func (g ledgerView) summarizeReports() (all string) {
 	if len(g.Members) > 2 {
 		all = g.serverOf(g.Data.Writer).Nominee
 	}
@@ -131,7 +128,7 @@ func (g Standing) summarizeReports() (all string) {
 }
 
 // buildExpect lists what the driver must know of the other members.
-func (g Standing) buildExpect() (e dbstate.Expected) {
+func (g ledgerView) buildExpect() (e dbstate.Expected) {
 	shutsOut := g.isPrimary() && g.supportsNominees()
 	for _, m := range g.Members {
 		if m.Node == g.Self {

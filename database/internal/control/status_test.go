@@ -68,7 +68,8 @@ func TestChecksShowTheWaitWithoutAGuard(t *testing.T) {
 
 func TestAReplicaReportsThatItsOwnFileListsIt(t *testing.T) {
 	for self, want := range map[string]bool{"db2": false, "db3": true} {
-		m := &Machine{ledger: Standing{Self: self, Members: []Member{{Peer: dbstate.Peer{Node: "db2"}}, {Peer: dbstate.Peer{Node: "db3"}, Async: true}}}}
+		m := &Machine{ledger: ledgerView{Self: self, Members: []dbstate.Member{{Peer: dbstate.Peer{Node: "db2"}},
+			{Peer: dbstate.Peer{Node: "db3"}, Async: true}}}}
 		if got := m.addReplicaFacts(0, proof.Facts{}).Async; got != want {
 			t.Errorf("%s reports async: %v", self, got)
 		}

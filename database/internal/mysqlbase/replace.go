@@ -109,7 +109,9 @@ func (rb *Rebuilder) replace(ctx context.Context, server database.Lifecycle, swa
 
 // takeBack brings the old data back, also when the time is up. The keeper waits for a start that
 // takes longer.
-func (rb *Rebuilder) takeBack(ctx context.Context, server database.Lifecycle, swap local.Exchange, logs keptLogs) error {
+func (rb *Rebuilder) takeBack(
+	ctx context.Context, server database.Lifecycle, swap local.Exchange, logs keptLogs,
+) error {
 	gauge.Wait(ctx, "restoring the old data directory")
 	within := func(step func(context.Context) error) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)

@@ -89,7 +89,7 @@ func (b *Builder) ForGroup(g config.Group, kernel *vip.Kernel) (*daemon.Database
 	}
 	s.options.Server, s.err = s.driver, cmp.Or(s.err, err)
 	if err = cmp.Or(err, b.env.Excluded().OfDatabase(g.Name)); err != nil {
-		s.driver, s.options.Server = nil, unreachable{why: &database.LoginError{Message: err.Error(), NotFound: true}}
+		s.driver, s.options.Server = nil, newUnreachable(err)
 		s.options.Guard = nil // the server's port is unknown
 	} else {
 		s.options.CopyKeys = b.keyCopy(g, s.driver)

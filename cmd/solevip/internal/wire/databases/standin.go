@@ -11,16 +11,24 @@ import (
 	"github.com/solevip/solevip/internal/db/logincheck"
 )
 
-// unreachable is the driver of a server that wasn't found. To the keeper, that server rejects solevip's
-// login. It may run and accept writes, so a demotion fails like every other step.
-type unreachable struct{ why *database.LoginError }
+// unreachable is the driver of a server that wasn't found. To the keeper, that server rejects
+// solevip's login. It may run and accept writes, so a demotion fails like every other step.
+type unreachable struct {
+	why   error
+	state dbstate.State
+}
+
+func newUnreachable(cause error) unreachable {
+	why := &database.LoginError{Message: cause.Error(), NotFound: true}
+	return unreachable{why, why.State()}
+}
 
 // TestDisks finds no fault, because an error would be taken as proof of one.
 func (u unreachable) TestDisks(context.Context) error { return nil }
 
 func (u unreachable) Abilities() database.Abilities                     { return database.Abilities{} }
 func (u unreachable) Stop()                                             {}
-func (u unreachable) Look(context.Context) dbstate.State                { return u.why.State() }
+func (u unreachable) Look(context.Context) dbstate.State                { return u.state }
 func (u unreachable) AwaitExit(context.Context) error                   { return u.why }
 func (u unreachable) Stopped() dbstate.Stop                             { return dbstate.Stop{} }
 func (u unreachable) HasReceived(context.Context, string) (bool, error) { return false, u.why }
@@ -84,7 +92,7 @@ func (u unreachable) Rehearse(context.Context) ([]dbstate.Finding, error) {
 }
 
 func (u unreachable) Complete(context.Context) (dbstate.State, error) {
-	return u.why.State(), u.why
+	return u.state, u.why
 }
 
 func (u unreachable) WatchPartner(context.Context, dbstate.Peer) (database.PartnerWatch, error) {

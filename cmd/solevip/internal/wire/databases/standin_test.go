@@ -2,6 +2,7 @@ package databases
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -18,7 +19,7 @@ func TestAPrimaryThatWasNotFoundKeepsItsStandbyAndIsNotDemoted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		k := database.NewKeeper(database.Options{
-			Server:     unreachable{&database.LoginError{Message: "no unit", NotFound: true}},
+			Server:     newUnreachable(errors.New("no unit")),
 			AloneAfter: 5 * time.Second,
 			Clock:      func() time.Duration { return time.Since(began) + time.Hour },
 			Agree: func(_ context.Context, c arbiter.Command) error {
