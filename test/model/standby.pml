@@ -187,7 +187,7 @@ inline openServer(wait) {
 /* ---- The primary's keeper: Machine.chooseAsPrimary. It acts on its last record, even if deposed. ---- */
 
 #define serves         (my.phase == SERVING && my.seenPrimary == me && my.writable)
-#define proposalIsOpen (keeps(AwaitOpenProposal) && my.seenStandby == NONE && my.proposed) /* Machine.hasPendingProposal */
+#define hasPendingProposal (keeps(AwaitOpenProposal) && my.seenStandby == NONE && my.proposed) /* Machine.hasPendingProposal */
 
 /* Keeper.dropStandby, Alone.apply. In a replacement, commits keep waiting. */
 #define mayDrop (serves && rule(AloneQuotesEpoch, holder == me && writes))
@@ -205,7 +205,7 @@ inline unpair() {
 
 /* Keeper.addStandby, for a nominee or for the standby after its restart. Server.Pair first sets the
  * wait (replication.nameStandby, Host.ShutOut). Its proof may then fail. */
-#define mayAdd(r) (serves && !proposalIsOpen && offers(r, me) && (my.seenStandby == NONE || my.seenStandby == r))
+#define mayAdd(r) (serves && !hasPendingProposal && offers(r, me) && (my.seenStandby == NONE || my.seenStandby == r))
 inline add(r, proved) {
   printf("> %d waits for %d\n", me, r);
   when(keeps(WaitBeforePair), my.waits = true);
@@ -222,7 +222,7 @@ inline add(r, proved) {
 /* Host.LetIn, Machine.mayRunTask, Standing.mayAcknowledge. A report takes effect at once, which is the
  * worst case. */
 #define reported(r) (!m[r].acks && rule(LetInAfterReport, my.current && m[r].current))
-#define mayLetIn(r) (kind == AnyReplica && serves && !(my.accepts & only(r)) && !proposalIsOpen && (my.seenStandby == NONE || reported(r)))
+#define mayLetIn(r) (kind == AnyReplica && serves && !(my.accepts & only(r)) && !hasPendingProposal && (my.seenStandby == NONE || reported(r)))
 inline letIn(r) { printf("> %d lets %d in\n", me, r); my.accepts = my.accepts | only(r) }
 
 /* ---- A replica's keeper: Machine.chooseAsReplica ---- */

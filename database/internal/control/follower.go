@@ -125,7 +125,8 @@ func (m *Machine) remainingFollowerWait(now time.Duration) time.Duration {
 	})
 	// Such a primary gets no standby, whoever follows it.
 	broken := slices.ContainsFunc(m.server.Problems, func(p dbstate.Problem) bool { return p.Breaks && !p.Mendable })
-	if !remains || g.Sealed || m.server.Writable && (broken || !m.server.Waits) {
+	waitIsPointless := m.server.Writable && (broken || !m.server.Waits)
+	if !remains || g.Sealed || waitIsPointless {
 		return 0
 	}
 	return max(w.Began+m.AloneAfter-now, 0)

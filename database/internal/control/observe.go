@@ -101,12 +101,14 @@ func (m *Machine) recordCheck(now time.Duration, e Observed) {
 // recordProgress records whether the server has committed, received or replayed anything since the
 // last check that got a response.
 func (m *Machine) recordProgress(now time.Duration, s dbstate.State) {
-	switch was := m.server.lastUp; {
+	was := m.server.lastUp
+	commitsChanged := s.Commits != "" && was.Commits != "" && s.Commits != was.Commits
+	switch {
 	case !s.Up && s.Process == dbstate.ProcessGone:
 		s = dbstate.State{}
 	case !s.Up:
 		return
-	case s.Writable && was.Writable && s.Commits != "" && was.Commits != "" && s.Commits != was.Commits:
+	case s.Writable && was.Writable && commitsChanged:
 		m.stall.recordCommit(now)
 	case !s.Writable && was.Up && (s.Position != was.Position || s.Received != was.Received):
 		m.replica.advancedAt = now

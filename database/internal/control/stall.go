@@ -171,7 +171,8 @@ func (v *stallState) recordCause(now, checkBegan time.Duration, c stallCause) {
 func (g ledgerView) standbyCannotSeeCommits(sawCommits bool) bool {
 	m, hasStandby := g.findMember(g.Data.Partner)
 	p := g.serverOf(m.Node)
-	return hasStandby && (!m.Alive || p.Reports && !p.Up || sawCommits && !p.Receiving)
+	isAway := !m.Alive || p.Reports && !p.Up
+	return hasStandby && (isAway || sawCommits && !p.Receiving)
 }
 
 // describeStall says what the primary's heartbeat waits for.

@@ -63,6 +63,7 @@ func (m *Machine) chooseAsPrimary(now time.Duration, own proof.Facts) (Step, str
 	candidateIsRecorded := g.Data.Partner == candidate.Node && g.Data.Life == candidate.Life
 	nomineeIsReported := g.serverOf(g.Self).Nominee == m.Nominee()
 	searchTimedOut := seeking && !waits
+	mustWaitButDoesNot := !hasStandby && !s.Waits && m.Never
 	onlySettingIsLate := m.followerWait.settingIsLate && candidateIsReady
 	switch {
 	case !s.Writable && g.CutOff:
@@ -99,8 +100,7 @@ func (m *Machine) chooseAsPrimary(now time.Duration, own proof.Facts) (Step, str
 		return DisableSync, "no other member has become the synchronous standby in time"
 	case silent || m.steps.isBackingOff(now) && !seeking:
 		return noStep, verdict.Why
-	case !hasStandby && !s.Waits && m.Never && (m.steps.last != EnableSync || !candidateIsReady):
-		// AddStandby enables it, too.
+	case mustWaitButDoesNot && (m.steps.last != EnableSync || !candidateIsReady): // AddStandby enables it, too
 		return EnableSync, "commits are asynchronous, which the configuration forbids (alone_after: never)"
 	case candidateIsReady && !candidateIsRecorded:
 		if !hasStandby && m.Nominee() == "" && g.supportsNominees() { // or it could give way to another volunteer
