@@ -21,7 +21,7 @@ func TestOnlyALogicalSlotKeepsAGroupOnFailingChecks(t *testing.T) {
 	}{{physical, 0, true}, {physical, 1, false}, {logical, 0, true}, {logical, 1, true}} {
 		synctest.Test(t, func(t *testing.T) {
 			snap := threeMembers(func(*proof.Facts, *arbiter.Node) {})
-			own := proof.Facts{KnowsNominees: true, Up: true, Open: true}
+			own := proof.Facts{Up: true, Open: true}
 			own.Slots = proof.NewSlotReport(dbstate.Slots{List: []dbstate.Slot{row.slot}}, nil)
 			if row.slot == logical {
 				own.LeavesBehind = "a move loses debezium"

@@ -184,7 +184,7 @@ func planWith(forecaster status.ForecastFunc, snap *snapshot.Snapshot, g *snapsh
 		return m, &api.Error{What: fmt.Sprintf("%s can't move: %s", g.Name, why.What), Hint: why.Advice()}
 	}
 	if known := fitness.Proof(cl, g); needsReplacement(known, to) {
-		if why := whyNoReplacement(known, g.Config.Members, to, req.Force); why != "" {
+		if why := whyNoReplacement(known, to, req.Force); why != "" {
 			m.unproved = known.Obstacle(to) == "" && !cl.Record.Maintenance.On
 			return m, &api.Error{What: fmt.Sprintf("%s can't take over %s: %s", to, g.Name, why), Hint: askAgain(g.Name)}
 		}

@@ -25,12 +25,7 @@ func needsReplacement(known proof.Known, to string) bool {
 }
 
 // whyNoReplacement says why a replica can't become the standby and then the primary, or "".
-func whyNoReplacement(known proof.Known, members []string, to string, force bool) string {
-	for _, node := range members {
-		if known.Side(node).IgnoresNominees() {
-			return "the synchronous standby can't be replaced until solevip on " + node + " is upgraded"
-		}
-	}
+func whyNoReplacement(known proof.Known, to string, force bool) string {
 	replica := known.Side(to)
 	why := cmp.Or(known.Obstacle(to), proof.WhyNoSpare(proof.Pair{Writer: known.Side(known.Record.Groups[known.Group].Data.Writer), Partner: replica}))
 	switch {

@@ -19,7 +19,7 @@ import (
 func threeMembers(change func(*proof.Facts, *arbiter.Node)) *snapshot.Snapshot {
 	snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db1"), Data: arbiter.Data{Writer: "db1", Epoch: 1, Partner: "db2", Life: "1"}})
 	for name, n := range snap.Cluster.Record.Nodes {
-		f := proof.Facts{KnowsNominees: true, Up: true, Source: "db1", Receiving: true, Applying: true, Applied: 50, Received: 50}
+		f := proof.Facts{Up: true, Source: "db1", Receiving: true, Applying: true, Applied: 50, Received: 50}
 		if name == "db3" {
 			change(&f, &n)
 		}
@@ -41,7 +41,6 @@ func TestTheStandbyIsReplacedOnlyForATargetThatCanTakeOver(t *testing.T) {
 		"abort the backup":  func(f *proof.Facts, _ *arbiter.Node) { f.Backup = "session 7" },
 		"lacks a slot":      func(f *proof.Facts, _ *arbiter.Node) { f.Loses = "it lacks a slot" },
 		"own configuration": func(f *proof.Facts, _ *arbiter.Node) { f.Async = true },
-		"is upgraded":       func(f *proof.Facts, _ *arbiter.Node) { f.KnowsNominees = false },
 	} {
 		snap := threeMembers(change)
 		m, err := planMove(snap, snap.Group("db"), api.SwitchoverRequest{Group: "db", To: "db3"})

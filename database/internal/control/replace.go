@@ -122,7 +122,7 @@ func (m *Machine) nominateStandby(
 	if g.Data.Partner != "" || !m.server.Waits || m.Never && m.WaitsForNominee(now) == 0 {
 		r.beganAt = 0
 	}
-	mustNotBegin := !g.supportsNominees() || g.Maintenance || g.Sealed || g.CutOff || m.isStalledLocally(now)
+	mustNotBegin := !g.hasThirdMember() || g.Maintenance || g.Sealed || g.CutOff || m.isStalledLocally(now)
 	switch {
 	case m.hasPendingProposal():
 		return ""
@@ -276,19 +276,7 @@ func (r *replacementState) recordStep(now time.Duration, e StepEnded) {
 	}
 }
 
-// supportsNominees reports whether the group has a third member, and no member runs a release that
-// ignores nominees.
-func (g ledgerView) supportsNominees() bool {
-	if len(g.Members) < 3 {
-		return false
-	}
-	for _, member := range g.Members {
-		if g.serverOf(member.Node).IgnoresNominees() {
-			return false
-		}
-	}
-	return true
-}
+func (g ledgerView) hasThirdMember() bool { return len(g.Members) > 2 }
 
 // mayAcknowledge is false only for a member whose daemon has seen the ledger's last change, and says
 // that its server doesn't acknowledge. Without a daemon, a server reconnects as it was last set up.

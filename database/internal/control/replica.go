@@ -126,7 +126,7 @@ func (m *Machine) ShouldAcknowledge() bool {
 		return nominee == g.Self && !self.Async || stillAcknowledges
 	}
 	// The previous primary comes first, because a switchover waits for it.
-	prefersPrevious := g.Data.Clean && g.supportsNominees()
+	prefersPrevious := g.Data.Clean && g.hasThirdMember()
 	previous := slices.DeleteFunc(slices.Clone(g.Members), func(o dbstate.Member) bool {
 		return o.Node != g.Data.Former || !prefersPrevious
 	})
@@ -136,7 +136,7 @@ func (m *Machine) ShouldAcknowledge() bool {
 			s.Trusted = g.Data.Trusts(g.Self, m.server.Copy)
 		}
 		isDown := !self && (!member.Alive || member.Life == "")
-		isLeaving := (member.OutOfService || s.Leaves()) && g.supportsNominees()
+		isLeaving := (member.OutOfService || s.Leaves()) && g.hasThirdMember()
 		switch {
 		case member.Node == g.Data.Writer || member.Async || !s.Trusted || isDown:
 		case s.Breaks == "" && s.FullDisk == "" && !isLeaving:

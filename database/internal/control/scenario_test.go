@@ -104,8 +104,7 @@ func (p *player) play(line string) {
 		p.ledger.Members = append(slices.Clone(p.ledger.Members), dbstate.Member{Peer: dbstate.Peer{Node: "db3"}})
 		p.ledger.Data.Copies += " db3=c3"
 		p.play(`member db3 Address: "10.0.0.3:3306", Life: "1", Alive: true, Fresh: true`)
-		p.db3 = proof.Facts{KnowsNominees: true, Up: true, Source: p.ledger.Data.Writer, Receiving: true, Applying: true, Advancing: true}
-		p.db2.KnowsNominees = true
+		p.db3 = proof.Facts{Up: true, Source: p.ledger.Data.Writer, Receiving: true, Applying: true, Advancing: true}
 	case "member":
 		name, fields, _ := strings.Cut(rest, " ")
 		p.ledger.Members = slices.Clone(p.ledger.Members)

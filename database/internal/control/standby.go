@@ -103,7 +103,7 @@ func (m *Machine) chooseAsPrimary(now time.Duration, own proof.Facts) (Step, str
 	case mustWaitButDoesNot && (m.steps.last != EnableSync || !candidateIsReady): // AddStandby enables it, too
 		return EnableSync, "commits are asynchronous, which the configuration forbids (alone_after: never)"
 	case candidateIsReady && !candidateIsRecorded:
-		if !hasStandby && m.Nominee() == "" && g.supportsNominees() { // or it could give way to another volunteer
+		if !hasStandby && m.Nominee() == "" && g.hasThirdMember() { // or it could give way to another volunteer
 			m.replacement.nominee = timedNode{candidate.Node, now}
 		}
 		return AddStandby, candidate.Node + " is connected and replicating"

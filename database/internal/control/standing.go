@@ -129,7 +129,7 @@ func (g ledgerView) summarizeReports() (all string) {
 
 // buildExpect lists what the driver must know of the other members.
 func (g ledgerView) buildExpect() (e dbstate.Expected) {
-	shutsOut := g.isPrimary() && g.supportsNominees()
+	shutsOut := g.isPrimary() && g.hasThirdMember()
 	for _, m := range g.Members {
 		if m.Node == g.Self {
 			continue

@@ -28,7 +28,7 @@ type Facts struct {
 	Unsure string `json:"unsure,omitempty"` // what could not be read, or isn't confirmed yet
 	Lacks  string `json:"lacks,omitempty"`  // why it was not opened: its data are not the ones that count
 
-	KnowsNominees bool `json:"knows_nominees,omitempty"` // false in releases before 0.4.0
+	KnowsNominees bool `json:"knows_nominees,omitempty"` // always true; release 0.5.0 reads it
 
 	Logins Logins `json:"logins,omitzero"`
 

@@ -24,6 +24,3 @@ func WhyNoSpare(p Pair) string {
 // ReplaysSlowly reports whether replay would delay a replica's promotion. PostgreSQL also changes its
 // connection only after it has replayed what it received.
 func (f Facts) ReplaysSlowly() bool { return f.Lagging || f.ReplayBlocked != "" || !f.Applying }
-
-// IgnoresNominees reports whether the member runs a release that doesn't know [Facts.Nominee].
-func (s Side) IgnoresNominees() bool { return (s.Reports || s.Life != "") && !s.KnowsNominees }
