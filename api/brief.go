@@ -1,9 +1,7 @@
 package api
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/solevip/solevip/internal/problem"
@@ -13,38 +11,10 @@ import (
 type FenceCauses = problem.FenceCauses
 
 // Cause is why a fence failed, in a few words for each level: "ipmi 10.1.0.5: no answer". Detail has all of it.
-func (f Fence) Cause() string {
-	if f.Causes == "" { // an older daemon answered
-		return problem.LegacyFenceCauses(f.Detail).String()
-	}
-	return f.Causes.String()
-}
+func (f Fence) Cause() string { return f.Causes.String() }
 
 // Cause is why a check of a device failed, in a few words.
-func (p FencePath) Cause() string {
-	if p.Code == "" { // an older daemon answered
-		return problem.LegacyFenceCause(p.Level, p.Device, p.Error).String()
-	}
-	return p.Device + ": " + p.Why
-}
-
-// Brief is a text of the status, with a few words instead of all that fence devices said. Only
-// the texts of an older daemon need it.
-func (s Status) Brief(text string) string {
-	for _, f := range s.Fences {
-		if f.State == "failed" && f.Detail != "" {
-			text = strings.ReplaceAll(text, f.Outcome+": "+f.Detail, f.Cause())
-		}
-	}
-	for _, n := range s.Nodes {
-		for _, p := range n.FencePaths {
-			if p.Error != "" {
-				text = strings.ReplaceAll(text, fmt.Sprintf("%s: %s (power %s)", p.Device, p.Error, p.Power), p.Cause())
-			}
-		}
-	}
-	return text
-}
+func (p FencePath) Cause() string { return p.Device + ": " + p.Why }
 
 // LastFailed is the last fence of a node, if it failed.
 func (s Status) LastFailed(node string) (Fence, bool) {

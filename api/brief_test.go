@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/fence/ipmi"
 	"github.com/solevip/solevip/fence/redfish"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // TestFailedFenceInAFewWords takes the devices' own errors, so that their texts and these words stay together.
@@ -32,23 +33,10 @@ func TestFailedFenceInAFewWords(t *testing.T) {
 		{"something new", "level 1: script /x status: " + long, "script /x: " + long[:80] + "…"},
 		{"no level", "the fencer's daemon was restarted before the fence had a result", "the fencer's daemon was restarted before the fence had a result"},
 	} {
-		f := api.Fence{Target: "db1", State: "failed", Outcome: "unknown", Detail: row.detail}
+		f := api.Fence{Target: "db1", State: "failed", Outcome: "unknown", Causes: problem.LegacyFenceCauses(row.detail)}
 		if got := f.Cause(); got != row.want {
 			t.Errorf("%s: %q, want %q", row.name, got, row.want)
 		}
-		s := api.Status{Fences: []api.Fence{f}}
-		if got := s.Brief("db1 is not proved off (unknown: " + row.detail + "); mend it"); got != "db1 is not proved off ("+row.want+"); mend it" {
-			t.Errorf("%s: %q", row.name, got)
-		}
-	}
-}
-
-func TestBrokenPathInAFewWords(t *testing.T) {
-	check := fence.Health{Level: 1, Device: "ipmi 10.1.0.5", Err: fmt.Errorf("%w (user fence): suite 17: ...", ipmi.ErrAuth)}
-	s := api.Status{Nodes: []api.Machine{{Name: "db1", FencePaths: []api.FencePath{{Device: check.Device, Power: check.Power.String(), Error: check.Err.Error()}}}}}
-	got := s.Brief(fmt.Sprintf("no fence path to db1 works (%v); repair it, then: solevip fence test db1", fence.Fault([]fence.Health{check})))
-	if want := "no fence path to db1 works (ipmi 10.1.0.5: wrong user name, password or rights); repair it, then: solevip fence test db1"; got != want {
-		t.Errorf("got %q", got)
 	}
 }
 

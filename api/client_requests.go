@@ -93,3 +93,23 @@ func (c *Client) Vouch(ctx context.Context, r VouchRequest) error {
 func (c *Client) Detach(ctx context.Context, r DetachRequest) error {
 	return detachRoute.run(ctx, c, r)
 }
+
+// CheckEntrust implements [Requests].
+func (c *Client) CheckEntrust(ctx context.Context, r EntrustRequest) error {
+	return checkEntrustRoute.run(ctx, c, r)
+}
+
+// CheckRebuild implements [Requests].
+func (c *Client) CheckRebuild(ctx context.Context, r RebuildRequest) (RebuildCheck, error) {
+	return checkRebuildRoute.ask(ctx, c, r)
+}
+
+// Extra implements [Requests].
+func (c *Client) Extra(ctx context.Context, r ExtraRequest) (ExtraAnswer, error) {
+	return extraRoute.ask(ctx, c, r)
+}
+
+// Drain implements [Requests].
+func (c *Client) Drain(ctx context.Context, r DrainRequest) (DrainAnswer, error) {
+	return drainRoute.ask(ctx, c, r)
+}

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"context"
-	"errors"
 	"fmt"
 )
 
@@ -92,13 +90,4 @@ type DrainAnswer struct {
 	Refusal *Error `json:"refusal,omitempty"`
 	// Released is the lock that a release has ended; null if there was none.
 	Released *Drain `json:"released,omitempty"`
-}
-
-// Drain takes a step of a drain.
-func (c *Client) Drain(ctx context.Context, r DrainRequest) (DrainAnswer, error) {
-	a, err := askOptional[DrainAnswer](ctx, c, drainRoute.path, r)
-	if errors.Is(err, errors.ErrUnsupported) {
-		a.Refusal, err = &Error{What: "the running daemon is too old for node drain", Hint: "run solevip reload"}, nil
-	}
-	return a, err
 }

@@ -1,9 +1,6 @@
 package api
 
-import (
-	"context"
-	"errors"
-)
+import ()
 
 // ExtraRequest asks for the rows and statements that the status leaves out.
 type ExtraRequest struct {
@@ -16,14 +13,4 @@ type ExtraAnswer struct {
 	Extra string `json:"extra,omitempty"`
 	// Messages are those of the server and its programs, each after what the status says in its place.
 	Messages []string `json:"messages,omitempty"`
-}
-
-// Extra asks for the rows and statements that the status leaves out. An older daemon has them in its
-// status, so its answer is empty.
-func (c *Client) Extra(ctx context.Context, r ExtraRequest) (ExtraAnswer, error) {
-	a, err := askOptional[ExtraAnswer](ctx, c, extraRoute.path, r)
-	if errors.Is(err, errors.ErrUnsupported) {
-		return a, nil
-	}
-	return a, err
 }

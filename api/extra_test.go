@@ -23,7 +23,6 @@ func TestOnlyTheControlSocketGivesRows(t *testing.T) {
 	}{
 		"root":                  {api.Handler(&nodeWithRows{}), "a row", ""},
 		"a member of the group": {api.ReadOnly(api.Handler(&nodeWithRows{})), "", "only root may read the rows"},
-		"an older daemon":       {http.NotFoundHandler(), "", ""},
 	} {
 		dir := t.TempDir()
 		l, err := net.Listen("unix", api.Socket(dir))

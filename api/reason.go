@@ -14,7 +14,7 @@ func (g *Group) SetReason(why Problem) {
 	}
 }
 
-// BareReason is the reason without its next step. That of an older daemon may still have it.
+// BareReason is the reason without its next step.
 func (g Group) BareReason() string { return cmp.Or(g.ReasonParts.What, g.Reason) }
 
 // IsLeaving reports whether the asked node is stopping the group, or releasing its lease.

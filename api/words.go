@@ -3,40 +3,8 @@ package api
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
-
-	"github.com/solevip/solevip/internal/problem"
 )
-
-// Dangers are the warnings that put into words what the groups and the certificates of the status show.
-// They are for the status of an older daemon, which has no Problems.
-func (s Status) Dangers() []string {
-	var out []string
-	for _, g := range s.Groups {
-		for _, why := range g.Unprotected {
-			out = append(out, fmt.Sprintf("group %s is unprotected: %s", g.Name, why))
-		}
-		if g.Blocked != "" {
-			out = append(out, fmt.Sprintf("group %s is blocked: %s", g.Name, g.Blocked))
-		}
-		if g.Database != nil {
-			for _, why := range g.Database.Warnings {
-				out = append(out, fmt.Sprintf("database of %s: %s", g.Name, why))
-			}
-		}
-		for _, s := range g.Contested {
-			out = append(out, problem.LegacyContested(g.Name, g.Up, s.Address, s.MAC, s.Interface))
-		}
-	}
-	slices.Sort(out)
-	for _, c := range s.Certificates {
-		if c.Warning != "" {
-			out = append(out, c.Section+": "+c.Warning)
-		}
-	}
-	return out
-}
 
 // State is how a node stands, in a few words.
 func (n Machine) State() string {

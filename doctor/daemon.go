@@ -14,12 +14,7 @@ import (
 // other nodes say. The command has a version, too, and has printed some warnings already.
 func Cluster(s api.Status, command string, told []string, others []Standing) []Finding {
 	const about = "daemon"
-	var rest []Finding
-	if s.Problems == nil {
-		rest = uncoded(s, told)
-	} else {
-		rest = report{s, told, others}.findings()
-	}
+	rest := report{s, told, others}.findings()
 	out := []Finding{passed(about, "runs as "+s.Node)}
 	switch {
 	case s.OtherLedger:

@@ -394,30 +394,17 @@ func TestWhatWasAsked(t *testing.T) {
 }
 
 func TestDaemon(t *testing.T) {
-	group := func(name string, unprotected ...string) api.Group {
-		return api.Group{Name: name, Protection: "fence", Held: true, Unprotected: unprotected}
-	}
-	const path = "no fence path to db2 works (dead); repair it, then: solevip fence test db2"
-	s := api.Status{Node: "db1", Version: "1", Quorum: true, Leader: "arb", Groups: []api.Group{group("mysql")}}
+	mysql := api.Group{Name: "mysql", Protection: "fence", Held: true}
+	s := api.Status{Node: "db1", Version: "1", Quorum: true, Leader: "arb", Groups: []api.Group{mysql}}
 	says(t, Daemon(s, "1", nil), "ok daemon: runs as db1; quorum, Raft leader arb", "ok file: no node is known to run with a different configuration")
 
-	s.Groups = []api.Group{group("mysql", path), group("mail", path), {Name: "nfs", Protection: "fence", Blocked: "db2 is not proved off; mend it"}}
+	says(t, Daemon(s, "2", nil), "ok daemon: runs as db1...", "ok file...",
+		"warning daemon: is version 1, and this command 2; solevip reload, on one node after the other")
 	s.Certificates = []api.Certificate{{Section: "cluster.tls", Warning: "it ends; renew it"}}
-	s.Warnings = []string{
-		"of the file", "cluster.tls: it ends; renew it", "group mysql is unprotected: " + path, "group mail is unprotected: " + path, "group nfs is blocked: db2 is not proved off; mend it",
-		"db2 was started with another file than this node: ledger.ttl is 3s here and 4s on db2; use the same file",
-	}
-	says(t, Daemon(s, "2", []string{"of the file"}),
-		"ok daemon: runs as db1; quorum, Raft leader arb",
-		"warning daemon: is version 1, and this command 2; solevip reload, on one node after the other",
-		"problem group nfs: can't be taken over: db2 is not proved off; mend it",
-		"problem group mysql and 1 more: can't be taken over: no fence path to db2 works (dead); repair it, then: solevip fence test db2",
-		"warning daemon: db2 was started with another file than this node: ledger.ttl is 3s here and 4s on db2; use the same file",
-	)
 	says(t, Certificates(s.Certificates), "warning certificate cluster.tls: it ends; renew it")
 	says(t, Certificates([]api.Certificate{{Section: "cluster.tls", Ends: "2028-01-01T00:00:00Z"}}), "ok certificate cluster.tls: is valid until 2028-01-01T00:00:00Z")
 
-	s = api.Status{Node: "db1", Version: "1", Groups: []api.Group{group("mysql")}}
+	s = api.Status{Node: "db1", Version: "1", Groups: []api.Group{mysql}}
 	says(t, Daemon(s, "1", nil), "problem daemon: has no quorum...")
 	s.Groups[0].Protection = "vrrp"
 	says(t, Daemon(s, "1", nil), "ok daemon: runs as db1")

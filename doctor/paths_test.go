@@ -50,19 +50,6 @@ func TestWhatWasNotTriedIsNotOK(t *testing.T) {
 	says(t, Disk{Dir: "/s", Measured: true, Err: fs.ErrPermission}.Judge(), "problem disk: 0 MiB are free...", "unknown disk...")
 }
 
-func TestGroupsThatServeNobody(t *testing.T) {
-	s := api.Status{Quorum: true, Groups: []api.Group{
-		{Name: "a", Reason: "promote failed"},
-		{Name: "b", Reason: "promote failed"},
-		{Name: "c", Held: true, Role: "fault", Reason: "check nginx is bad"},
-		{Name: "d", Rivals: []string{"same VRID; change it"}},
-		{Name: "e", Held: true, Database: &api.Database{Warnings: []string{"no partner"}}},
-		{Name: "of other nodes", Protection: "vrrp"},
-	}}
-	says(t, service(s), "problem group a and 1 more: is held by no node: promote failed", "warning group c: this node can't take over now: check nginx is bad",
-		"problem group d: same VRID; change it", "warning group e: database: no partner")
-}
-
 func TestPlatform(t *testing.T) {
 	m := machine(nil)
 	says(t, m.Platform(member()))

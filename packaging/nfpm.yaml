@@ -25,6 +25,7 @@ contents:
   - {packager: deb, src: deb/copyright, dst: /usr/share/doc/solevip/copyright, file_info: {mode: 0644}}
   - {packager: deb, src: deb/lintian-overrides, dst: /usr/share/lintian/overrides/solevip, file_info: {mode: 0644}}
 scripts:
+  preinstall: scripts/preinstall.sh
   postinstall: scripts/postinstall.sh
   preremove: scripts/preremove.sh
   postremove: scripts/postremove.sh

@@ -3,7 +3,6 @@ package page
 import (
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -48,12 +47,14 @@ func crashed() api.Status {
 	db1, g := &s.Nodes[0], &s.Groups[0]
 	db1.BeatAgeMS, db1.Silent, db1.FencePathOK, db1.Findings = 95_000, true, ok(false), nil
 	db1.FencePaths[0] = api.FencePath{Level: 1, Device: "ipmi 10.1.0.5", Power: "unknown", Error: "no answer" + strings.Repeat(", and none again", 20), CheckAgeMS: 9000}
+	db1.FencePaths[0].Code, db1.FencePaths[0].Why = problem.FenceNoAnswer, "no answer"
 	g.Held, g.Holder, g.Suspect, g.Epoch, g.Since, g.Previous, g.Evidence, g.Role = false, "db2", "db1", 8, ago(92*time.Second), "db1", "", "claiming"
 	g.Reason = "fencing db1 failed (unknown: no answer); trying again; if it is certainly off: solevip fence confirm db1"
 	g.Blocked = "db1 is not proved off (unknown: no answer); mend its fence device, or, if it is certainly off: solevip fence confirm db1"
 	g.Unprotected = []string{"no fence path to db1 works (no answer); repair it, then: solevip fence test db1"}
 	s.Warnings = []string{"group mysql is blocked: " + g.Blocked, "group mysql is unprotected: " + g.Unprotected[0]}
 	s.Fences = []api.Fence{{Target: "db1", By: "db2", Group: "mysql", Epoch: 8, Method: "ipmi 10.1.0.5", Outcome: "unknown", State: "failed", At: ago(20 * time.Second), Times: 3, Detail: "level 1: ipmi 10.1.0.5 status: no answer"}}
+	s.Fences[0].Causes = problem.ListFenceCauses(problem.NewFenceCause(1, "ipmi 10.1.0.5", problem.FenceNoAnswer, ""))
 	g.Verdict = down(api.Problem{
 		Code: problem.NotProvedOff, Node: "db1", What: "db1 is not proved off (ipmi 10.1.0.5: no answer)",
 		Remedy: "mend its fence device, or, if it is certainly off", Command: "solevip fence confirm db1",
@@ -80,15 +81,6 @@ func completed(s api.Status, own ...api.Problem) api.Status {
 		s.Problems = append(s.Problems, p)
 	}
 	s.Problems = tasks.Complete(s)
-	return s
-}
-
-// older is a status as a daemon of an older release gives it.
-func older(s api.Status) api.Status {
-	s.Problems, s.Groups = nil, slices.Clone(s.Groups)
-	for i := range s.Groups {
-		s.Groups[i].Verdict = api.Verdict{}
-	}
 	return s
 }
 
@@ -159,8 +151,8 @@ func states() map[string]api.Status {
 	}
 	whole := orders() // as the arbiter sees it, by what the members have published
 	whole.Node = "arb"
-	whole.Nodes[0] = api.Machine{Name: "db1", Role: "member", Voter: ok(true), Findings: &api.Findings{CanFence: map[string]bool{"db2": false}, Warnings: []string{"cluster.insecure is on", "mail can't be sent"}}}
-	whole.Nodes[1].Findings = &api.Findings{CanFence: map[string]bool{"db1": true}, Warnings: []string{"mail can't be sent"}, MoreWarnings: 2}
+	whole.Nodes[0] = api.Machine{Name: "db1", Role: "member", Voter: ok(true), Findings: &api.Findings{CanFence: map[string]bool{"db2": false}, Problems: problem.FromTexts("cluster.insecure is on", "mail can't be sent")}}
+	whole.Nodes[1].Findings = &api.Findings{CanFence: map[string]bool{"db1": true}, Problems: problem.FromTexts("mail can't be sent"), MoreWarnings: 2}
 	whole.Nodes[1].Unfit = map[string]string{"mysql": "check disk: full"}
 	whole.History = []api.Change{
 		{At: ago(50 * time.Hour), Groups: []string{"mysql"}, Count: 1, Epoch: 7, From: "db2", To: "db1", Why: "switchover to db1", DownMS: 12},
@@ -186,7 +178,7 @@ func states() map[string]api.Status {
 		"services": completed(services), "failsafe": completed(failsafe),
 		"whole": completed(whole, problem.FromTexts("cluster.insecure is on")...), "healthy": completed(orders()), "failed-over": completed(failedOver()),
 		"claimed": completed(claimed), "blocked": completed(crashed()), "spared": completed(spared), "cut-off": cutOff, "busy": completed(day),
-		"many": completed(many), "voter": completed(voter), "arbiters": completed(arbiters), "older": older(orders()), "older-blocked": older(crashed()),
+		"many": completed(many), "voter": completed(voter), "arbiters": completed(arbiters),
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/internal/status/tasks"
 )
 
 // mark is an answer at a glance. Each has a sign of its own, so that colour never is the only one.
@@ -53,7 +52,6 @@ type view struct {
 }
 
 func newView(s api.Status, now time.Time) view {
-	s = tasks.Filled(s)
 	v := view{
 		Status: s, Now: now, Lines: lines(s, now), Tasks: tasksOf(s), Quorum: quorum(s),
 		Changes: changes(s, now), Checks: checks(s), Unfit: unfit(s), Databases: databases(s), Failbacks: failbacks(s, now),

@@ -3,9 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -61,17 +59,14 @@ func newDBAcceptLoss() *cobra.Command {
 }
 
 func (f *lossCommand) planPromotion(ctx context.Context, r api.EntrustRequest) (none dbloss.Promotion, _ error) {
-	s, cluster, err := f.cluster(ctx, r.Group, f.api().CheckEntrust(ctx, r))
+	_, cluster, err := f.cluster(ctx, r.Group, f.api().CheckEntrust(ctx, r))
 	if err != nil {
 		return none, err
 	}
 	if cluster.Record, err = f.record(ctx); err != nil {
 		return none, err
 	}
-	if g := cluster.Record.Groups[r.Group]; cluster.Unchecked && g.Writes() && !isUnresponsive(s, g.Holder.Node) {
-		return none, hint.With(fmt.Errorf("%s is still the primary of %s, and is not known to be down", g.Holder.Node, r.Group), "nothing was changed; see solevip db status")
-	}
-	return dbloss.PlanPromotion(cluster, r)
+	return dbloss.PlanPromotion(cluster, r), nil
 }
 
 // lossCommand is the common part of the commands that give up data. They ask no question, which
@@ -90,7 +85,7 @@ func addLossFlags(c *cobra.Command) *lossCommand {
 
 // cluster reads a group's status, unless the daemon's check of the request has failed.
 func (f *lossCommand) cluster(ctx context.Context, group string, check error) (s api.Status, c dbloss.Cluster, err error) {
-	if c.Unchecked = errors.Is(check, errors.ErrUnsupported); check != nil && !c.Unchecked {
+	if check != nil {
 		return s, c, check
 	}
 	if s, err = f.api().Status(ctx); err != nil {
@@ -102,15 +97,8 @@ func (f *lossCommand) cluster(ctx context.Context, group string, check error) (s
 	if s.Groups[0].Database != nil {
 		c.Database = *s.Groups[0].Database
 	}
-	for i, n := range c.Database.Nodes { // older daemons show a dead node's last report as current
-		c.Database.Nodes[i].Up = n.Up && !isUnresponsive(s, n.Node)
-	}
 	c.Self, c.Group = s.Node, group
 	return s, c, nil
-}
-
-func isUnresponsive(s api.Status, node string) bool {
-	return s.Quorum && slices.ContainsFunc(s.Nodes, func(n api.Machine) bool { return n.Name == node && (n.Silent || n.Fenced) })
 }
 
 // record reads the ledger, which needs a quorum.

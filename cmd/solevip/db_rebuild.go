@@ -79,7 +79,7 @@ func (f *lossCommand) planRebuild(ctx context.Context, r api.RebuildRequest) (db
 		cluster.Record, _ = f.record(ctx) // a rebuild works without the ledger
 	}
 	s := dbloss.Servers{RebuildCheck: check}
-	if err := f.inspectServers(ctx, status.Configuration.File, cluster, r, &s); err != nil {
+	if err := f.inspectServers(ctx, status.Configuration.File, cluster, &s); err != nil {
 		return dbloss.Rebuild{}, err
 	}
 	if free, _, err := local.Free(s.DataDirectory); err == nil {
@@ -90,7 +90,7 @@ func (f *lossCommand) planRebuild(ctx context.Context, r api.RebuildRequest) (db
 
 // inspectServers adds the facts that need the configuration file. If that can't be used they stay
 // unknown, because the daemon can rebuild without it.
-func (f *lossCommand) inspectServers(ctx context.Context, file string, c dbloss.Cluster, r api.RebuildRequest, s *dbloss.Servers) error {
+func (f *lossCommand) inspectServers(ctx context.Context, file string, c dbloss.Cluster, s *dbloss.Servers) error {
 	conf, err := config.Load(file, config.Options{Node: c.Self, Files: config.NeedFiles})
 	g, _ := conf.Group(c.Group)
 	if err != nil || g.Database == nil || !g.MayHold(c.Self) {
@@ -115,14 +115,8 @@ func (f *lossCommand) inspectServers(ctx context.Context, file string, c dbloss.
 	if found, err := server.Contents(ctx); err == nil {
 		s.Databases = append([]database.Content{}, found...)
 	}
-	if c.Unchecked {
-		if !r.FromWriter {
-			s.Command = g.Database.RebuildCommand.Path
-		}
-		s.DataDirectory, err = server.CheckReplace(ctx)
+	if s.Command != "" || c.Database.Writer == c.Self {
+		return nil
 	}
-	if err == nil && s.Command == "" && c.Database.Writer != c.Self {
-		err = databases.CheckVersions(ctx, conf, c.Self, c.Database.Writer, g, server)
-	}
-	return err
+	return databases.CheckVersions(ctx, conf, c.Self, c.Database.Writer, g, server)
 }

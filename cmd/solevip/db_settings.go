@@ -31,7 +31,7 @@ func (a alignment) plan(ctx context.Context, server database.Installer) (steps [
 		return nil, nil, fmt.Errorf("settings of this server: %w", err)
 	}
 	theirs, err := databases.SettingsOf(ctx, a.conf, a.node, a.writer, a.group)
-	if err != nil { // a writer of an older version can't answer, and can still give a copy
+	if err != nil { // the primary may still be able to give a copy
 		return nil, []string{fmt.Sprintf("settings and access rules were not compared with those of %s; compare them yourself: %v", a.writer, err)}, nil
 	}
 	differences := drift.Compare(drift.Server{Node: a.node, Settings: own}, drift.Server{Node: a.writer, Settings: theirs})

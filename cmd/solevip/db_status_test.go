@@ -94,28 +94,7 @@ func TestStoredSentencesAreReworded(t *testing.T) {
 	if got := dbStatusOn("arb", g); !strings.Contains(got, "db3: the server has errant transactions") {
 		t.Error(got)
 	}
-	if got := (api.Change{Why: problem.LegacyMovePrefix + "db2"}).Cause(); got != "switchover to db2" {
-		t.Error(got)
-	}
-}
-
-func TestDBStatusGivesAStalledReplicaACodeAndANextStep(t *testing.T) {
-	for state, code := range map[api.DatabaseState]api.Code{api.DatabaseDisconnected: problem.NotReceiving, api.DatabaseNotReplaying: problem.NotApplying} {
-		g := threeMembers()
-		g.Database.Nodes[2].State = state
-		if got := dbStatusOn("db1", g); !strings.HasSuffix(got, code.Tag()+"\n    next: for details: solevip db status orders  # on db3\n") {
-			t.Error(got)
-		}
-		g.Verdict = api.Verdict{State: api.StateDown, Cause: problem.NewNodeFenced("db1", "")}
-		if got := dbStatusOn("db2", g); strings.Contains(got, code.Tag()) {
-			t.Errorf("a replica is blamed for a primary that is down:\n%s", got)
-		}
-	}
-}
-
-func TestDBStatusWarnsOfAStandbyWithAnOlderRelease(t *testing.T) {
-	older := api.Problem{Code: problem.OtherRelease, Group: "orders", Node: "db2", What: "replication lag is not checked"}
-	if got := dbStatusOn("db1", threeMembers(), older); !strings.Contains(got, older.What) {
+	if got := (api.Change{Why: "it moves to db2"}).Cause(); got != "switchover to db2" {
 		t.Error(got)
 	}
 }

@@ -8,8 +8,10 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/published"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
@@ -34,9 +36,38 @@ func TestCommandAcrossReleases(t *testing.T) {
 	runScripts(t, "testdata/releases")
 }
 
+// TestCommandAfterEachRelease runs the scripts that begin with a cluster of a published release.
+// The condition [previous] is true of the one that may run beside this release.
+func TestCommandAfterEachRelease(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	for _, r := range published.All {
+		t.Run(r.Version, func(t *testing.T) {
+			r.Need(t)
+			program, err := r.Build(t.TempDir())
+			if err != nil {
+				t.Fatal(err)
+			}
+			p := scriptsIn("testdata/published")
+			p.Condition = func(string) (bool, error) { return r.Ledger >= arbiter.OldestVersion, nil }
+			p.Setup = func(e *testscript.Env) error {
+				e.Setenv("PUBLISHED", program)
+				e.Setenv("LEDGER", fmt.Sprint(r.Ledger))
+				e.Setenv("NEWEST", fmt.Sprint(arbiter.Version))
+				return setUpScript(e)
+			}
+			testscript.Run(t, p)
+		})
+	}
+}
+
 func runScripts(t *testing.T, dir string) {
 	t.Parallel()
-	testscript.Run(t, testscript.Params{
+	testscript.Run(t, scriptsIn(dir))
+}
+
+func scriptsIn(dir string) testscript.Params {
+	return testscript.Params{
 		Dir: dir, Condition: condition, Setup: setUpScript,
 		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){
 			"needs": needs, "isolated": isolated, "next": next,
@@ -45,7 +76,7 @@ func runScripts(t *testing.T, dir string) {
 			"small": small, "fill": fill, "empty": empty,
 			"eventually": eventually, "waitout": waitOut, "awaitfile": awaitFile, "waitsocket": waitSocket,
 		},
-	})
+	}
 }
 
 type testKey struct{}

@@ -1,8 +1,8 @@
 package problem
 
-// This is the only file that reads sentences of this program: those that nodes of an older release
-// wrote, or that were written while such a node shared the ledger. The patterns match what was
-// released, and don't follow later changes of the words.
+// This is the only file that reads sentences of this program: those that a ledger has stored, and
+// those that peers exchange. The patterns match what was released, and don't follow later changes of
+// the words.
 
 import (
 	"regexp"
@@ -30,8 +30,8 @@ var legacyFenceCodes = []struct {
 	{regexp.MustCompile(`^exit status [0-9]`), FenceProgramFailed},
 }
 
-// LegacyFenceCause returns the cause in the error text of one device.
-func LegacyFenceCause(level int, device, text string) FenceCause {
+// legacyFenceCause returns the cause in the error text of one device.
+func legacyFenceCause(level int, device, text string) FenceCause {
 	for _, row := range legacyFenceCodes {
 		if row.says.MatchString(text) {
 			return NewFenceCause(level, device, row.code, text)
@@ -59,39 +59,23 @@ func LegacyFenceCauses(detail string) FenceCauses {
 		switch device, text, found := strings.Cut(part, ": "); {
 		case part == "":
 		case found:
-			all = append(all, LegacyFenceCause(level, deviceAction.ReplaceAllString(device, ""), text))
+			all = append(all, legacyFenceCause(level, deviceAction.ReplaceAllString(device, ""), text))
 		default:
-			all = append(all, LegacyFenceCause(level, "", part))
+			all = append(all, legacyFenceCause(level, "", part))
 		}
 	}
 	return ListFenceCauses(all...)
 }
 
-// These are a beat's notes on a database server that is up and tells no life. Nodes of ledger
-// version 2 send no facts, and read these words, so the words must stay.
+// These are a beat's notes on a database server that is up and reports no life. The ledger stores
+// them, so the words must stay.
 const (
 	NoteExtra    = "it has transactions that the writer lacks"
 	NoteDetached = "it was detached; solevip db init sets it up again"
 )
 
-// ServerAnswers reports whether an older node's note means that its database server is up.
-func ServerAnswers(note string) bool { return note == NoteExtra || note == NoteDetached }
-
-// ServerHasExtra reports whether an older node's note means that its server can't follow the writer.
-func ServerHasExtra(note string) bool { return note == NoteExtra }
-
-// LegacyMovePrefix and the target node are the reason of a switchover in a ledger of version 2.
-const LegacyMovePrefix = "it moves to "
-
-// LegacyContested is the warning about an address conflict in the status of a daemon that gives no
-// codes. up says that the daemon has the VIP up.
-func LegacyContested(group string, up bool, address, mac, link string) string {
-	text := "group " + group + " is contested: another machine has " + address + " (MAC address " + mac + ", on " + link + ")"
-	if up {
-		return text + ", too, and clients reach one or the other; take the address away there"
-	}
-	return text + ", so it is not claimed; take the address away there, or claim it nevertheless: solevip switchover " + group + " --force"
-}
+// legacyMovePrefix and the target node are the reason of a switchover in a ledger of version 2.
+const legacyMovePrefix = "it moves to "
 
 // RaftContradiction is a voter's answer to a leader whose log differs from its own. Raft's transport
 // carries errors only as text, and older leaders look for these words, so the words must stay.
@@ -133,7 +117,7 @@ var rewording = strings.NewReplacer(
 
 // Reword translates the stored sentences in a text that is shown to people.
 func Reword(text string) string {
-	if rest, planned := strings.CutPrefix(text, LegacyMovePrefix); planned {
+	if rest, planned := strings.CutPrefix(text, legacyMovePrefix); planned {
 		text = "switchover to " + rest
 	}
 	return rewording.Replace(text)

@@ -89,7 +89,7 @@ func (p *progress) answer(r arbiter.Record, took time.Duration) api.SwitchoverAn
 		Group: p.group, From: p.move.from.Holder.Node, To: g.Holder.Node, Epoch: g.Epoch, TookMS: took.Milliseconds(),
 		Evidence: string(p.evidence), Unclean: p.unclean,
 	}
-	if p.released && p.evidence != "" && p.evidence != arbiter.Released { // an older node gives no reason
+	if p.released && p.evidence != "" && p.evidence != arbiter.Released {
 		a.Unclean = cmp.Or(a.Unclean, "the group could not be stopped")
 	}
 	return a

@@ -39,8 +39,6 @@ func serverState(n api.DatabaseNode, s proof.Side, current bool, primary string)
 	switch r := cmp.Or(s.Replication, &proof.Replication{}); {
 	case n.Off:
 		return api.DatabasePoweredOff
-	case !s.Reports && n.Up: // an older release reports no more
-		return api.DatabaseRunning
 	case !current || !s.Reports || r.Stale || s.NotFound != "":
 		return api.DatabaseUnknown
 	case r.Rebuilding && n.Node != primary:

@@ -68,10 +68,9 @@ func (c Case) opening() bool {
 	return claimed && holder.Reports && !holder.Open && !c.committed(holder)
 }
 
-// starting reports whether a node's daemon has not looked at its server yet. One of an older
-// release never reports facts.
+// starting reports whether a node's daemon has not looked at its server yet.
 func (c Case) starting(s Side) bool {
-	return !s.Reports && c.Record.Nodes[s.Node].Knows >= withFacts
+	return !s.Reports && c.Record.Nodes[s.Node].Knows > 0
 }
 
 // down is why the database takes no writes; zero if the holder reports that it does. The first
@@ -89,8 +88,6 @@ func (c Case) down() cause {
 		return c.unheld()
 	case !c.Heard(holder.Node):
 		return cause{Problem: c.unreported(holder)}
-	case !holder.Reports && holder.Life != "": // an older release tells no more
-		return cause{}
 	case c.starting(holder):
 		return cause{Problem: c.unreported(holder)}
 	case in.Data.Writer == "" && !holder.Open:
@@ -211,7 +208,7 @@ func (c Case) successor() (node string, why cause) {
 		return "", why
 	}
 	switch verdict := c.Verdict(partner.Node); {
-	case verdict.Level == Proved && c.group().Writes() && (c.Side(data.Writer).Open || c.Side(data.Writer).legacy):
+	case verdict.Level == Proved && c.group().Writes() && c.Side(data.Writer).Open:
 		return partner.Node, cause{}
 	case verdict.Level == Proved: // by the ledger's word alone
 		return "", routine(c.lookAt(problem.ServerClosed, data.Writer, data.Writer+"'s database server is read-only"))
@@ -276,7 +273,7 @@ func (c Case) unable(s Side) cause {
 		return cause{Problem: c.lookAt(problem.OnlyCopy, s.Node, s.Node+" has data that the primary lacks, and may be the only complete copy")}
 	case s.DeadEnd != "" && (!s.Extra || s.ClaimsRebuild):
 		return cause{Problem: c.needsRebuild(s)}
-	case s.Extra || !s.Reports && problem.ServerHasExtra(told.Note):
+	case s.Extra:
 		return cause{Problem: c.HasExtra(s.Node)}
 	case told.Life == "" && c.starting(s):
 		return routine(c.unreported(s))
@@ -293,7 +290,7 @@ func (s Side) Answers(told arbiter.Served) bool {
 	if s.Reports {
 		return s.Up
 	}
-	return told.Life != "" || problem.ServerAnswers(told.Note)
+	return told.Life != ""
 }
 
 // unusable is what keeps a server from serving in any role, or zero.

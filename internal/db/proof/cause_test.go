@@ -15,7 +15,6 @@ type site struct {
 	Pair
 	group               arbiter.Group
 	off, silent, unseen []string
-	older               bool   // the nodes' release
 	reloaded            bool   // the daemons have committed no heartbeat yet
 	down                string // the groups that their holders don't have up
 	services            bool
@@ -30,17 +29,15 @@ func serving() site {
 func (s site) seen() Case {
 	r := arbiter.Record{Version: arbiter.Version, Nodes: map[string]arbiter.Node{}, Groups: map[string]arbiter.Group{"db": s.group}}
 	for _, side := range []Side{s.Writer, s.Partner} {
-		told, knows := arbiter.Served{Life: side.Life, Copy: side.Node, Note: s.note}, withFacts
+		told := arbiter.Served{Life: side.Life, Copy: side.Node, Note: s.note}
 		if !s.reloaded {
 			told.Committed = arbiter.Heartbeat{Data: "D", Epoch: s.group.Epoch}
 		}
-		if s.older {
-			knows = withFacts - 1
-		} else if side.Reports {
+		if side.Reports {
 			told.Facts = side.Facts.String()
 		}
 		r.Nodes[side.Node] = arbiter.Node{
-			Boot: arbiter.Boot{Node: side.Node}, Knows: knows, Down: s.down, Fenced: slices.Contains(s.off, side.Node),
+			Boot: arbiter.Boot{Node: side.Node}, Knows: arbiter.Version, Down: s.down, Fenced: slices.Contains(s.off, side.Node),
 			Servers: arbiter.Servers(map[string]arbiter.Served{"db": told}),
 		}
 	}
@@ -87,7 +84,6 @@ func TestWhyADatabaseTakesNoWrites(t *testing.T) {
 		"it writes":                          {func(*site) {}, "", "", false},
 		"it writes alone":                    {(*site).alone, "", "", false},
 		"it writes as it did before db init": {func(s *site) { s.group.Data, s.Writer.Beating = arbiter.Data{}, false }, "", "", false},
-		"an older release says that it's up": {func(s *site) { s.older = true }, "", "", false},
 		"nobody ran db init":                 {func(s *site) { s.group = arbiter.Group{} }, problem.NotSetUp, "not set up", false},
 		"the ledger is from a backup":        {func(s *site) { s.group = arbiter.Group{Data: arbiter.Data{Former: "db1"}} }, problem.WriterUnknown, "db1 was the primary", false},
 		"the report may be from before boot": {func(s *site) { s.unseen = []string{"db1"} }, problem.DatabaseUnreported, "db1", false},
@@ -153,20 +149,19 @@ func TestWhyNoPartnerCanTakeOver(t *testing.T) {
 			s.alone()
 			s.Partner.NotSetUp, s.Partner.Replication = true, &Replication{Rebuilding: true}
 		}, problem.NeedsCopy, "db2 is being rebuilt", false},
-		"it is off":                 {func(s *site) { s.off = []string{"db2"} }, problem.NodeFenced, "db2 is powered off", false},
-		"it is silent":              {func(s *site) { s.silent = []string{"db2"} }, problem.NodeSilent, "db2 is not responding", false},
-		"its disk is full":          {func(s *site) { s.Partner.FullDisk = "/data" }, problem.DiskFull, "/data on db2", false},
-		"it has a filter":           {func(s *site) { s.Partner.Breaks, s.Partner.BreaksCode = "a filter", problem.WritesLeftOut }, problem.WritesLeftOut, "db2: a filter", false},
-		"it has no copy":            {func(s *site) { s.alone(); s.Partner.NotSetUp = true }, problem.NeedsCopy, "db2 is not set up as a replica yet", false},
-		"its copy is not trusted":   {func(s *site) { s.alone(); s.group.Data.Copies = "db1=db1" }, problem.NeedsCopy, "db2 needs a rebuild", false},
-		"it has more":               {func(s *site) { s.alone(); s.Partner.Extra, s.Partner.Life = true, "" }, problem.ExtraTransactions, "db2", false},
-		"an older release has more": {func(s *site) { s.alone(); s.older, s.note, s.Partner.Life = true, problem.NoteExtra, "" }, problem.ExtraTransactions, "db2", false},
-		"it doesn't receive":        {func(s *site) { s.alone(); s.Partner.Receiving = false }, problem.NotReceiving, "db2 is not replicating", true},
-		"the pairing never comes":   {(*site).alone, problem.NoPartner, "no synchronous standby yet", true},
-		"it can't fence":            {func(s *site) { s.Partner.Obstacle = "no path" }, problem.FencePathBroken, "db2 can't fence db1", false},
-		"it is on standby":          {func(s *site) { s.Obstacle = "db2 is on standby" }, problem.NodeUnfit, "standby", false},
-		"the database is detached":  {func(s *site) { s.alone(); s.group.Data.DetachedBy = "ann" }, problem.Detached, "detached", false},
-		"the writer is closed":      {func(s *site) { s.Writer.Open = false }, problem.ServerClosed, "db1", true},
+		"it is off":                {func(s *site) { s.off = []string{"db2"} }, problem.NodeFenced, "db2 is powered off", false},
+		"it is silent":             {func(s *site) { s.silent = []string{"db2"} }, problem.NodeSilent, "db2 is not responding", false},
+		"its disk is full":         {func(s *site) { s.Partner.FullDisk = "/data" }, problem.DiskFull, "/data on db2", false},
+		"it has a filter":          {func(s *site) { s.Partner.Breaks, s.Partner.BreaksCode = "a filter", problem.WritesLeftOut }, problem.WritesLeftOut, "db2: a filter", false},
+		"it has no copy":           {func(s *site) { s.alone(); s.Partner.NotSetUp = true }, problem.NeedsCopy, "db2 is not set up as a replica yet", false},
+		"its copy is not trusted":  {func(s *site) { s.alone(); s.group.Data.Copies = "db1=db1" }, problem.NeedsCopy, "db2 needs a rebuild", false},
+		"it has more":              {func(s *site) { s.alone(); s.Partner.Extra, s.Partner.Life = true, "" }, problem.ExtraTransactions, "db2", false},
+		"it doesn't receive":       {func(s *site) { s.alone(); s.Partner.Receiving = false }, problem.NotReceiving, "db2 is not replicating", true},
+		"the pairing never comes":  {(*site).alone, problem.NoPartner, "no synchronous standby yet", true},
+		"it can't fence":           {func(s *site) { s.Partner.Obstacle = "no path" }, problem.FencePathBroken, "db2 can't fence db1", false},
+		"it is on standby":         {func(s *site) { s.Obstacle = "db2 is on standby" }, problem.NodeUnfit, "standby", false},
+		"the database is detached": {func(s *site) { s.alone(); s.group.Data.DetachedBy = "ann" }, problem.Detached, "detached", false},
+		"the writer is closed":     {func(s *site) { s.Writer.Open = false }, problem.ServerClosed, "db1", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			row.check(t, func(w Watch, now time.Duration, c Case) problem.Problem {

@@ -13,9 +13,6 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// withFacts is the version of the ledger whose release was the first to report facts.
-const withFacts = 3
-
 // Facts are what one daemon reports of its own server. The zero value proves nothing.
 type Facts struct {
 	// Serial is that of the ledger's database record when the server was looked at. Facts from before

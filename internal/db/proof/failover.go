@@ -26,8 +26,6 @@ func judgeFailover(p Pair) Verdict {
 	}
 	var warning Reason
 	switch w, r := p.Writer, p.Partner; {
-	case w.legacy || r.legacy:
-		p, warning = p.withLedgerFacts()
 	case r.CatchesUp(w.Applied):
 		p, warning = p.withReplayResumed()
 	case r.ReplayBlocked != "":
@@ -72,24 +70,6 @@ func (p Pair) withHeartbeatExcused() Pair {
 	return p
 }
 
-// withLedgerFacts fills in the facts that a release without heartbeats doesn't report. The ledger
-// names a standby only while commits wait for it, and such a release reports a server's life only
-// while the server is up.
-func (p Pair) withLedgerFacts() (Pair, Reason) {
-	w, r := &p.Writer, &p.Partner
-	older := w.Node
-	if w.legacy {
-		w.Reports, w.Fresh = true, true
-		w.Facts = Facts{Serial: p.Serial, Up: w.Life != "", Unsure: w.note, Open: true, Waits: true, Answered: true, Beating: true, Applied: 1}
-	}
-	if r.legacy {
-		older, r.Reports, r.Fresh = r.Node, true, true
-		r.Facts = Facts{Serial: p.Serial, Up: r.Life != "", Unsure: r.note, Source: w.Node, Receiving: true, Acknowledges: true, Applying: true}
-	}
-	r.Data, r.Applied, r.Received, r.Advancing = w.Data, w.Applied, w.Applied, true
-	return p, because(problem.OtherRelease, older, "%s runs an older solevip release; failover works, but replication lag is not checked", older)
-}
-
 // Warning is what an operator should know about a standby that can take over, or zero.
 func (c Case) Warning() problem.Problem {
 	partner := c.group().Data.Partner
@@ -100,12 +80,9 @@ func (c Case) Warning() problem.Problem {
 	if verdict.Level != Proved || !verdict.found() {
 		return problem.Problem{}
 	}
-	remedy := "wait, or terminate the query or backup on " + verdict.Node
-	switch {
-	case verdict.Code == problem.OtherRelease:
-		remedy = "upgrade solevip on " + verdict.Node
-	case c.Side(partner).Unsure == "": // no session blocks replay
+	if c.Side(partner).Unsure == "" { // no session blocks replay
 		return c.lookAt(verdict.Code, verdict.Node, verdict.Why)
 	}
+	remedy := "wait, or terminate the query or backup on " + verdict.Node
 	return problem.Problem{Code: verdict.Code, Node: verdict.Node, What: verdict.Why, Remedy: remedy}
 }

@@ -67,36 +67,3 @@ func TestNoOtherFaultIsExcused(t *testing.T) {
 		}
 	}
 }
-
-func TestFailoverDuringAnUpgrade(t *testing.T) {
-	for name, row := range map[string]struct {
-		upgraded string
-		change   func(*site)
-		possible bool
-	}{
-		"only the arbiter is upgraded":    {"", func(*site) {}, true},
-		"the primary is upgraded":         {"db1", func(*site) {}, true},
-		"the standby is upgraded":         {"db2", func(s *site) { s.Partner.Data, s.Partner.Applied, s.Partner.Advancing = "", 0, false }, true},
-		"there is no synchronous standby": {"", (*site).alone, false},
-		"the standby has restarted":       {"", func(s *site) { s.Partner.Life = "second" }, false},
-		"the standby is not responding":   {"", func(s *site) { s.silent = []string{"db2"} }, false},
-		"a step has failed":               {"", func(s *site) { s.note = "an error" }, false},
-		"the standby is out of service":   {"", func(s *site) { s.Obstacle = "out of service" }, false},
-		"the standby doesn't replay":      {"db2", func(s *site) { s.Partner.Applying = false }, false},
-		"the standby is disconnected":     {"db2", func(s *site) { s.Partner.Receiving = false }, false},
-		"commits don't wait":              {"db1", func(s *site) { s.Writer.Waits = false }, false},
-	} {
-		s := serving()
-		row.change(&s)
-		current := s.seen().Record.Nodes
-		s.older = true
-		c := s.seen()
-		if row.upgraded != "" {
-			c.Record.Nodes[row.upgraded] = current[row.upgraded]
-		}
-		_, why := Watch{}.Successor(0, c)
-		if warning := c.Warning(); why.IsZero() != row.possible || (warning.Code == problem.OtherRelease && warning.Node != row.upgraded) != row.possible {
-			t.Errorf("%s: the cause is %q, and the warning %q", name, why, warning)
-		}
-	}
-}

@@ -39,8 +39,7 @@ type Side struct {
 	// Trusted says that the ledger trusts its copy of the data.
 	Trusted bool
 
-	legacy bool   // its daemon is alive, and of a release that reports no facts
-	note   string // how the last step on its server failed
+	note string // how the last step on its server failed
 }
 
 // Pair is a writer, and the replica that is its partner or could be.
@@ -274,7 +273,7 @@ func (p Pair) unseen(s Side) Reason {
 	case !s.Fresh:
 		return s.stale()
 	case !s.Reports:
-		return because(problem.DatabaseUnreported, s.Node, "%s does not report its replication state: solevip there is starting, or is an older release", s.Node)
+		return because(problem.DatabaseUnreported, s.Node, "%s does not report its replication state: solevip there is starting", s.Node)
 	case !s.Up:
 		return s.notUp()
 	case s.Serial != p.Serial:

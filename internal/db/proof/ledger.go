@@ -61,10 +61,7 @@ func (k Known) side(node string) Side {
 	if !newer {
 		told, _ = k.Record.Nodes[node].Server(k.Group)
 	}
-	s := SideOf(node, told, k.Record.Groups[k.Group].Data, newer || k.Fresh(node))
-	n, known := k.Record.Nodes[node]
-	s.legacy = known && !s.Reports && n.Knows < withFacts && !n.Fenced && k.Alive(node)
-	return s
+	return SideOf(node, told, k.Record.Groups[k.Group].Data, newer || k.Fresh(node))
 }
 
 // Verdict says whether a node may take the database. The ledger says who is entitled. While the

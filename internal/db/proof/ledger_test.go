@@ -11,7 +11,6 @@ import (
 type cluster struct {
 	Pair
 	group   arbiter.Group
-	knows   int  // the partner's release
 	dead    bool // the writer
 	cutOff  bool // the judging node
 	unsent  bool // the partner judges, with a report that the ledger lacks
@@ -20,16 +19,16 @@ type cluster struct {
 }
 
 func (c cluster) known() Known {
-	r := arbiter.Record{Version: 2, Nodes: map[string]arbiter.Node{}, Groups: map[string]arbiter.Group{"db": c.group}}
+	r := arbiter.Record{Version: arbiter.Version, Nodes: map[string]arbiter.Node{}, Groups: map[string]arbiter.Group{"db": c.group}}
 	for _, s := range []Side{c.Writer, c.Partner} {
-		told, knows := arbiter.Served{Life: s.Life, Copy: s.Node}, c.knows
+		told := arbiter.Served{Life: s.Life, Copy: s.Node}
 		if s.Reports {
 			told.Facts = s.Facts.String()
 		}
 		if s.Node == c.Writer.Node {
-			told.Committed, knows = arbiter.Heartbeat{Data: "D", Epoch: 1, Number: 100, Last: c.stopped}, withFacts
+			told.Committed = arbiter.Heartbeat{Data: "D", Epoch: 1, Number: 100, Last: c.stopped}
 		}
-		r.Nodes[s.Node] = arbiter.Node{Knows: knows, Servers: arbiter.Servers(map[string]arbiter.Served{"db": told})}
+		r.Nodes[s.Node] = arbiter.Node{Knows: arbiter.Version, Servers: arbiter.Servers(map[string]arbiter.Served{"db": told})}
 	}
 	alive := func(node string) bool { return !c.cutOff && (!c.dead || node != c.Writer.Node) }
 	k := Known{Record: r, Group: "db", Fresh: alive, Alive: alive, Obstacle: func(string) string { return c.Obstacle }}
@@ -70,10 +69,7 @@ func TestTheLedgerAndTheProofTogether(t *testing.T) {
 		"not even itself, though it sees its own server": {
 			func(c *cluster) { c.cutOff, c.unsent = true, true }, Unproved, Unproved, "has not reported",
 		},
-		"a partner of an older release gets a planned move": {
-			func(c *cluster) { c.knows, c.Partner.Reports = 2, false }, Proved, Complete, "older solevip release",
-		},
-		"so does that of a writer which is being stopped": {
+		"the partner of a writer which is being stopped gets a planned move": {
 			func(c *cluster) { c.stopped, c.Writer.Beating = true, false }, Unproved, Complete, "does not commit",
 		},
 		"without a primary, the standby's check must be recent": {
@@ -88,7 +84,7 @@ func TestTheLedgerAndTheProofTogether(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			data := arbiter.Data{Writer: "db1", Epoch: 1, Partner: "db2", Life: "life", Serial: 7, Copies: "db1=db1 db2=db2"}
-			c := cluster{Pair: well(), knows: withFacts, group: arbiter.Group{Epoch: 1, Holder: arbiter.Boot{Node: "db1"}, Data: data}}
+			c := cluster{Pair: well(), group: arbiter.Group{Epoch: 1, Holder: arbiter.Boot{Node: "db1"}, Data: data}}
 			row.change(&c)
 			if v := c.known().Verdict("db2"); v.Level != row.level || !strings.Contains(v.Why, row.why) {
 				t.Errorf("%v: %q, want %v: %q", v.Level, v.Why, row.level, row.why)

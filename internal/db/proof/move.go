@@ -6,14 +6,13 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// ForMove is the verdict for a planned move. A member of an older release reports nothing. A writer
-// that is being stopped, or doesn't answer, commits no heartbeat. Then the ledger's word is all that
-// there is.
+// ForMove is the verdict for a planned move. A writer that is being stopped, or doesn't answer,
+// commits no heartbeat. Then the ledger's word is all that there is.
 func (k Known) ForMove(node string) Verdict {
 	k.CheckOverdue = false // the primary is demoted already, so a slow check must not call the move off
 	verdict := k.verdict(node, Judge)
 	switch side := k.Side(node); {
-	case verdict.Level == Unproved && k.unprovable(node):
+	case verdict.Level == Unproved && k.ending():
 		return Verdict{Level: Complete}
 	case !verdict.Whole() || k.ending():
 	case side.Loses != "":
@@ -35,12 +34,6 @@ func (k Known) ending() bool {
 	return writer.Reports && !writer.Up || k.Record.NewestHeartbeat(k.Group).Last
 }
 
-// unprovable reports whether no heartbeat can show how a node's server stands.
-func (k Known) unprovable(node string) bool {
-	older := func(node string) bool { return k.Record.Nodes[node].Knows < withFacts }
-	return older(node) || older(k.writer().Node) || k.ending()
-}
-
 // EndsBackup is the reason against a move to a replica that reports a backup.
 func (s Side) EndsBackup() string {
 	return "a switchover would abort the backup running on " + s.Node + ", in " + s.Backup
@@ -49,7 +42,7 @@ func (s Side) EndsBackup() string {
 // Upcoming is the number of a heartbeat that the writer has not committed yet: the one after the
 // last that it has reported may be committed already. It is 0 if a move to the node can't wait for one.
 func (k Known) Upcoming(node string) uint64 {
-	if writer := k.writer(); writer.Beating && writer.Node != node && !k.unprovable(node) {
+	if writer := k.writer(); writer.Beating && writer.Node != node && !k.ending() {
 		return writer.Applied + 2
 	}
 	return 0

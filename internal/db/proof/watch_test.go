@@ -15,7 +15,7 @@ func (s site) withThird(f Facts) Case {
 	c := s.seen()
 	c.Members = append(c.Members, "db3")
 	c.Record.Nodes["db3"] = arbiter.Node{
-		Boot: arbiter.Boot{Node: "db3"}, Knows: withFacts,
+		Boot: arbiter.Boot{Node: "db3"}, Knows: arbiter.Version,
 		Servers: arbiter.Servers(map[string]arbiter.Served{"db": {Life: "life", Copy: "db3", Facts: f.String()}}),
 	}
 	return c

@@ -32,9 +32,6 @@ func Problems(s api.Status, g api.Group) []api.Problem {
 			l.add(p, true)
 		}
 	}
-	if g.Database.ReplicaProblems == nil && g.Verdict.UpOn != "" && g.Verdict.State != api.StateDown && !g.Verdict.Passing {
-		l.addStalled(g)
-	}
 	l.addUncoded(s.Node, g)
 	for i := range l {
 		p := &l[i]
@@ -132,25 +129,6 @@ func (l *list) addUncoded(self string, g api.Group) {
 		if len(g.Candidates) == 0 && d.Writer != "" && (d.Partner == "" || d.Partner == n.Node) {
 			add(api.Problem{Code: problem.Other, Node: n.Node, What: n.Node + " can't take over: "}, n.Why)
 		}
-	}
-}
-
-// addStalled gives a problem to each replica that doesn't replicate and has none yet, for a daemon
-// that is too old to do so.
-func (l *list) addStalled(g api.Group) {
-	for _, n := range g.Database.Nodes {
-		p := api.Problem{Code: problem.NotReceiving, Node: n.Node, Remedy: "for details", Command: problem.Solevip("db", "status", g.Name), RunOn: n.Node}
-		switch {
-		case n.Node == g.Database.Partner || slices.ContainsFunc(*l, func(has api.Problem) bool { return has.Node == n.Node }):
-			continue
-		case n.State == api.DatabaseDisconnected:
-			p.What = n.Node + " is not replicating from " + g.Database.Writer
-		case n.State == api.DatabaseNotReplaying:
-			p.Code, p.What = problem.NotApplying, n.Node+" receives transactions, but is not replaying them"
-		default:
-			continue
-		}
-		*l = append(*l, p)
 	}
 }
 

@@ -20,7 +20,7 @@ import (
 )
 
 // stored has each problem once: its sentence in Warnings, where every release looks for it, and the
-// rest in the label with the same index. Older releases write neither Boot nor Labels.
+// rest in the label with the same index.
 type stored struct {
 	Version         string            `json:"version"`
 	Boot            string            `json:"boot,omitempty"`
@@ -33,9 +33,6 @@ type stored struct {
 	Labels          []label           `json:"labels,omitempty"`
 	MoreWarnings    int               `json:"more_warnings,omitempty"`
 }
-
-// withLabels is the version of the ledger that the first release with labels knows.
-const withLabels = 3
 
 // Encode returns at most [arbiter.MaxFindings] bytes. It stores f.Problems, not f.Warnings, in the
 // room that the rest leaves. Long texts are shortened first; then the least urgent problems are
@@ -133,8 +130,7 @@ func Of(r *arbiter.Record, node string) *api.Findings {
 	if json.Unmarshal([]byte(r.Findings[node]), &s) != nil {
 		return nil
 	}
-	// An older release names no boot, and replaces its findings as soon as it has registered.
-	if older := s.Boot == "" && n.Knows < withLabels; !older && s.Boot != digest(n.Boot) {
+	if s.Boot != digest(n.Boot) {
 		return nil
 	}
 	f := api.Findings{Version: s.Version, CanFence: s.CanFence, NoQuorumWithout: s.NoQuorumWithout, Warnings: s.Warnings, MoreWarnings: s.MoreWarnings}

@@ -73,16 +73,11 @@ func TestOnlyThePresentBootsFindingsCount(t *testing.T) {
 	}{
 		"none":                      {"", arbiter.Node{Boot: boot}},
 		"the daemon has restarted":  {ours, arbiter.Node{Boot: next, Knows: arbiter.Version}},
-		"with an older release":     {ours, arbiter.Node{Boot: next, Knows: 2}},
 		"an older one was upgraded": {older, arbiter.Node{Boot: next, Knows: arbiter.Version}},
 	} {
 		if got := read(tt.text, tt.node); got != nil {
 			t.Errorf("%s: %+v", name, got)
 		}
-	}
-	got := read(older, arbiter.Node{Boot: boot, Knows: 2})
-	if got == nil || !slices.Equal(got.Problems, []api.Problem{{Code: problem.Other, What: "a; b", ReportedBy: "db1"}}) {
-		t.Errorf("of an older release: %+v", got)
 	}
 }
 

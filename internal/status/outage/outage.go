@@ -87,7 +87,7 @@ type planner struct {
 // router of a vrrp group may be any member that can be, unless this node hears it and knows its name.
 func (p planner) loses(g api.Group) bool {
 	node := p.change.Node
-	unnamed := g.Holder == "" && !slices.Contains(p.members(g), p.Node) || g.Holder != "" && node != p.Node && !slices.Contains(p.members(g), g.Holder)
+	unnamed := g.Holder == "" && !slices.Contains(g.Members, p.Node) || g.Holder != "" && node != p.Node && !slices.Contains(g.Members, g.Holder)
 	holds := g.Holder == node || g.Protection == vrrp && unnamed && p.candidate(g, node).Handover != api.HandoverImpossible
 	return (holds || p.isNext(g)) && !p.keeps(g)
 }
@@ -96,7 +96,7 @@ func (p planner) loses(g api.Group) bool {
 func (p planner) standsBy(g api.Group) bool {
 	node := p.change.Node
 	switch {
-	case g.Holder == node, g.Holder != "" && !slices.Contains(p.members(g), g.Holder):
+	case g.Holder == node, g.Holder != "" && !slices.Contains(g.Members, g.Holder):
 		return false
 	case g.Protection != vrrp && !p.Quorum:
 		return false
@@ -128,26 +128,12 @@ func (p planner) isUp(g api.Group) bool {
 	return p.Quorum && p.whyDead(g.Holder) == "" || p.isNext(g)
 }
 
-// members are those of a group, first choice first. A daemon of an earlier release names none.
-func (p planner) members(g api.Group) []string {
-	if len(g.Members) > 0 {
-		return g.Members
-	}
-	var all []string
-	for _, n := range p.Nodes {
-		if n.Role == "member" {
-			all = append(all, n.Name)
-		}
-	}
-	return all
-}
-
 // move finds the first member that can take a group.
 func (p planner) move(g api.Group) Move {
 	if p.Sealed && g.Protection != vrrp {
 		return Move{Group: g, Why: "the ledger is sealed for a migration"}
 	}
-	m, members := Move{Group: g}, byWeights(g, p.members(g))
+	m, members := Move{Group: g}, byWeights(g, g.Members)
 	if file := p.change.File; file != nil {
 		if members = file.members(g); len(members) == 0 {
 			return Move{Group: g, Why: "the new configuration has no group with these VIPs"}
@@ -189,9 +175,6 @@ func byWeights(g api.Group, members []string) []string {
 // change, and how long the command has waited for the member.
 func (p planner) candidate(g api.Group, node string) api.Candidate {
 	all := g.Candidates
-	if all == nil {
-		all = p.olderCandidates(g)
-	}
 	i := slices.IndexFunc(all, func(c api.Candidate) bool { return c.Node == node })
 	c := api.Candidate{Node: node, Handover: api.HandoverImpossible}
 	switch dead := p.whyDead(node); {

@@ -2,11 +2,14 @@ package outage
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/status/verdict"
 )
 
 // cluster is the status on db1, which holds the group db, with ways to spoil it.
@@ -16,6 +19,7 @@ type cluster struct {
 	db2, arb *api.Machine
 	change   Change
 	waited   time.Duration
+	lacks    string // why the data of db2 rule out a move
 }
 
 func newCluster() *cluster {
@@ -31,6 +35,11 @@ func newCluster() *cluster {
 
 func (c *cluster) database(partner string, complete bool) {
 	c.db.Database = &api.Database{Writer: "db1", Partner: partner, Nodes: []api.DatabaseNode{{Node: "db1"}, {Node: "db2", Complete: complete, Why: "it lags"}}}
+	if partner == "" {
+		c.lacks = "db2 is not the synchronous standby"
+	} else if !complete {
+		c.lacks = "the database on db2 can't take over: it lags"
+	}
 }
 
 func (c *cluster) reload(name, address string, members ...string) {
@@ -42,7 +51,34 @@ func (c *cluster) readers(holder string) {
 	c.Groups = append(c.Groups, api.Group{Name: "readers", Protection: "lease", Holder: holder, Members: c.db.Members, Reads: "db"})
 }
 
+// forecast adds the candidates that the daemon publishes for such a cluster.
+func (c *cluster) forecast() {
+	for i := range c.Groups {
+		g := &c.Groups[i]
+		all := verdict.Cluster{Nodes: map[string]verdict.Node{}}
+		if c.Sealed {
+			all.Halted = problem.NewLedgerSealed()
+		}
+		facts := verdict.Group{Name: g.Name, VRRP: g.Protection == vrrp, Readers: g.Reads != ""}
+		facts.Services.Blocked.Problem = g.Verdict.Cause
+		for _, n := range c.Nodes {
+			if !slices.Contains(g.Members, n.Name) {
+				continue
+			}
+			all.Nodes[n.Name] = verdict.Node{Failsafe: n.Failsafe, Barred: n.Barred, Standby: n.Standby, Unfit: n.Unfit}
+			m := verdict.Member{Name: n.Name, Synchronous: g.Database != nil && g.Database.Partner == n.Name}
+			if n.Name == "db2" {
+				m.HandoverData.What = c.lacks
+			}
+			facts.Members = append(facts.Members, m)
+		}
+		_, candidates := all.Forecast(&facts)
+		g.Candidates = verdict.Candidates(candidates)
+	}
+}
+
 func (c *cluster) plan() string {
+	c.forecast()
 	var lines []string
 	for _, m := range Plan(*c.Status, c.change, c.waited) {
 		line := m.Group.Name + " -> " + m.To + m.Why
@@ -72,11 +108,11 @@ func TestPlan(t *testing.T) {
 		"it is unhealthy":       {func(c C) { c.db2.Unfit = sick }, "db -> db2 can't hold the group: check disk: full (down)"},
 		"it is barred":          {func(c C) { c.db2.Barred = true }, "db -> db2 has rejoined after being fenced, and needs an operator's approval to take over (down)"},
 		"it is no member":       {func(c C) { c.db.Members = []string{"db1"} }, "db -> the group has no other member (down)"},
-		"an old daemon":         {func(c C) { c.db.Members = nil }, "db -> db2"},
 		"its beat is not fresh": {func(c C) { c.db2.BeatAgeMS = 300 }, "db -> db2 (unheard)"},
 		"nor does one come":     {func(c C) { c.db2.BeatAgeMS, c.waited = 21000, patience }, "db -> db2 is not responding (down)"},
 		"the peer that is asked is unhealthy": {
-			func(c C) { c.Node, c.db.Role, c.db.Reason = "db2", "fault", "link down" }, "db -> db2 can't hold the group: link down (down)"},
+			func(c C) { c.Node, c.db2.Unfit = "db2", map[string]string{"db": "link down"} },
+			"db -> db2 can't hold the group: link down (down)"},
 		"a third member has a stray": {
 			func(c C) { c.db.Verdict.Cause = api.Problem{Code: "service-stray", What: "nfs is active"} }, "db -> nfs is active (down)"},
 		"a third member is well": {
@@ -101,8 +137,6 @@ func TestPlan(t *testing.T) {
 				c.Node, c.change.Node, c.Nodes[0].BeatAgeMS = "db2", "db2", 300
 				c.reload("db", "10.0.0.1/24", "db1", "db2")
 			}, ""},
-		"a partner, by an old daemon": {
-			func(c C) { c.database("db2", false); c.db.Database.Nodes[1].MayTakeOver = true }, "db -> db2"},
 
 		"a sealed ledger": {func(c C) { c.Sealed = true }, "db -> the ledger is sealed for a migration (down)"},
 		"a rename in it":  {func(c C) { c.Sealed = true; c.reload("orders", "10.0.0.1/24", "db1") }, "db -> the ledger is sealed for a migration (down)"},
@@ -112,7 +146,9 @@ func TestPlan(t *testing.T) {
 		"an unproved partner": {func(c C) { c.database("db2", false) }, "db -> the database on db2 can't take over: it lags (waits)"},
 		"and a power cut": {
 			func(c C) { c.database("db2", false); c.change.Off = true }, "db -> the database on db2 can't take over: it lags (down)"},
-		"a detached database": {func(c C) { c.db.KeptFor = "db1" }, "db -> the database is detached, so db2 can't take over (down)"},
+		"a detached database": {
+			func(c C) { c.db.KeptFor, c.lacks = "db1", "the database is detached, so db2 can't take over" },
+			"db -> the database is detached, so db2 can't take over (down)"},
 		"readers go to the writer": {
 			func(c C) {
 				c.database("db2", true)
@@ -160,6 +196,7 @@ func TestPlan(t *testing.T) {
 func TestANodeThatHoldsWithoutTheLedgerTakesNothing(t *testing.T) {
 	c := newCluster()
 	c.db2.Failsafe, c.db2.BeatAgeMS = true, 60_000
+	c.forecast()
 	if m := Plan(*c.Status, c.change, 0)[0]; !m.Down || m.Unheard || m.Why != "db2 has no quorum" {
 		t.Errorf("%+v", m)
 	}

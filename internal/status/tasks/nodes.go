@@ -14,7 +14,7 @@ import (
 // Running reports whether a node beats, so that what it has published is current.
 func Running(n api.Machine) bool { return n.BeatAgeMS >= 0 && !n.Silent && !n.Fenced && !n.Failsafe }
 
-// published are the problems that other nodes found. An older node publishes only sentences.
+// published are the problems that other nodes found.
 func published(s api.Status) []api.Problem {
 	var out []api.Problem
 	for _, n := range s.Nodes {
@@ -22,11 +22,7 @@ func published(s api.Status) []api.Problem {
 		if f == nil || n.Name == s.Node || !Running(n) {
 			continue
 		}
-		found := f.Problems
-		if len(found) == 0 {
-			found = problem.FromTexts(f.Warnings...)
-		}
-		for _, p := range found {
+		for _, p := range f.Problems {
 			switch p.ReportedBy = n.Name; {
 			case p.Code == problem.HeldWithoutLedger: // [absent] has it while it lasts
 			case p.Code == problem.NotSetUp && hasPrimary(s, p.Group): // the report is older than db init

@@ -1,8 +1,7 @@
 // Package tasks makes one list of what is wrong in a cluster: from the problems that the nodes found,
 // the state of the nodes, and the verdicts. Each cause is in it once, and the worst comes first.
 //
-// It is pure, and it reads only an [api.Status]. It finds no problem and gives no verdict itself,
-// except for a daemon that is too old to do so.
+// It is pure, and it reads only an [api.Status]. It finds no problem and gives no verdict itself.
 package tasks
 
 import (

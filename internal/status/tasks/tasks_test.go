@@ -99,9 +99,9 @@ func TestComplete(t *testing.T) {
 		"or they are counted": {func(s *api.Status) {
 			s.Problems = []api.Problem{unprotected("a", problem.NoFenceDevice), unprotected("b", problem.NoFenceDevice)}
 		}, []string{`no-fence-device [] by "db2": group a is unprotected (2 groups have this problem)`}},
-		"older peers publish sentences, and different ones all stay": {func(s *api.Status) {
-			s.Nodes[0].Findings = &api.Findings{Warnings: []string{"x", "y"}}
-			s.Nodes[2].Findings = &api.Findings{Warnings: []string{"y"}, MoreWarnings: 4}
+		"different sentences without a code all stay": {func(s *api.Status) {
+			s.Nodes[0].Findings = &api.Findings{Problems: problem.FromTexts("x", "y")}
+			s.Nodes[2].Findings = &api.Findings{Problems: problem.FromTexts("y"), MoreWarnings: 4}
 		}, []string{`other [] by "db1": x`, `other [] by "db1": y`, `more-problems [] by "": arb has more problems than fit into the ledger (4 more)`}},
 		"a member's own report replaces the verdict's": {func(s *api.Status) {
 			s.Nodes[0].Findings = &api.Findings{Problems: []api.Problem{promoteFails("a", "db1", "in detail")}, Warnings: []string{"in detail; mend it"}}
@@ -146,38 +146,6 @@ func TestAGroupGetsItsOwnProblemsAndTheClusters(t *testing.T) {
 		if diff := cmp.Diff(want, brief(For(s, group))); diff != "" {
 			t.Errorf("%s:\n%s", group, diff)
 		}
-	}
-}
-
-func TestAnOlderDaemonEarnsNoGreen(t *testing.T) {
-	s := cluster()
-	s.Warnings = []string{"x"}
-	for i := range s.Groups {
-		s.Groups[i].Verdict = api.Verdict{}
-	}
-	s.Groups[1].Held = false
-	filled := Filled(s)
-	if v := filled.Groups[0].Verdict; v.State != api.StateUnknown || v.UpOn != "db1" || filled.Groups[1].Verdict.State != api.StateDown {
-		t.Errorf("the groups are %+v", filled.Groups)
-	}
-	if want := []string{`other [b] by "": db1 holds the lease, but has not brought up the VIP`, `other [] by "db2": x`}; !slices.Equal(brief(filled.Problems), want) {
-		t.Errorf("the problems are %q", brief(filled.Problems))
-	}
-	if s.Groups[0].Verdict.State != "" {
-		t.Error("the daemon's own answer was changed")
-	}
-}
-
-func TestANodeThatAnOlderDaemonCannotProveOffIsOneTask(t *testing.T) {
-	s := cluster()
-	s.Warnings = []string{"group a is blocked"}
-	s.Fences = []api.Fence{{Target: "db1", State: "failed", Outcome: "unknown", Detail: "no answer"}}
-	for i := range s.Nodes {
-		s.Nodes[i].Silent = s.Nodes[i].Name == "db1"
-	}
-	s.Groups = []api.Group{{Name: "a", Protection: "fence", Suspect: "db1", Blocked: "db1 is not confirmed powered off"}}
-	if got, want := brief(Filled(s).Problems), []string{`other [] by "db2": group a is blocked`}; !slices.Equal(got, want) {
-		t.Errorf("the problems are %q", got)
 	}
 }
 

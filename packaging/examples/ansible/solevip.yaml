@@ -215,7 +215,6 @@
           version: "{{ version }}"
           start: "{{ not view }}"
           joins: "{{ joins }}"
-          gives_no_verdicts: "{{ view | length > 0 and 'problems' not in view }}"
           needed: >-
             {{ not view or joins or differing | length > 0 or view.version | regex_replace('[~+]', '.') != version
                or 'refused' in view.configuration or newer.stdout_lines | intersect(names) | length > 0 }}
@@ -418,10 +417,6 @@
     # These causes are the operator's choice, or last until every node has the new file.
     harmless: [only-member, vrrp-unknown, database-not-set-up, other-file, no-heir]
     voter_trouble: *voter_trouble
-    # 0.2.0 gives no verdicts, publishes too little for those of 0.3.0, and goes on reporting a database
-    # error after the repair. In these cases the playbook itself checks that the primary and its standby
-    # are up. Each node is judged in full once it is upgraded.
-    old_nodes: "{{ later_plans | selectattr('gives_no_verdicts') | map(attribute='node') | list }}"
     upgraded: "{{ view.version | regex_replace('[~+]', '.') == plan.version }}"
     # The groups whose database works on this node. Among three members, a verdict hides the loss of one.
     replicas: "{{ replica_lines.split() }}"
@@ -457,23 +452,12 @@
         {% for group in view.groups if [group.protection, group.role] != ['vrrp', 'arbiter'] %}
           {% set state = group.verdict.state | default('ready') %}
           {% set cause = group.verdict.cause.code | default('') %}
-          {% set unreliable = old_nodes and (cause == 'fence-path-unchecked'
-               or cause == 'database-unreported' and not upgraded | bool
-               or cause == 'database-unconfirmed' and group.verdict.cause.node | default('') in old_nodes) %}
-          {% set excused = cause in harmless or unreliable %}
+          {% set excused = cause in harmless %}
           {% if not group.held and group.name in before.held or not excused and (not group.held or state == 'down') %}
             {{ group.name }} is down
             {{ group.name }} can't fail over
           {% elif not excused and state != 'ready' %}
             {{ group.name }} can't fail over
-          {% elif ('verdict' not in group or unreliable) and group.database.writer | default('') %}
-            {% set up = group.database.nodes | selectattr('up') | map(attribute='node') | list %}
-            {% if group.database.writer not in up %}
-              {{ group.name }} is down
-              {{ group.name }} can't fail over
-            {% elif group.database.nodes | length > 1 and group.database.partner | default('') not in up %}
-              {{ group.name }} can't fail over
-            {% endif %}
           {% endif %}
         {% endfor %}
       {% endif %}

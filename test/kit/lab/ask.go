@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/internal/status/tasks"
 )
 
 // Ask runs solevip's client on a machine, as an operator who is logged in there, and returns what
@@ -82,7 +81,6 @@ func (l *Lab) statusBySocket(ctx context.Context, node string) (api.Status, erro
 	if err != nil {
 		return s, fmt.Errorf("status of %s: %w", node, err)
 	}
-	s.Problems = tasks.Filled(s).Problems
 	return s, nil
 }
 

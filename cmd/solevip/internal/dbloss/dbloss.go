@@ -19,9 +19,6 @@ type Cluster struct {
 	Self, Group string
 	Database    api.Database
 	Record      arbiter.Record // zero if it could not be read
-	// Unchecked means that the daemon is too old to check the request. The plan then refuses the
-	// requests for which the status and the record show a reason.
-	Unchecked bool
 }
 
 func (c Cluster) member(name string) api.DatabaseNode {
@@ -40,13 +37,6 @@ func (c Cluster) facts(node string) proof.Facts {
 
 func (c Cluster) refusal(format string, args ...any) error {
 	return &api.Error{What: fmt.Sprintf(format, args...), Hint: "nothing was changed; see " + problem.Solevip("db", "status", c.Group)}
-}
-
-func (c Cluster) warnings() []string {
-	if !c.Unchecked {
-		return nil
-	}
-	return []string{"the daemon runs an older release, and may refuse for a reason that its status doesn't show"}
 }
 
 // layout formats a plan. Each row is a label and a text.

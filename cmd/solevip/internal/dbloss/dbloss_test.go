@@ -110,15 +110,11 @@ func TestAPromotionNamesTheLossOrCallsItUnknown(t *testing.T) {
 		{"the primary is back", "db2", func(c *Cluster) { c.Database.Nodes[0].Up = true }, "db1 is up, and may still have every write"},
 		{"a restored ledger", "db2", inLedger(func(g *arbiter.Group) { g.Data = arbiter.Data{Former: "db1"} }), "lost since: unknown: the ledger"},
 		{"a primary that may still run", "db2", inLedger(func(g *arbiter.Group) { g.Holder.Node = "db1" }), "db1 is not confirmed stopped, and is POWERED OFF"},
-		{"an older daemon, detached", "db2", func(c *Cluster) {
-			c.Unchecked = true
-			inLedger(func(g *arbiter.Group) { g.Data.DetachedBy = "ann" })(c)
-		}, "refused"},
 	} {
 		c := cluster()
 		row.change(c)
-		p, err := PlanPromotion(*c, api.EntrustRequest{Group: c.Group, To: row.to, Operator: "ann", Reason: "fire"})
-		expect(t, row.name, p.String(), err, row.want)
+		p := PlanPromotion(*c, api.EntrustRequest{Group: c.Group, To: row.to, Operator: "ann", Reason: "fire"})
+		expect(t, row.name, p.String(), nil, row.want)
 	}
 }
 
@@ -128,7 +124,6 @@ func TestARebuildNamesTheLossOrCallsItUnknown(t *testing.T) {
 		"data directory: unknown (size unknown": func(*Cluster, *Servers) {},
 		"transactions: DISCARDED: 0-2-78":       func(c *Cluster, _ *Servers) { c.Database.Server.Extra = "0-2-78" },
 		"unknown, because db2 is not repl":      func(c *Cluster, _ *Servers) { c.Database.Server.LagMS = -1 },
-		"old data: may be DELETED":              func(c *Cluster, _ *Servers) { c.Unchecked, c.Record.Version = true, 2 },
 		"not affected":                          func(c *Cluster, _ *Servers) { c.Database.Partner = "db3" },
 		"db3 replaces db2":                      func(c *Cluster, _ *Servers) { c.Database.Partner, c.Database.Spare = "db2", "db3" },
 		"commits on db1 wait":                   func(c *Cluster, s *Servers) { c.Database.Partner, s.NeverAlone = "db2", true },
@@ -137,7 +132,6 @@ func TestARebuildNamesTheLossOrCallsItUnknown(t *testing.T) {
 		"needs about 11.0 GB":                   func(_ *Cluster, s *Servers) { s.PrimaryDatabases, s.FreeBytes = shop, new(uint64) },
 		"refused: db2 can't be rebuilt while":   func(_ *Cluster, s *Servers) { s.PrimaryErr = errors.New("timeout") },
 		"db1 could not be checked":              func(c *Cluster, s *Servers) { c.Database.Nodes[0].Up, s.PrimaryErr = true, errors.New("timeout") },
-		"db2 may have the only complete data":   func(c *Cluster, _ *Servers) { c.Unchecked, c.Database.Nodes[0].Outdated = true, true },
 		"DISCARDED: found while replicating": func(c *Cluster, _ *Servers) {
 			c.Database.Server.Problems = []api.DatabaseProblem{{Code: problem.ExtraTransactions, Text: "found while replicating"}}
 		},

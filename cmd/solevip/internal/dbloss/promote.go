@@ -47,16 +47,10 @@ const (
 )
 
 // PlanPromotion describes a request of db accept-loss.
-func PlanPromotion(c Cluster, r api.EntrustRequest) (Promotion, error) {
+func PlanPromotion(c Cluster, r api.EntrustRequest) Promotion {
 	g := c.Record.Groups[c.Group]
-	after, refused := arbiter.Entrust{Node: c.Self, Group: c.Group, Epoch: g.Epoch, To: r.To, Operator: r.Operator, Reason: r.Reason}.AfterFence(c.Record)
-	switch {
-	case !c.Unchecked:
-	case len(c.Database.Nodes) > 0 && c.member(r.To).Node == "":
-		return Promotion{}, c.refusal("%q is not a member of group %s", r.To, c.Group)
-	case refused != nil:
-		return Promotion{}, c.refusal("%v", refused)
-	}
+	// The daemon has checked that the ledger accepts this command.
+	after, _ := arbiter.Entrust{Node: c.Self, Group: c.Group, Epoch: g.Epoch, To: r.To, Operator: r.Operator, Reason: r.Reason}.AfterFence(c.Record)
 	p := Promotion{Group: c.Group, Primary: r.To, Position: c.position(r.To), Previous: g.Data.Writer, Fences: g.Suspect.Node, Replicas: []Replica{}}
 	if g.Data.Epoch == 0 { // the named node was never promoted, or the ledger was restored
 		p.Previous = cmp.Or(g.Data.Former, g.Data.Writer)
@@ -76,8 +70,8 @@ func PlanPromotion(c Cluster, r api.EntrustRequest) (Promotion, error) {
 			p.Replicas = append(p.Replicas, p.forecast(c, n, after.Groups[c.Group].Data))
 		}
 	}
-	p.Warnings = append(c.warnings(), p.cautions(c)...)
-	return p, nil
+	p.Warnings = p.cautions(c)
+	return p
 }
 
 func (c Cluster) position(node string) string {
@@ -88,7 +82,7 @@ func (c Cluster) position(node string) string {
 		return fmt.Sprintf("LSN %s on timeline %d", n.LSN, n.Timeline)
 	case n.GTID != "":
 		return "GTID " + n.GTID
-	case node == c.Self && c.Database.Server != nil: // an older daemon knows only its own
+	case node == c.Self && c.Database.Server != nil: // the ledger may have no report of it yet
 		return c.Database.Server.Position
 	}
 	return ""
@@ -109,7 +103,7 @@ func (c Cluster) replays(node, previous string) string {
 		return ""
 	case f.Recovering:
 		return "the log up to the target of its recovery"
-	case c.restarted(node) && f.Applying: // MariaDB under release 0.4.0, or after START SLAVE
+	case c.restarted(node) && f.Applying: // MariaDB after START SLAVE
 		return "any transactions received since replication restarted, which discarded the earlier relay log"
 	case c.member(node).GTID != "" && !f.Applying && !f.Receiving:
 		return "the complete transactions in its relay log, which are replayed first"

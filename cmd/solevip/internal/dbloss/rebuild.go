@@ -45,7 +45,7 @@ func PlanRebuild(c Cluster, s Servers) (Rebuild, error) {
 	}
 	p := Rebuild{
 		Group: c.Group, Node: c.Self, Primary: c.Database.Writer, Servers: s,
-		Errant: c.errant(), OldData: c.oldData(s), Failover: c.failover(s), Warnings: c.warnings(),
+		Errant: c.errant(), OldData: c.oldData(s), Failover: c.failover(s),
 	}
 	warn := func(format string, args ...any) { p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...)) }
 	if i := slices.IndexFunc(c.Database.Server.Problems, func(p api.DatabaseProblem) bool { return p.Code == problem.OnlyCopy }); i >= 0 {
@@ -85,13 +85,6 @@ func (c Cluster) checkRebuild(s Servers) error {
 		return c.refusal("%s can't be rebuilt now: %v", c.Self, proof.LockedOut(d.Writer))
 	case s.PrimaryErr != nil && !primary.Up:
 		return c.refusal("%s can't be rebuilt while the primary %s is not responding: %v", c.Self, d.Writer, s.PrimaryErr)
-	case !c.Unchecked:
-	case d.DetachedBy != "":
-		return c.refusal("the database of %s is detached", c.Group)
-	case c.Record.Sealed():
-		return c.refusal("the ledger is sealed, so no replica can be rebuilt")
-	case primary.Outdated:
-		return c.refusal("%s; %s may have the only complete data", primary.Why, c.Self)
 	}
 	return nil
 }

@@ -161,7 +161,7 @@ func (e *clusterExam) judgeAdverts(p *advertPath) []doctor.Finding {
 		if slices.Contains(p.trial.Replied, e.sockets.EchoName(m)) {
 			a.Replied = append(a.Replied, m)
 		}
-		if u := e.status.Upgrade; doctor.Beats(e.status, m) && (u == nil || !slices.Contains(u.WaitsFor, m)) {
+		if doctor.Beats(e.status, m) {
 			a.Running = append(a.Running, m)
 		}
 	}

@@ -69,7 +69,6 @@ func (e *clusterExam) tryHeirs(ctx context.Context) []heirTrial {
 func (e *clusterExam) judgeHeirs(t *trials) (found []doctor.Finding) {
 	for _, h := range t.heirs {
 		covered := failsafe.Explained(e.status, h.name) || slices.ContainsFunc(t.peers, func(g greeting) bool { return g.node && g.Name == h.name && g.Err != nil })
-		older := e.status.Upgrade != nil && slices.Contains(e.status.Upgrade.WaitsFor, h.name)
 		switch about := "failsafe " + h.name; {
 		case h.obstacle != "":
 			found = append(found, doctor.Of(doctor.Unknown, about, api.Problem{
@@ -77,7 +76,7 @@ func (e *clusterExam) judgeHeirs(t *trials) (found []doctor.Finding) {
 			}))
 		case h.failure.IsZero():
 			found = append(found, doctor.Finding{Level: doctor.OK, About: about, Node: h.name, What: "is ready to confirm failsafe mode if this node loses the quorum"})
-		case !covered && !older && doctor.Beats(e.status, h.name):
+		case !covered && doctor.Beats(e.status, h.name):
 			found = append(found, doctor.Of(doctor.Warning, about, h.failure))
 		}
 	}

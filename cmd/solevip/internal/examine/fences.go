@@ -41,11 +41,8 @@ func askFences(ctx context.Context, env *startup.Env, agents *fencing.Agents) ([
 
 // knownFences returns the results of the daemon's last check of its fence devices.
 func knownFences(status api.Status) (out []doctor.Fence) {
-	// An older daemon reports a broken fence path only in a group's text. Skip the path then, so
-	// that it isn't reported twice.
-	reported := status.Problems == nil && slices.ContainsFunc(status.Groups, func(g api.Group) bool { return len(g.Unprotected) > 0 })
 	for _, n := range status.Nodes {
-		if n.FencePathOK == nil || !*n.FencePathOK && reported {
+		if n.FencePathOK == nil {
 			continue
 		}
 		f := doctor.Fence{Node: n.Name, Works: *n.FencePathOK, Off: *n.FencePathOK}
