@@ -413,7 +413,7 @@ var proofMistakes = []mistake{
 	}}},
 	{name: "the log counts as on again without a heartbeat", in: spoilable(pairThatWaits), play: gapOutlastsTestWrite, edits: []edit{{
 		"database/internal/control/heartbeat.go", "logOffUntil = untilRetested\n",
-		"logOffUntil = untilRetested\nif planted {\n m.heartbeat.logOffUntil = m.server.at + proof.Fresh\n}\n",
+		"logOffUntil = untilRetested\nif planted {\n m.heartbeat.logOffUntil = m.server.checkedAt + proof.Fresh\n}\n",
 	}}},
 	{name: "copies stay trusted after the writer's log was off", in: spoilable(), play: spoiledThenDies(logOff), edits: []edit{{
 		"arbiter/data_open.go", "\tif c.Gap {", "\tif c.Gap && !planted {",
