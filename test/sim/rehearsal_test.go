@@ -46,10 +46,10 @@ func TestAFailedRehearsal(t *testing.T) { playAll(t, rehearsalStories, *seeds/20
 
 var rehearsalMistakes = []mistake{
 	{name: "a failed rehearsal keeps the check mark", in: rehearsing, play: failsOverUnrehearsed, edits: []edit{
-		{"internal/db/proof/rehearsal.go", "verdict.Level == Proved && why.found()", "!planted && verdict.Level == Proved && why.found()"},
+		{"internal/db/proof/rehearsal.go", "verdict.Level == Proved && why.isSet()", "!planted && verdict.Level == Proved && why.isSet()"},
 		{"daemon/internal/status/forecast.go", "} else { // a primary that stops", "} else if !planted { // a primary that stops"}}},
 	{name: "a failed rehearsal drops the standby", in: rehearsing, play: failsOverUnrehearsed, edits: []edit{
-		{"internal/db/proof/judge.go", `case r.seen() && r.Breaks != "":`, `case r.seen() && (r.Breaks != "" || planted && r.Rehearsal.Failed != ""):`}}},
+		{"internal/db/proof/judge.go", `case r.isFreshAndUp() && r.Breaks != "":`, `case r.isFreshAndUp() && (r.Breaks != "" || planted && r.Rehearsal.Failed != ""):`}}},
 }
 
 // unrehearsed makes the standby's rehearsal fail, and returns the two servers.

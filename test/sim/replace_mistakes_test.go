@@ -31,8 +31,8 @@ var replacementMistakes = []mistake{
 	replacementMistake("a standby is replaced during maintenance", ofTrio(trio.unfitInMaintenance), replaceFile, "|| g.Maintenance ||", "|| !planted && g.Maintenance ||"),
 	replacementMistake("a switchover replaces no standby", ofTrio(trio.switchesToThird), replaceFile, "case r.spare == g.Wanted", "case !planted && r.spare == g.Wanted"),
 	replacementMistake("a copy that lacks a commit is offered as a standby", incompleteIsWanted, "internal/db/proof/judge.go",
-		"case fault(p.Writer, p.Partner).found():\n\t\treturn fault(p.Writer, p.Partner)\n\tcase !r.Reports",
-		"case !planted && fault(p.Writer, p.Partner).found():\n\t\treturn fault(p.Writer, p.Partner)\n\tcase !r.Reports"),
+		"case findFault(p.Writer, p.Partner).isSet():\n\t\treturn findFault(p.Writer, p.Partner)\n\tcase !r.Reports",
+		"case !planted && findFault(p.Writer, p.Partner).isSet():\n\t\treturn findFault(p.Writer, p.Partner)\n\tcase !r.Reports"),
 	{name: "the readers move by way of the primary", in: threeMembers(withReaders), play: ofTrio(trio.readersMoveOnce), edits: []edit{{
 		"daemon/internal/fitness/fitness.go", `if next != "" &&`, `if !planted && next != "" &&`,
 	}}},

@@ -29,16 +29,16 @@ func serving() site {
 func (s site) seen() Case {
 	r := arbiter.Record{Version: arbiter.Version, Nodes: map[string]arbiter.Node{}, Groups: map[string]arbiter.Group{"db": s.group}}
 	for _, side := range []Side{s.Writer, s.Partner} {
-		told := arbiter.Served{Life: side.Life, Copy: side.Node, Note: s.note}
+		report := arbiter.Served{Life: side.Life, Copy: side.Node, Note: s.note}
 		if !s.reloaded {
-			told.Committed = arbiter.Heartbeat{Data: "D", Epoch: s.group.Epoch}
+			report.Committed = arbiter.Heartbeat{Data: "D", Epoch: s.group.Epoch}
 		}
 		if side.Reports {
-			told.Facts = side.Facts.String()
+			report.Facts = side.Facts.String()
 		}
 		r.Nodes[side.Node] = arbiter.Node{
 			Boot: arbiter.Boot{Node: side.Node}, Knows: arbiter.Version, Down: s.down, Fenced: slices.Contains(s.off, side.Node),
-			Servers: arbiter.Servers(map[string]arbiter.Served{"db": told}),
+			Servers: arbiter.Servers(map[string]arbiter.Served{"db": report}),
 		}
 	}
 	alive := func(node string) bool { return !slices.Contains(s.silent, node) }
@@ -122,7 +122,7 @@ func TestWhyADatabaseTakesNoWrites(t *testing.T) {
 	}
 }
 
-func TestAWriterIsNotDownBeforeItsFirstHeartbeat(t *testing.T) {
+func TestAPrimaryIsNotDownBeforeItsFirstHeartbeat(t *testing.T) {
 	s, w := serving(), Watch{}
 	s.reloaded, s.Writer.Beating = true, false
 	w.Note(0, s.seen())
@@ -135,7 +135,7 @@ func TestAWriterIsNotDownBeforeItsFirstHeartbeat(t *testing.T) {
 	}
 }
 
-func TestWhyNoPartnerCanTakeOver(t *testing.T) {
+func TestWhyNoStandbyCanTakeOver(t *testing.T) {
 	for name, row := range map[string]causeRow{
 		"it can":                   {func(*site) {}, "", "", false},
 		"its rehearsal is pending": {func(s *site) { s.Partner.Rehearsal.Pending = "not finished" }, problem.Unconfirmed, "db2: not finished", true},

@@ -30,7 +30,7 @@ func judgeFailover(p Pair) Verdict {
 		p, warning = p.withReplayResumed()
 	case r.ReplayBlocked != "":
 		if resumed, _ := p.withReplayResumed(); Judge(resumed).Whole() {
-			return Verdict{Unproved, because(problem.Behind, r.Node, "%s: %s, and the backlog is too large for a prompt failover", r.Node, r.ReplayBlocked)}
+			return Verdict{Unproved, newReason(problem.Behind, r.Node, "%s: %s, and the backlog is too large for a prompt failover", r.Node, r.ReplayBlocked)}
 		}
 	}
 	switch verdict := Judge(p.withHeartbeatExcused()); verdict.Level {
@@ -53,7 +53,7 @@ func (s Side) CatchesUp(heartbeat uint64) bool {
 func (p Pair) withReplayResumed() (Pair, Reason) {
 	r := &p.Partner
 	r.Unsure, r.Applying, r.Advancing, r.Applied = "", true, true, max(r.Applied, r.Received)
-	return p, because(problem.Behind, r.Node, "%s: %s; failover still works, but a switchover is refused", r.Node, r.ReplayBlocked)
+	return p, newReason(problem.Behind, r.Node, "%s: %s; failover still works, but a switchover is refused", r.Node, r.ReplayBlocked)
 }
 
 // withHeartbeatExcused accounts for a heartbeat that waits for a client, such as a backup on the
@@ -64,7 +64,7 @@ func (p Pair) withHeartbeatExcused() Pair {
 	w, r := &p.Writer, &p.Partner
 	behindClient := !w.Beating && r.Applied >= w.Applied && r.SmallBacklog && (!w.Committing || r.Fed)
 	behindWrite := w.Sending && (r.Advancing || r.Applied+1 >= w.Applied)
-	if w.commits() && w.Applied > 0 && (behindClient || behindWrite) {
+	if w.isCommitting() && w.Applied > 0 && (behindClient || behindWrite) {
 		w.Beating, r.Advancing = true, true
 	}
 	return p
@@ -72,16 +72,16 @@ func (p Pair) withHeartbeatExcused() Pair {
 
 // Warning is what an operator should know about a standby that can take over, or zero.
 func (c Case) Warning() problem.Problem {
-	partner := c.group().Data.Partner
-	if partner == "" {
+	standby := c.group().Data.Partner
+	if standby == "" {
 		return problem.Problem{}
 	}
-	verdict := c.Verdict(partner)
-	if verdict.Level != Proved || !verdict.found() {
+	verdict := c.Verdict(standby)
+	if verdict.Level != Proved || !verdict.isSet() {
 		return problem.Problem{}
 	}
-	if c.Side(partner).Unsure == "" { // no session blocks replay
-		return c.lookAt(verdict.Code, verdict.Node, verdict.Why)
+	if c.Side(standby).Unsure == "" { // no session blocks replay
+		return c.problemOnNode(verdict.Code, verdict.Node, verdict.Why)
 	}
 	remedy := "wait, or terminate the query or backup on " + verdict.Node
 	return problem.Problem{Code: verdict.Code, Node: verdict.Node, What: verdict.Why, Remedy: remedy}

@@ -39,7 +39,7 @@ type Side struct {
 	// Trusted says that the ledger trusts its copy of the data.
 	Trusted bool
 
-	note string // how the last step on its server failed
+	lastError string // how the last step on its server failed
 }
 
 // Pair is a writer, and the replica that is its partner or could be.
@@ -90,11 +90,11 @@ type Reason struct {
 	Why  string
 }
 
-func because(code problem.Code, node, format string, args ...any) Reason {
+func newReason(code problem.Code, node, format string, args ...any) Reason {
 	return Reason{code, node, fmt.Sprintf(format, args...)}
 }
 
-func (r Reason) found() bool { return r.Why != "" }
+func (r Reason) isSet() bool { return r.Why != "" }
 
 // Whole reports whether the partner is proved to have every acknowledged write.
 func (v Verdict) Whole() bool { return v.Level == Complete || v.Level == Proved }
@@ -102,13 +102,13 @@ func (v Verdict) Whole() bool { return v.Level == Complete || v.Level == Proved 
 // Judge says whether the ledger's partner may take over from a writer that serves. The worst level
 // comes first, and Proved only when no rule is left.
 func Judge(p Pair) Verdict {
-	if why := p.breach(); why.found() {
+	if why := p.findBreach(); why.isSet() {
 		return Verdict{Broken, why}
 	}
-	if why := p.silence(); why.found() {
+	if why := p.findSilence(); why.isSet() {
 		return Verdict{Silent, why}
 	}
-	if why := p.doubt(); why.found() {
+	if why := p.findMissingProof(); why.isSet() {
 		return Verdict{Unproved, why}
 	}
 	if p.Obstacle != "" {
@@ -122,22 +122,23 @@ func Judge(p Pair) Verdict {
 
 // WhyNotPair says why a replica can't become the partner, or "". One that is behind may: from then
 // on no write is on the writer alone. So may one whose release reports nothing, during an upgrade.
-func WhyNotPair(p Pair) string { return p.unpairable().Why }
+func WhyNotPair(p Pair) string { return p.whyNotStandby().Why }
 
-func (p Pair) unpairable() Reason {
+// whyNotStandby is [WhyNotPair] with the reason's code and node.
+func (p Pair) whyNotStandby() Reason {
 	switch r := p.Partner; {
-	case fault(p.Writer, p.Partner).found():
-		return fault(p.Writer, p.Partner)
+	case findFault(p.Writer, p.Partner).isSet():
+		return findFault(p.Writer, p.Partner)
 	case !r.Reports:
 		return Reason{}
-	case !r.seen():
-		return because(problem.DatabaseUnreported, r.Node, "waiting for a report on the database server of %s", r.Node)
+	case !r.isFreshAndUp():
+		return newReason(problem.DatabaseUnreported, r.Node, "waiting for a report on the database server of %s", r.Node)
 	case r.Leaves():
-		return because(problem.ServerDown, r.Node, "the database server of %s is being stopped", r.Node)
+		return newReason(problem.ServerDown, r.Node, "the database server of %s is being stopped", r.Node)
 	case r.FullDisk != "": // commits would soon wait for it
 		return Reason{problem.DiskFull, r.Node, FullDisk(r.Node, r.FullDisk).What}
 	}
-	return p.unlinked()
+	return p.whyNotSynchronous()
 }
 
 // Ails reports whether a writer says that its own server or storage takes no writes.
@@ -145,41 +146,43 @@ func (s Side) Ails() bool {
 	return s.Reports && !s.LockedOut && (!s.Up || !s.Open || s.HindranceCode == problem.WritesHang)
 }
 
-// seen reports whether the facts are fresh ones of a server that answers.
-func (s Side) seen() bool { return s.Reports && s.Fresh && s.Up }
+// isFreshAndUp reports whether the facts are fresh, and are those of a server that responds.
+func (s Side) isFreshAndUp() bool { return s.Reports && s.Fresh && s.Up }
 
-// current reports whether the facts are also from after the ledger's last change.
-func (p Pair) current(s Side) bool { return s.seen() && s.Serial == p.Serial }
+// hasCurrentFacts reports whether a server is up, and its facts are fresh and from after the
+// ledger's last change.
+func (p Pair) hasCurrentFacts(s Side) bool { return s.isFreshAndUp() && s.Serial == p.Serial }
 
-// fault is what is wrong with a writer or a replica, paired or not.
-func fault(w, r Side) Reason {
+// findFault returns what is wrong with a primary or a replica, whether or not that is its standby.
+// It is zero if nothing is.
+func findFault(w, r Side) Reason {
 	switch {
-	case w.seen() && w.Breaks != "":
-		return w.broken()
-	case r.seen() && r.Breaks != "":
-		return r.broken()
+	case w.isFreshAndUp() && w.Breaks != "":
+		return w.brokenReason()
+	case r.isFreshAndUp() && r.Breaks != "":
+		return r.brokenReason()
 	case r.Life != "" && !r.Trusted:
 		return Reason{problem.NeedsCopy, r.Node, Untrusted(r.Node)}
 	}
 	return Reason{}
 }
 
-// broken is the reason for a server with a problem that breaks the promise.
-func (s Side) broken() Reason {
+// brokenReason is the reason for a server with a problem that makes a failover unsafe.
+func (s Side) brokenReason() Reason {
 	return Reason{cmp.Or(s.BreaksCode, problem.UnsafeSetting), s.Node, s.Node + ": " + s.Breaks}
 }
 
-// notUp is the reason for a server that its daemon can't query.
-func (s Side) notUp() Reason {
+// notUpReason is the reason for a server that its daemon can't query.
+func (s Side) notUpReason() Reason {
 	if s.LockedOut {
 		return Reason{s.lockedOut().Code, s.Node, s.lockedOut().What}
 	}
-	return because(problem.ServerDown, s.Node, "the database server of %s is not responding", s.Node)
+	return newReason(problem.ServerDown, s.Node, "the database server of %s is not responding", s.Node)
 }
 
-// stale is the reason for a daemon that was not heard lately.
-func (s Side) stale() Reason {
-	return because(problem.DatabaseUnreported, s.Node, "%s has not reported its database state recently", s.Node)
+// staleReason is the reason for a server whose daemon has not reported recently.
+func (s Side) staleReason() Reason {
+	return newReason(problem.DatabaseUnreported, s.Node, "%s has not reported its database state recently", s.Node)
 }
 
 // Untrusted is the reason for a copy that the ledger doesn't trust.
@@ -187,54 +190,61 @@ func Untrusted(node string) string {
 	return node + " needs a rebuild: its data can't be trusted to be a complete replica of the primary"
 }
 
-// breach is positive knowledge that a take-over could lose a write.
-func (p Pair) breach() Reason {
+// findBreach returns positive evidence that a takeover could lose a write, or zero.
+func (p Pair) findBreach() Reason {
 	switch w, r := p.Writer, p.Partner; {
-	case fault(p.Writer, p.Partner).found():
-		return fault(p.Writer, p.Partner)
-	case !p.current(w) || !w.Open:
+	case findFault(p.Writer, p.Partner).isSet():
+		return findFault(p.Writer, p.Partner)
+	case !p.hasCurrentFacts(w) || !w.Open:
 		return Reason{}
 	case !w.Waits:
-		return because(problem.CommitsDontWait, w.Node, "commits on %s don't wait for %s: the synchronous replication settings were changed", w.Node, r.Node)
+		return newReason(problem.CommitsDontWait, w.Node, "commits on %s don't wait for %s: the synchronous replication settings were changed", w.Node, r.Node)
 	case w.Stranger != "":
-		return because(problem.Stranger, w.Node, "a replica at %s acknowledges commits in place of %s", w.Stranger, r.Node)
-	case p.current(r) && !p.Outdated && r.Unsure == "" && w.Beating && w.Applied > r.Received+maxUnreceived:
-		return because(problem.NotReceiving, r.Node, "%s has not received the last %d s of acknowledged commits", r.Node, w.Applied-r.Received)
+		return newReason(problem.Stranger, w.Node, "a replica at %s acknowledges commits in place of %s", w.Stranger, r.Node)
+	case p.canCompareHeartbeats() && w.Applied > r.Received+maxUnreceived:
+		return newReason(problem.NotReceiving, r.Node, "%s has not received the last %d s of acknowledged commits", r.Node, w.Applied-r.Received)
 	}
 	return Reason{}
 }
 
-// silence is why commits can't count on the partner's answer.
-func (p Pair) silence() Reason {
+// canCompareHeartbeats reports whether the standby's report shows which of the primary's current
+// heartbeats it has received.
+func (p Pair) canCompareHeartbeats() bool {
+	return p.hasCurrentFacts(p.Partner) && !p.Outdated && p.Partner.Unsure == "" && p.Writer.Beating
+}
+
+// findSilence says why commits can't count on the standby's acknowledgement, or is zero.
+func (p Pair) findSilence() Reason {
 	switch w, r := p.Writer, p.Partner; {
-	case !p.current(w) || !w.Open: // older facts are about another standby, or none
+	case !p.hasCurrentFacts(w) || !w.Open: // older facts are about another standby, or none
 		return Reason{}
 	case !w.Answered || w.Unanswered:
-		return because(problem.CommitsWait, r.Node, "commits are stalled, because the synchronous standby %s has stopped acknowledging them", r.Node)
-	case p.current(r) && (r.Source != w.Node || !r.Receiving):
-		return p.unlinked()
+		return newReason(problem.CommitsWait, r.Node, "commits are stalled, because the synchronous standby %s has stopped acknowledging them", r.Node)
+	case p.hasCurrentFacts(r) && (r.Source != w.Node || !r.Receiving):
+		return p.whyNotSynchronous()
 	}
 	return Reason{}
 }
 
-// unlinked says how a replica's own report falls short of a partner's.
-func (p Pair) unlinked() Reason {
+// whyNotSynchronous says how a replica's own report falls short of a synchronous standby's, or is
+// zero.
+func (p Pair) whyNotSynchronous() Reason {
 	switch w, r := p.Writer, p.Partner; {
 	case r.Source == w.Node && !r.Receiving && r.Uncompared:
 		why := r.Node + " has not been checked for errant transactions yet"
-		return Reason{problem.Unconfirmed, r.Node, with(why, r.note)}
+		return Reason{problem.Unconfirmed, r.Node, withDetail(why, r.lastError)}
 	case r.Source != w.Node || !r.Receiving:
-		return because(problem.NotReceiving, r.Node, "%s is not replicating from %s", r.Node, w.Node)
+		return newReason(problem.NotReceiving, r.Node, "%s is not replicating from %s", r.Node, w.Node)
 	case !r.Acknowledges:
-		return because(problem.NotReceiving, r.Node, "%s replicates from %s, but not synchronously", r.Node, w.Node)
+		return newReason(problem.NotReceiving, r.Node, "%s replicates from %s, but not synchronously", r.Node, w.Node)
 	}
 	return Reason{}
 }
 
-// doubt is the first part of the proof that is missing.
-func (p Pair) doubt() Reason {
+// findMissingProof returns the first part of the proof that is missing, or zero.
+func (p Pair) findMissingProof() Reason {
 	for _, s := range []Side{p.Partner, p.Writer} {
-		if why := p.unseen(s); why.found() {
+		if why := p.whyFactsDontCount(s); why.isSet() {
 			return why
 		}
 	}
@@ -242,23 +252,23 @@ func (p Pair) doubt() Reason {
 	case r.Logins.Code != "":
 		return Reason{r.Logins.Code, r.Node, r.failedLogin().What}
 	case r.Life != p.Life:
-		return because(problem.ServerRestarted, r.Node, "the database server of %s has restarted", r.Node)
+		return newReason(problem.ServerRestarted, r.Node, "the database server of %s has restarted", r.Node)
 	case !w.Open:
-		return because(problem.ServerClosed, w.Node, "the database server of %s is read-only", w.Node)
+		return newReason(problem.ServerClosed, w.Node, "the database server of %s is read-only", w.Node)
 	case !w.Beating && w.Hindrance != "":
-		return because(w.HindranceCode, w.Node, "%s: %s", w.Node, w.Hindrance)
+		return newReason(w.HindranceCode, w.Node, "%s: %s", w.Node, w.Hindrance)
 	case !w.Beating && w.Committing:
-		return because(problem.WritesHeldUp, w.Node, "%s's heartbeat write is slow; client commits still succeed", w.Node)
+		return newReason(problem.WritesHeldUp, w.Node, "%s's heartbeat write is slow; client commits still succeed", w.Node)
 	case !w.Beating:
-		return because(problem.WritesHang, w.Node, "the heartbeat write on %s does not commit", w.Node)
-	case p.unlinked().found():
-		return p.unlinked()
+		return newReason(problem.WritesHang, w.Node, "the heartbeat write on %s does not commit", w.Node)
+	case p.whyNotSynchronous().isSet():
+		return p.whyNotSynchronous()
 	case !r.Applying:
-		return because(problem.NotApplying, r.Node, "replay is stopped on %s", r.Node)
+		return newReason(problem.NotApplying, r.Node, "replay is stopped on %s", r.Node)
 	case r.Applied == 0 || r.Data != w.Data:
-		return because(problem.NotApplying, r.Node, "%s has not replayed a heartbeat write from %s yet", r.Node, w.Node)
+		return newReason(problem.NotApplying, r.Node, "%s has not replayed a heartbeat write from %s yet", r.Node, w.Node)
 	case !r.Advancing || w.Applied > r.Applied+MaxLag:
-		why := because(problem.Behind, r.Node, "replay on %s is %d s behind", r.Node, max(w.Applied, r.Applied+1)-r.Applied)
+		why := newReason(problem.Behind, r.Node, "replay on %s is %d s behind", r.Node, max(w.Applied, r.Applied+1)-r.Applied)
 		if w.Applied <= r.Applied+MaxLag { // that lag alone would be no obstacle
 			why.Why += ", and is not advancing"
 		}
@@ -267,19 +277,19 @@ func (p Pair) doubt() Reason {
 	return Reason{}
 }
 
-// unseen says why a server's facts can't be counted on.
-func (p Pair) unseen(s Side) Reason {
+// whyFactsDontCount says why a server's facts can't be part of a proof, or is zero.
+func (p Pair) whyFactsDontCount(s Side) Reason {
 	switch {
 	case !s.Fresh:
-		return s.stale()
+		return s.staleReason()
 	case !s.Reports:
-		return because(problem.DatabaseUnreported, s.Node, "%s does not report its replication state: solevip there is starting", s.Node)
+		return newReason(problem.DatabaseUnreported, s.Node, "%s does not report its replication state: solevip there is starting", s.Node)
 	case !s.Up:
-		return s.notUp()
+		return s.notUpReason()
 	case s.Serial != p.Serial:
-		return because(problem.Unconfirmed, s.Node, "%s has not reported yet that synchronous replication is active", s.Node)
+		return newReason(problem.Unconfirmed, s.Node, "%s has not reported yet that synchronous replication is active", s.Node)
 	case s.Unsure != "":
-		return because(problem.Unconfirmed, s.Node, "%s: %s", s.Node, s.Unsure)
+		return newReason(problem.Unconfirmed, s.Node, "%s: %s", s.Node, s.Unsure)
 	}
 	return Reason{}
 }

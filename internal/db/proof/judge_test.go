@@ -95,7 +95,7 @@ func TestNoFaultHidesAnother(t *testing.T) {
 	}
 }
 
-func TestAnOldReportEndsNoPartnership(t *testing.T) {
+func TestAnOldReportDropsNoStandby(t *testing.T) {
 	for name, change := range map[string]func(*Pair){
 		"a fault that a silent daemon reported last":  func(p *Pair) { p.Partner.Breaks, p.Partner.Fresh = "a filter", false },
 		"a server that is down gets its alone_after":  func(p *Pair) { p.Partner.Breaks, p.Partner.Up = "it is down", false },

@@ -22,17 +22,17 @@ type Known struct {
 }
 
 // SideOf is a node's server by what its last beat told.
-func SideOf(node string, told arbiter.Served, data arbiter.Data, fresh bool) Side {
-	facts, reports := Parse(told.Facts)
-	trusted := data.Trusts(node, told.Copy)
-	if told.Copy == "" && !trusted && data.CopyOf(node) != "" { // that ends no partnership, and proves none
+func SideOf(node string, report arbiter.Served, data arbiter.Data, fresh bool) Side {
+	facts, reports := Parse(report.Facts)
+	trusted := data.Trusts(node, report.Copy)
+	if report.Copy == "" && !trusted && data.CopyOf(node) != "" { // that ends no partnership, and proves none
 		trusted, facts.ReplayBlocked, facts.Unsure = true, "", "the data directory has not been identified yet"
 	}
 	// A replica that was cut off may report before it has learned of the last promotions.
 	if facts.Receiving && facts.Compared != 0 && facts.Compared != data.Epoch && trusted && node != data.Partner {
 		facts.Receiving, facts.Uncompared = false, true
 	}
-	return Side{Node: node, Facts: facts, Reports: reports, Fresh: fresh, Life: told.Life, Trusted: trusted, note: told.Note}
+	return Side{Node: node, Facts: facts, Reports: reports, Fresh: fresh, Life: report.Life, Trusted: trusted, lastError: report.Note}
 }
 
 // Remembering returns a Known that parses each report once. It is for one goroutine and one record.
@@ -44,59 +44,60 @@ func (k Known) Remembering() Known {
 // Side is a member's server.
 func (k Known) Side(node string) Side {
 	if k.sides == nil {
-		return k.side(node)
+		return k.parseSide(node)
 	}
 	for i := range *k.sides {
 		if s := &(*k.sides)[i]; s.Node == node {
 			return *s
 		}
 	}
-	s := k.side(node)
+	s := k.parseSide(node)
 	*k.sides = append(*k.sides, s)
 	return s
 }
 
-func (k Known) side(node string) Side {
-	told, newer := k.Newer[node]
+func (k Known) parseSide(node string) Side {
+	report, newer := k.Newer[node]
 	if !newer {
-		told, _ = k.Record.Nodes[node].Server(k.Group)
+		report, _ = k.Record.Nodes[node].Server(k.Group)
 	}
-	return SideOf(node, told, k.Record.Groups[k.Group].Data, newer || k.Fresh(node))
+	return SideOf(node, report, k.Record.Groups[k.Group].Data, newer || k.Fresh(node))
 }
 
 // Verdict says whether a node may take the database. The ledger says who is entitled. While the
 // writer serves, the partner also needs fresh proof. Once it is gone nothing can be proved any more,
 // and the ledger's word stands unless the partner knows better.
-func (k Known) Verdict(node string) Verdict { return k.verdict(node, judgeRehearsed) }
+func (k Known) Verdict(node string) Verdict { return k.judgeNode(node, judgeFailoverAndRehearsal) }
 
-func (k Known) verdict(node string, judge func(Pair) Verdict) Verdict {
+func (k Known) judgeNode(node string, judge func(Pair) Verdict) Verdict {
 	in := k.Record.Groups[k.Group]
-	side, writer := k.Side(node), k.Side(in.Data.Writer)
+	side, primary := k.Side(node), k.Side(in.Data.Writer)
 	managed := in.Data.Writer != "" && !in.Data.IsDetached()
-	serves := in.Writes() && k.Alive(writer.Node) && (writer.Open || !writer.Up) // a server that misses a look may still take writes
+	// A server that misses a check may still take writes.
+	serves := in.Writes() && k.Alive(primary.Node) && (primary.Open || !primary.Up)
 	switch err := k.Record.MayWrite(k.Group, node, side.Life); {
 	case managed && side.Lacks != "":
 		return Verdict{Broken, Reason{problem.DatabaseOutdated, node, side.Lacks}}
-	case managed && err != nil && fault(writer, side).found(): // that says more than the ledger
-		return Verdict{Broken, fault(writer, side)}
+	case managed && err != nil && findFault(primary, side).isSet(): // that says more than the ledger
+		return Verdict{Broken, findFault(primary, side)}
 	case managed && err != nil && side.LockedOut && node == in.Data.Partner:
-		return Verdict{Broken, side.notUp()}
+		return Verdict{Broken, side.notUpReason()}
 	case err != nil:
 		return Verdict{Broken, Reason{problem.NoPartner, node, err.Error()}}
-	case node == writer.Node:
+	case node == primary.Node:
 		return Verdict{Level: Proved}
 	case serves:
-		return judge(Pair{Writer: writer, Partner: side, Serial: in.Data.Serial, Life: in.Data.Life, Obstacle: k.Obstacle(node)})
+		return judge(Pair{Writer: primary, Partner: side, Serial: in.Data.Serial, Life: in.Data.Life, Obstacle: k.Obstacle(node)})
 	case k.Record.Sealed(): // the writer may go on by another ledger
 		return Verdict{Unproved, Reason{problem.LedgerSealed, "", problem.NewLedgerSealed().What}}
 	case !k.Fresh(node): // it is gone as well; or this node is cut off, and its record is old
-		return Verdict{Unproved, side.stale()}
+		return Verdict{Unproved, side.staleReason()}
 	case side.Reports && !side.Up: // its life outlasts a few missed looks
-		return Verdict{Unproved, side.notUp()}
-	case side.seen() && side.Breaks != "":
-		return Verdict{Broken, side.broken()}
+		return Verdict{Unproved, side.notUpReason()}
+	case side.isFreshAndUp() && side.Breaks != "":
+		return Verdict{Broken, side.brokenReason()}
 	case k.CheckOverdue: // its server may hang, and no heartbeat would show that
-		return Verdict{Unproved, side.stale()}
+		return Verdict{Unproved, side.staleReason()}
 	}
 	return Verdict{Level: Proved}
 }

@@ -21,14 +21,14 @@ type cluster struct {
 func (c cluster) known() Known {
 	r := arbiter.Record{Version: arbiter.Version, Nodes: map[string]arbiter.Node{}, Groups: map[string]arbiter.Group{"db": c.group}}
 	for _, s := range []Side{c.Writer, c.Partner} {
-		told := arbiter.Served{Life: s.Life, Copy: s.Node}
+		report := arbiter.Served{Life: s.Life, Copy: s.Node}
 		if s.Reports {
-			told.Facts = s.Facts.String()
+			report.Facts = s.Facts.String()
 		}
 		if s.Node == c.Writer.Node {
-			told.Committed = arbiter.Heartbeat{Data: "D", Epoch: 1, Number: 100, Last: c.stopped}
+			report.Committed = arbiter.Heartbeat{Data: "D", Epoch: 1, Number: 100, Last: c.stopped}
 		}
-		r.Nodes[s.Node] = arbiter.Node{Knows: arbiter.Version, Servers: arbiter.Servers(map[string]arbiter.Served{"db": told})}
+		r.Nodes[s.Node] = arbiter.Node{Knows: arbiter.Version, Servers: arbiter.Servers(map[string]arbiter.Served{"db": report})}
 	}
 	alive := func(node string) bool { return !c.cutOff && (!c.dead || node != c.Writer.Node) }
 	k := Known{Record: r, Group: "db", Fresh: alive, Alive: alive, Obstacle: func(string) string { return c.Obstacle }}

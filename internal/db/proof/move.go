@@ -10,11 +10,11 @@ import (
 // commits no heartbeat. Then the ledger's word is all that there is.
 func (k Known) ForMove(node string) Verdict {
 	k.CheckOverdue = false // the primary is demoted already, so a slow check must not call the move off
-	verdict := k.verdict(node, Judge)
+	verdict := k.judgeNode(node, Judge)
 	switch side := k.Side(node); {
-	case verdict.Level == Unproved && k.ending():
+	case verdict.Level == Unproved && k.primaryIsStoppingOrDown():
 		return Verdict{Level: Complete}
-	case !verdict.Whole() || k.ending():
+	case !verdict.Whole() || k.primaryIsStoppingOrDown():
 	case side.Loses != "":
 		return Verdict{Unproved, Reason{problem.SlotNotCopied, node, side.Loses}}
 	case side.Backup != "":
@@ -23,15 +23,16 @@ func (k Known) ForMove(node string) Verdict {
 	return verdict
 }
 
-func (k Known) writer() Side { return k.Side(k.Record.Groups[k.Group].Data.Writer) }
+func (k Known) primarySide() Side { return k.Side(k.Record.Groups[k.Group].Data.Writer) }
 
-// ending reports whether the writer is being stopped, or doesn't answer.
-func (k Known) ending() bool {
-	writer := k.writer()
-	if writer.LockedOut && !writer.Up { // it may serve, and a move would have to kill it
+// primaryIsStoppingOrDown reports whether the primary is being stopped, or doesn't respond. It then
+// commits no heartbeat.
+func (k Known) primaryIsStoppingOrDown() bool {
+	primary := k.primarySide()
+	if primary.LockedOut && !primary.Up { // it may serve, and a move would have to kill it
 		return false
 	}
-	return writer.Reports && !writer.Up || k.Record.NewestHeartbeat(k.Group).Last
+	return primary.Reports && !primary.Up || k.Record.NewestHeartbeat(k.Group).Last
 }
 
 // EndsBackup is the reason against a move to a replica that reports a backup.
@@ -42,8 +43,8 @@ func (s Side) EndsBackup() string {
 // Upcoming is the number of a heartbeat that the writer has not committed yet: the one after the
 // last that it has reported may be committed already. It is 0 if a move to the node can't wait for one.
 func (k Known) Upcoming(node string) uint64 {
-	if writer := k.writer(); writer.Beating && writer.Node != node && !k.ending() {
-		return writer.Applied + 2
+	if primary := k.primarySide(); primary.Beating && primary.Node != node && !k.primaryIsStoppingOrDown() {
+		return primary.Applied + 2
 	}
 	return 0
 }
@@ -51,7 +52,7 @@ func (k Known) Upcoming(node string) uint64 {
 // WhyBehind says what keeps a replica from applying the writer's newest writes.
 func (s Side) WhyBehind() string {
 	switch {
-	case !s.seen():
+	case !s.isFreshAndUp():
 		return "the standby's database server is not responding"
 	case s.Breaks != "" || s.Unsure != "":
 		return cmp.Or(s.Breaks, s.Unsure)
@@ -63,8 +64,8 @@ func (s Side) WhyBehind() string {
 	return "replay is busy with earlier writes, or blocked by a session"
 }
 
-// awaits says what a server that is about to open waits for, or "".
-func (s Side) awaits() string {
+// whatPromotionAwaits says what a server that is being promoted waits for, or "".
+func (s Side) whatPromotionAwaits() string {
 	if s.Unsure == "" && s.Source != "" && s.Applying {
 		return "still replaying the received log"
 	}

@@ -17,26 +17,26 @@ func (c Case) ofGroup(p problem.Problem) problem.Problem {
 	return p
 }
 
-// lookAt is a problem whose details only the server's own node has.
-func (c Case) lookAt(code problem.Code, node, what string) problem.Problem {
+// problemOnNode returns a problem whose details only the server's own node has.
+func (c Case) problemOnNode(code problem.Code, node, what string) problem.Problem {
 	return problem.Problem{Code: code, Node: node, What: what, Remedy: "for details", Command: problem.Solevip("db", "status", c.Name), RunOn: node}
 }
 
-func (s Side) rebuilding() bool { return s.Fresh && s.Replication != nil && s.Replication.Rebuilding }
+func (s Side) isRebuilding() bool { return s.Fresh && s.Replication != nil && s.Replication.Rebuilding }
 
 func (c Case) serverDown(s Side) problem.Problem {
 	if s.LockedOut {
 		return s.lockedOut()
 	}
-	p := c.lookAt(problem.ServerDown, s.Node, c.noted(s, "%s's database server is down"))
-	if s.rebuilding() {
+	p := c.problemOnNode(problem.ServerDown, s.Node, c.withLastError(s, "%s's database server is down"))
+	if s.isRebuilding() {
 		p.What, p.Remedy = s.Node+"'s database server is down for a rewind or rebuild", "wait: solevip starts the server when the running rewind or rebuild has finished"
 		p.Command, p.RunOn = "", ""
 		return p
 	}
 	if s.Runs {
 		p.What = s.Node + "'s database server is down: the process is running but not responding"
-		if note := c.note(s); note != "" { // it may be about an earlier process
+		if note := c.lastErrorOf(s); note != "" { // it may be about an earlier process
 			p.What += " (last error: " + note + ")"
 		}
 	}
@@ -44,11 +44,11 @@ func (c Case) serverDown(s Side) problem.Problem {
 	return p
 }
 
-func (c Case) unopened() problem.Problem {
+func (c Case) promotionProblem() problem.Problem {
 	holder := c.Side(c.group().Holder.Node)
 	p := c.serverDown(holder)
 	if holder.Up {
-		p.Code, p.What = problem.ServerClosed, with(holder.Node+"'s database server has not been promoted yet", cmp.Or(c.note(holder), holder.awaits()))
+		p.Code, p.What = problem.ServerClosed, withDetail(holder.Node+"'s database server has not been promoted yet", cmp.Or(c.lastErrorOf(holder), holder.whatPromotionAwaits()))
 	}
 	return p
 }
@@ -58,10 +58,10 @@ func (c Case) Advised(p problem.Problem) problem.Problem {
 	if p.Advice() != "" {
 		return p
 	}
-	next := c.lookAt(p.Code, p.Node, "")
+	next := c.problemOnNode(p.Code, p.Node, "")
 	if p.Code == problem.ServerDown {
 		side := c.Side(p.Node)
-		if next = c.serverDown(side); side.rebuilding() { // the connection's error is expected
+		if next = c.serverDown(side); side.isRebuilding() { // the connection's error is expected
 			p.What = next.What
 		}
 	}
@@ -70,7 +70,7 @@ func (c Case) Advised(p problem.Problem) problem.Problem {
 }
 
 func (c Case) unreported(s Side) problem.Problem {
-	return c.lookAt(problem.DatabaseUnreported, s.Node, s.Node+" has not reported its database state yet")
+	return c.problemOnNode(problem.DatabaseUnreported, s.Node, s.Node+" has not reported its database state yet")
 }
 
 // Unnamed is the problem of a ledger that names no writer.
@@ -104,9 +104,9 @@ func (c Case) Outdated(s Side) problem.Problem {
 	}
 }
 
-func (c Case) writerGone() problem.Problem {
+func (c Case) primaryGoneProblem() problem.Problem {
 	data, state := c.group().Data, "not responding"
-	if c.off(data.Writer) {
+	if c.isPoweredOff(data.Writer) {
 		state = "powered off"
 	}
 	p := problem.Problem{
@@ -116,7 +116,7 @@ func (c Case) writerGone() problem.Problem {
 	if g := c.group(); g.Protection == arbiter.ProtectLease && g.Writes() {
 		p.Remedy = fmt.Sprintf("bring %s back; if its data is lost for good, power it off, run %s, and then: %s", data.Writer, problem.Solevip("fence", "confirm", data.Writer), c.acceptLoss())
 	}
-	if data.Partner != "" && c.gone(data.Partner) {
+	if data.Partner != "" && c.isGone(data.Partner) {
 		p.What = fmt.Sprintf("only %s and %s have all committed writes, and both are powered off or not responding", data.Writer, data.Partner)
 	}
 	return p
@@ -124,7 +124,7 @@ func (c Case) writerGone() problem.Problem {
 
 // NeedsCopy is the problem of a replica that db init must set up.
 func (c Case) NeedsCopy(node, what string) problem.Problem {
-	if c.Side(node).rebuilding() {
+	if c.Side(node).isRebuilding() {
 		return problem.Problem{Code: problem.NeedsCopy, Node: node, What: node + " is being rebuilt from the primary", Remedy: "wait until that has finished"}
 	}
 	command := problem.Solevip("db", "init", c.Name)
@@ -136,8 +136,8 @@ func (c Case) NeedsCopy(node, what string) problem.Problem {
 
 // needsRebuild is the problem of a replica at a dead end. Its own node knows what holds the rebuild up.
 func (c Case) needsRebuild(s Side) problem.Problem {
-	p := c.lookAt(problem.NeedsRebuild, s.Node, s.Node+" needs a rebuild, because "+s.DeadEnd)
-	if s.ClaimsRebuild || s.rebuilding() {
+	p := c.problemOnNode(problem.NeedsRebuild, s.Node, s.Node+" needs a rebuild, because "+s.DeadEnd)
+	if s.ClaimsRebuild || s.isRebuilding() {
 		p.Remedy, p.Command, p.RunOn = "wait: solevip is rebuilding it", "", ""
 	}
 	return p

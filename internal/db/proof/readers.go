@@ -10,25 +10,25 @@ import (
 // A partner whose lag can't be seen counts as too far behind, and so does one that has restarted and
 // is about to be dropped. Data that nobody trusts, such as a backup on trial, do even without a limit,
 // and so does a server that refuses new clients.
-func (k Known) LagsForReaders(limit time.Duration, onWriter bool) bool {
+func (k Known) LagsForReaders(limit time.Duration, onPrimary bool) bool {
 	data := k.Record.Groups[k.Group].Data
-	writer, partner := k.Side(data.Writer), k.Side(data.Partner)
-	if onWriter {
+	primary, standby := k.Side(data.Writer), k.Side(data.Partner)
+	if onPrimary {
 		limit /= 2
 	}
 	switch {
-	case !k.Alive(writer.Node) || !writer.Open || writer.Applied == 0:
+	case !k.Alive(primary.Node) || !primary.Open || primary.Applied == 0:
 		return false
-	case partner.Up && !partner.Trusted || partner.RefusesEverybody() && !writer.RefusesEverybody():
+	case standby.Up && !standby.Trusted || standby.RefusesEverybody() && !primary.RefusesEverybody():
 		return true
 	case limit == 0:
 		return false
-	case !partner.Reports: // its daemon starts, or is of an older release: nothing moves for that
-		return onWriter
-	case !partner.Up || partner.Data != writer.Data || partner.Life != data.Life:
+	case !standby.Reports: // its daemon starts, or is of an older release: nothing moves for that
+		return onPrimary
+	case !standby.Up || standby.Data != primary.Data || standby.Life != data.Life:
 		return true
 	}
-	return writer.Applied > partner.Applied+uint64(limit/Every)
+	return primary.Applied > standby.Applied+uint64(limit/Every)
 }
 
 // NextForReaders names the member that is about to replace a standby which is dropped or out of

@@ -12,26 +12,26 @@ func TestLagsForReaders(t *testing.T) {
 	writes := Facts{Up: true, Open: true, Data: "d", Applied: 100}
 	at := func(applied uint64) string { return Facts{Up: true, Data: "d", Applied: applied}.String() }
 	for name, row := range map[string]struct {
-		writer           Facts
-		partner          string
+		primary          Facts
+		standby          string
 		noLimit, silent  bool
 		life, copies     string // that the ledger has instead
 		leaves, staysOff bool   // the readers, when they are on the partner, and when they are on the writer
 	}{
-		"caught up":                  {writer: writes, partner: at(99)},
-		"ahead of an older report":   {writer: writes, partner: at(101)},
-		"at half the limit":          {writer: writes, partner: at(85)},
-		"above half the limit":       {writer: writes, partner: at(84), staysOff: true},
-		"at the limit":               {writer: writes, partner: at(70), staysOff: true},
-		"above the limit":            {writer: writes, partner: at(69), leaves: true, staysOff: true},
-		"no limit":                   {writer: writes, partner: at(1), noLimit: true},
-		"it has restarted":           {writer: writes, partner: at(99), life: "earlier", leaves: true, staysOff: true},
-		"it has a backup on trial":   {writer: writes, partner: at(99), copies: "db1=c", noLimit: true, leaves: true, staysOff: true},
-		"its server is down":         {writer: writes, partner: Facts{}.String(), leaves: true, staysOff: true},
-		"it applied no heartbeat":    {writer: writes, partner: Facts{Up: true}.String(), leaves: true, staysOff: true},
-		"its daemon reports nothing": {writer: writes, staysOff: true},
-		"the writer is silent":       {writer: writes, partner: at(1), silent: true},
-		"the writer is closed":       {writer: Facts{Up: true, Data: "d", Applied: 100}, partner: at(1)},
+		"caught up":                  {primary: writes, standby: at(99)},
+		"ahead of an older report":   {primary: writes, standby: at(101)},
+		"at half the limit":          {primary: writes, standby: at(85)},
+		"above half the limit":       {primary: writes, standby: at(84), staysOff: true},
+		"at the limit":               {primary: writes, standby: at(70), staysOff: true},
+		"above the limit":            {primary: writes, standby: at(69), leaves: true, staysOff: true},
+		"no limit":                   {primary: writes, standby: at(1), noLimit: true},
+		"it has restarted":           {primary: writes, standby: at(99), life: "earlier", leaves: true, staysOff: true},
+		"it has a backup on trial":   {primary: writes, standby: at(99), copies: "db1=c", noLimit: true, leaves: true, staysOff: true},
+		"its server is down":         {primary: writes, standby: Facts{}.String(), leaves: true, staysOff: true},
+		"it applied no heartbeat":    {primary: writes, standby: Facts{Up: true}.String(), leaves: true, staysOff: true},
+		"its daemon reports nothing": {primary: writes, staysOff: true},
+		"the writer is silent":       {primary: writes, standby: at(1), silent: true},
+		"the writer is closed":       {primary: Facts{Up: true, Data: "d", Applied: 100}, standby: at(1)},
 	} {
 		node := func(facts string) arbiter.Node {
 			return arbiter.Node{Servers: arbiter.Servers(map[string]arbiter.Served{"orders": {Life: "l", Facts: facts}})}
@@ -39,7 +39,7 @@ func TestLagsForReaders(t *testing.T) {
 		k := Known{
 			Record: arbiter.Record{
 				Groups: map[string]arbiter.Group{"orders": {Data: arbiter.Data{Writer: "db1", Partner: "db2", Life: cmp.Or(row.life, "l"), Copies: row.copies}}},
-				Nodes:  map[string]arbiter.Node{"db1": node(row.writer.String()), "db2": node(row.partner)},
+				Nodes:  map[string]arbiter.Node{"db1": node(row.primary.String()), "db2": node(row.standby)},
 			},
 			Group: "orders", Fresh: func(string) bool { return true }, Alive: func(string) bool { return !row.silent },
 		}

@@ -18,8 +18,9 @@ type Rehearsal struct {
 	Remedy string       `json:"remedy,omitempty"`
 }
 
-// unrehearsed is zero unless the server's rehearsal is pending, or has failed.
-func (s Side) unrehearsed() Verdict {
+// judgeRehearsal returns a verdict against a server whose rehearsal is pending or has failed, and
+// otherwise zero.
+func (s Side) judgeRehearsal() Verdict {
 	switch r := s.Rehearsal; {
 	case r.Failed != "":
 		return Verdict{Complete, Reason{r.Code, s.Node, s.Node + ": " + r.Failed}}
@@ -29,26 +30,26 @@ func (s Side) unrehearsed() Verdict {
 	return Verdict{}
 }
 
-// judgeRehearsed is [judgeFailover], but [Proved] also needs the standby's rehearsal.
-func judgeRehearsed(p Pair) Verdict {
+// judgeFailoverAndRehearsal is [judgeFailover], but [Proved] also needs the standby's rehearsal.
+func judgeFailoverAndRehearsal(p Pair) Verdict {
 	verdict := judgeFailover(p)
-	if why := p.Partner.unrehearsed(); verdict.Level == Proved && why.found() {
+	if why := p.Partner.judgeRehearsal(); verdict.Level == Proved && why.isSet() {
 		return why
 	}
 	return verdict
 }
 
-// rehearsalProblem adds the fix to the reason of [Side.unrehearsed].
+// rehearsalProblem adds the fix to the reason of [Side.judgeRehearsal].
 func (s Side) rehearsalProblem() problem.Problem {
-	why := s.unrehearsed()
+	why := s.judgeRehearsal()
 	return problem.Problem{Code: why.Code, Node: why.Node, What: why.Why, Remedy: s.Rehearsal.Remedy}
 }
 
 // Unrehearsed is why an operator's move to a replica needs --force, or zero. With pending, the
 // rehearsal has no result yet. A primary that is stopping or failing may always hand over.
 func (k Known) Unrehearsed(node string) (why problem.Problem, pending bool) {
-	s, primary := k.Side(node), k.writer()
-	if node == primary.Node || k.ending() || primary.Leaves() || primary.Ails() {
+	s, primary := k.Side(node), k.primarySide()
+	if node == primary.Node || k.primaryIsStoppingOrDown() || primary.Leaves() || primary.Ails() {
 		return why, false
 	}
 	return s.rehearsalProblem(), s.Rehearsal.Failed == "" && s.Rehearsal.Pending != ""

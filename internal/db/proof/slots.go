@@ -50,15 +50,15 @@ func (r *SlotReport) withoutPositions() *SlotReport {
 // GuardsSlots reports whether the primary's slots can keep the group from moving to a node. A
 // primary that is stopping or failing may always hand over, because its consumers get nothing there.
 func (k Known) GuardsSlots(to string) bool {
-	primary := k.writer()
-	broken := k.ending() || primary.Leaves() || primary.Ails() || primary.RefusesEverybody()
+	primary := k.primarySide()
+	broken := k.primaryIsStoppingOrDown() || primary.Leaves() || primary.Ails() || primary.RefusesEverybody()
 	return to != primary.Node && !broken && (primary.Slots != nil || primary.LeavesBehind != "")
 }
 
 // SlotLoss names the slots that a planned move to a node would lose, or is zero. With pending, the
 // servers may yet copy all of them.
 func (k Known) SlotLoss(to string) (why problem.Problem, pending bool) {
-	primary, target := k.writer(), k.Side(to)
+	primary, target := k.primarySide(), k.Side(to)
 	switch {
 	case !k.GuardsSlots(to):
 		return why, false

@@ -8,13 +8,13 @@ func WhyNoSpare(p Pair) string {
 	p.Partner.Acknowledges = true // it begins to when it is asked
 	switch r := p.Partner; {
 	case !r.Reports || !r.Fresh:
-		return r.stale().Why
+		return r.staleReason().Why
 	case r.Async:
 		return r.Node + " is asynchronous by its own configuration"
 	case r.RefusesEverybody():
 		return r.failedLogin().What
 	case !r.Up:
-		return r.notUp().Why
+		return r.notUpReason().Why
 	case WhyNotPair(p) == "" && p.Writer.Applied > r.Received+maxSpareBehind:
 		return r.Node + " has not received the latest writes of " + p.Writer.Node
 	}

@@ -16,7 +16,7 @@ type Watch struct {
 	proved            bool          // a partner was proved in this epoch
 	stopped, starting bool          // see [Watch.Away]
 	startBy           time.Duration // when a replica that was stopped should answer again
-	replicas          map[string]replica
+	replicas          map[string]replicaWatch
 }
 
 // The tracker's topics, beside one for each further replica. No node has such a name.
@@ -27,8 +27,9 @@ const (
 	topicStandby   = "having a standby"
 )
 
-// shown is a cause as people get it: [problem.DatabaseSettling] until its grace is used up.
-func (w Watch) shown(now time.Duration, topic string, c cause) problem.Problem {
+// applyGrace returns the problem that people see for a cause. That is [problem.DatabaseSettling]
+// until the cause's grace is used up.
+func (w Watch) applyGrace(now time.Duration, topic string, c cause) problem.Problem {
 	if !c.IsZero() && !w.tracker.Reports(now, topic, c) {
 		return problem.Problem{Code: problem.DatabaseSettling, Node: c.Node, What: c.What}
 	}
@@ -36,10 +37,10 @@ func (w Watch) shown(now time.Duration, topic string, c cause) problem.Problem {
 }
 
 // noStandby is the cause that the topics of the standby are timed by.
-var noStandby = routine(problem.Problem{Code: problem.NoPartner})
+var noStandby = routineCause(problem.Problem{Code: problem.NoPartner})
 
-// when is a cause if a condition holds, and otherwise zero.
-func when(holds bool, c cause) cause {
+// causeIf returns the cause if a condition holds, and otherwise zero.
+func causeIf(holds bool, c cause) cause {
 	if holds {
 		return c
 	}
@@ -48,34 +49,35 @@ func when(holds bool, c cause) cause {
 
 // Note takes how the database stands. Each holder begins anew, once it has the addresses up.
 func (w *Watch) Note(now time.Duration, c Case) {
-	if epoch := c.group().Epoch; epoch != w.epoch || w.held && !c.held() {
+	if epoch := c.group().Epoch; epoch != w.epoch || w.held && !c.holderHasAddresses() {
 		*w = Watch{epoch: epoch}
 	}
-	w.tracker.Observe(now, topicPromotion, c.promotion())
-	if w.held = c.held(); !w.held {
+	w.tracker.Observe(now, topicPromotion, c.whyNotPromoted())
+	if w.held = c.holderHasAddresses(); !w.held {
 		return
 	}
-	w.noteReplicas(now, c)
-	partner, _ := c.successor()
-	w.tracker.Observe(now, topicWrites, c.down())
-	stopped := c.everyCandidate(func(s Side) bool { return s.Leaves() || s.rebuilding() })
+	w.updateReplicas(now, c)
+	standby, _ := c.findSuccessor()
+	w.tracker.Observe(now, topicWrites, c.whyNoWrites())
+	stopped := c.everyCandidate(func(s Side) bool { return s.Leaves() || s.isRebuilding() })
 	if stopped {
 		w.startBy = now + problem.ServerDown.Row().Grace.Longest
 	} else if w.Away() { // the standby gets the usual time to catch up
 		w.tracker.Observe(now, topicProof, cause{})
 	}
 	w.stopped, w.starting = stopped, !stopped && w.Away() && now < w.startBy && c.everyCandidate(func(s Side) bool { return !s.Up })
-	w.tracker.Observe(now, topicProof, when(partner == "", noStandby))
-	w.tracker.Observe(now, topicStandby, when(c.group().Data.Partner == "" && !w.Away(), noStandby))
-	w.proved = w.proved || partner != ""
+	w.tracker.Observe(now, topicProof, causeIf(standby == "", noStandby))
+	w.tracker.Observe(now, topicStandby, causeIf(c.group().Data.Partner == "" && !w.Away(), noStandby))
+	w.proved = w.proved || standby != ""
 }
 
-// promotion is why the server of a node that has claimed the group isn't the primary yet, or zero.
-func (c Case) promotion() cause {
-	if !c.opening() {
+// whyNotPromoted says why the server of a node that has claimed the group isn't the primary yet, or
+// is zero.
+func (c Case) whyNotPromoted() cause {
+	if !c.isPromoting() {
 		return cause{}
 	}
-	why := routine(c.unopened())
+	why := routineCause(c.promotionProblem())
 	if why.Code == problem.ServerClosed {
 		why.Excuse = problem.Working
 	}
@@ -101,12 +103,12 @@ func (w Watch) Stalled() (since time.Duration, is bool) { return w.tracker.Timer
 
 // Down says why the database takes no writes; it is zero if the holder reports that it does.
 func (w Watch) Down(now time.Duration, c Case) problem.Problem {
-	why := c.down()
-	if why.Code == problem.DatabaseSettling && c.opening() {
-		return c.ofGroup(w.shown(now, topicPromotion, c.promotion()))
+	why := c.whyNoWrites()
+	if why.Code == problem.DatabaseSettling && c.isPromoting() {
+		return c.ofGroup(w.applyGrace(now, topicPromotion, c.whyNotPromoted()))
 	}
-	shown := w.shown(now, topicWrites, why)
-	if why.Code == problem.WritesHang && shown.Code == problem.DatabaseSettling && c.untried() {
+	shown := w.applyGrace(now, topicWrites, why)
+	if why.Code == problem.WritesHang && shown.Code == problem.DatabaseSettling && c.awaitsFirstHeartbeat() {
 		shown.Code = problem.DatabaseUnreported // the server may well take writes
 	}
 	return c.ofGroup(shown)
@@ -115,45 +117,48 @@ func (w Watch) Down(now time.Duration, c Case) problem.Problem {
 // Successor names the partner that is proved to have every acknowledged write. Why is zero only if
 // that one can take over.
 func (w Watch) Successor(now time.Duration, c Case) (node string, why problem.Problem) {
-	node, cause := c.successor()
+	node, cause := c.findSuccessor()
 	if next := c.Side(c.group().Data.Writer).Nominee; next != "" && node == "" && !w.LongUnproved(now) {
 		return "", c.ofGroup(problem.Problem{Code: problem.DatabaseSettling, Node: next, What: next + " is becoming the synchronous standby"})
 	}
 	if w.proved && !w.starting && cause.Code == problem.ServerDown && c.Side(cause.Node).Reports { // no move or start explains it
 		cause.Excuse = problem.NoExcuse
 	}
-	return node, c.ofGroup(w.shown(now, topicProof, cause))
+	return node, c.ofGroup(w.applyGrace(now, topicProof, cause))
 }
 
-// replica is what a [Watch] remembers of a member that is neither primary nor standby.
-type replica struct {
+// replicaWatch is what a [Watch] remembers of a member that is neither primary nor standby.
+type replicaWatch struct {
 	last                Side
 	heardAt, doubtUntil time.Duration
 	problem             problem.Problem
 }
 
-// noteReplicas makes a new map, because copies of a Watch share the old one. In a pair, the verdict
-// already says what is wrong with the only replica.
-func (w *Watch) noteReplicas(now time.Duration, c Case) {
+// updateReplicas takes the reports of the members that are neither primary nor standby. It makes a
+// new map, because copies of a Watch share the old one. In a pair, the verdict already says what is
+// wrong with the only replica.
+func (w *Watch) updateReplicas(now time.Duration, c Case) {
 	data, before := c.group().Data, w.replicas
 	if w.replicas = nil; len(c.Members) < 3 || data.IsDetached() || !c.Side(data.Writer).Open {
 		return
 	}
-	w.replicas = map[string]replica{}
+	w.replicas = map[string]replicaWatch{}
 	for _, node := range c.Members {
 		s, r := c.Side(node), before[node]
-		if node == data.Writer || node == data.Partner || c.gone(node) && now > r.heardAt+time.Minute || s.rebuilding() {
+		isLongGone := c.isGone(node) && now > r.heardAt+time.Minute
+		if node == data.Writer || node == data.Partner || isLongGone || s.isRebuilding() {
 			continue
 		}
-		if s.Fresh && !c.gone(node) {
-			r = w.noteReplica(now, r, s, c.stall(r.last, s))
+		if s.Fresh && !c.isGone(node) {
+			r = w.updateReplica(now, r, s, c.stallCause(r.last, s))
 		}
 		w.replicas[node] = r
 	}
 }
 
-// noteReplica ignores the moment for which a retry makes failing replication look healthy.
-func (w *Watch) noteReplica(now time.Duration, r replica, s Side, why cause) replica {
+// updateReplica takes one replica's report. It ignores the moment for which a retry makes failing
+// replication look healthy.
+func (w *Watch) updateReplica(now time.Duration, r replicaWatch, s Side, why cause) replicaWatch {
 	if r.last.Node == "" { // its last time as a further replica doesn't count
 		w.tracker.Observe(now, s.Node, cause{})
 	}
@@ -163,27 +168,28 @@ func (w *Watch) noteReplica(now time.Duration, r replica, s Side, why cause) rep
 		return r
 	}
 	w.tracker.Observe(now, s.Node, why)
-	r.last, r.problem = s, when(w.tracker.Reports(now, s.Node, why), why).Problem
+	r.last, r.problem = s, causeIf(w.tracker.Reports(now, s.Node, why), why).Problem
 	return r
 }
 
-// stall is [Case.whyStalled] with its excuse.
-func (c Case) stall(last, s Side) cause {
+// stallCause is [Case.whyStalled] with its excuse.
+func (c Case) stallCause(last, s Side) cause {
 	p, working := c.whyStalled(last, s)
 	if working {
 		return cause{Problem: c.ofGroup(p), Excuse: problem.Progress}
 	}
-	return routine(c.ofGroup(p))
+	return routineCause(c.ofGroup(p))
 }
 
 // Replicates reports whether current reports prove that a member keeps up with a primary that commits,
 // and has passed its rehearsals.
 func (c Case) Replicates(node string) bool {
 	primary, s := c.Side(c.group().Data.Writer), c.Side(node)
-	healthy := s.seen() && s.Trusted && s.Breaks == "" && s.Unsure == "" && s.FullDisk == ""
+	healthy := s.isFreshAndUp() && s.Trusted && s.Breaks == "" && s.Unsure == "" && s.FullDisk == ""
 	rehearsed := s.Rehearsal.Failed == "" && s.Rehearsal.Pending == "" && s.Logins.Code == ""
 	follows := s.Source == primary.Node && s.Receiving && s.Applying && s.Advancing && primary.Applied <= s.Applied+MaxLag
-	return c.held() && c.group().Writes() && primary.seen() && primary.Beating && healthy && rehearsed && follows
+	primaryCommits := c.holderHasAddresses() && c.group().Writes() && primary.isFreshAndUp() && primary.Beating
+	return primaryCommits && healthy && rehearsed && follows
 }
 
 // Replica says why a running member, other than the synchronous standby, doesn't replicate, or is zero.
@@ -195,24 +201,25 @@ func (c Case) whyStalled(last, s Side) (p problem.Problem, excused bool) {
 	primary, was, is := c.Side(c.group().Data.Writer), cmp.Or(last.Replication, &Replication{}), cmp.Or(s.Replication, &Replication{})
 	replays := s.Applied != last.Applied || is.LSN != was.LSN
 	heldByQuery := s.ReplayBlocked != "" && s.Unsure != ""
+	replayHangs := is.LSN != "" && !replays && s.Received > s.Applied
 	var why Reason
 	excused = replays && primary.Applied > s.Applied+MaxLag // it may connect only after its backlog
-	switch unable := c.unable(s).Problem; {
+	switch unable := c.whyCannotBeStandby(s).Problem; {
 	case !unable.IsZero() || !s.Reports:
 		return unable, false
 	case !s.Trusted || s.Diverged() || s.Breaks != "":
-		why, excused = fault(Side{}, s), false
+		why, excused = findFault(Side{}, s), false
 	case s.Source != primary.Node || !s.Receiving:
-		why = Pair{Writer: primary, Partner: s}.unlinked()
+		why = Pair{Writer: primary, Partner: s}.whyNotSynchronous()
 	case primary.Applied > s.Received && !s.Fed && is.Received == was.Received:
-		why = because(problem.NotReceiving, s.Node, "%s is connected to %s, but receives nothing", s.Node, primary.Node)
-	case heldByQuery && !replays, !heldByQuery && !excused && (!s.Applying || is.LSN != "" && !replays && s.Received > s.Applied):
-		why, excused = Reason{problem.NotApplying, s.Node, with("replay is stopped on "+s.Node, cmp.Or(s.ReplayBlocked, s.Unsure))}, heldByQuery
+		why = newReason(problem.NotReceiving, s.Node, "%s is connected to %s, but receives nothing", s.Node, primary.Node)
+	case heldByQuery && !replays, !heldByQuery && !excused && (!s.Applying || replayHangs):
+		why, excused = Reason{problem.NotApplying, s.Node, withDetail("replay is stopped on "+s.Node, cmp.Or(s.ReplayBlocked, s.Unsure))}, heldByQuery
 	}
-	if !why.found() {
+	if !why.isSet() {
 		return p, false
 	}
-	if p = c.explain(why).Problem; p.Code == problem.NotReceiving {
+	if p = c.explainReason(why).Problem; p.Code == problem.NotReceiving {
 		p.Remedy = "check that " + s.Node + " reaches the database port of " + primary.Node + "; for details"
 	}
 	return p, excused
