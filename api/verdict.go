@@ -36,7 +36,7 @@ func (s State) Sign() string {
 }
 
 // Verdict answers whether a group would survive the next failure. It follows from the ledger, so all
-// nodes that reach it agree. It is zero in the status of a daemon that is too old to give one.
+// nodes that reach it agree.
 type Verdict struct {
 	State State `json:"state"`
 	// UpOn is the node on which the group serves; "" when it is down, or that is unknown.

@@ -159,20 +159,12 @@ func membersOnly(b *bed, writer, partner string) {
 	b.failsOver(writer, partner)
 }
 
-// passwordIsReplaced runs db init on a pair that the released program set up: too early, and again.
+// passwordIsReplaced runs db init on a pair that release 0.2.0 set up.
 func passwordIsReplaced(b *bed, writer, partner string) {
 	old, err := b.do(writer, "SELECT password FROM solevip.account")
 	b.must(err)
-	b.must(os.Remove(b.Binary))
-	b.must(os.Symlink(solevip, b.Binary))
-	b.mustAsk("arb", "reload")
-	b.mustAsk(writer, "reload")
-	b.stays(writer, "after its upgrade")
+	writer, partner = b.stopAndUpgrade(writer, partner)
 	b.tells(writer, "the replication password is in the table")
-	if out := b.mustAsk(writer, "db", "init", group, "--yes"); !strings.Contains(out, "too old") || !b.logsIn(toolHost, writer, old, false) {
-		b.t.Fatalf("db init didn't leave the account to a partner of the earlier release:\n%s", out)
-	}
-	b.upgrade(writer, partner, partner)
 	epoch := b.epoch(writer)
 	b.succeeds(writer, "db", "init", group, "--yes")
 	b.passwordIsPrivate(writer, partner)
@@ -256,8 +248,8 @@ func TestAccount(t *testing.T) {
 	t.Parallel()
 	playOn(t, onAll, 0, logsEverything{}, scenario{name: "the account is the members' alone", befall: membersOnly})
 	playOn(t, onAll, 0, demandsTLS{}, scenario{name: "members verify each other's servers", befall: onlyWithTLS})
-	if exec.Command("git", "cat-file", "-e", released+"^{commit}").Run() == nil {
-		playOn(t, onAll, 0, fromRelease{}, scenario{name: "db init replaces the password of the release", o: options{protection: underFence}, befall: passwordIsReplaced})
-		playOn(t, onAll, 0, fromRelease{}, scenario{name: "the same with an account that was narrowed", o: options{protection: underFence}, befall: narrowedPasswordIsReplaced})
+	if exec.Command("git", "cat-file", "-e", release020.Commit+"^{commit}").Run() == nil {
+		playOn(t, onAll, 0, release020, scenario{name: "db init replaces the password of the release", o: options{protection: underFence}, befall: passwordIsReplaced})
+		playOn(t, onAll, 0, release020, scenario{name: "the same with an account that was narrowed", o: options{protection: underFence}, befall: narrowedPasswordIsReplaced})
 	}
 }

@@ -80,21 +80,3 @@ func errantWhileReplicating(b *bed, primary, standby string) {
 	b.prints(standby, []string{"db", "rebuild", group, "--dry-run"}, `errant transactions: +DISCARDED: .*:1\b`)
 	b.prints(standby, []string{"db", "rebuild", group}, "was rebuilt")
 }
-
-// lossWithOlderDaemons runs the new commands against daemons that know no dry run.
-func lossWithOlderDaemons(b *bed, primary, standby string) {
-	defer b.pauseBackups()() // beside an archive, those daemons can't start PostgreSQL with a checkpoint past the fork
-	b.loneWriterDies(primary, standby)
-	b.must(b.PowerOn(standby))
-	b.await(standby+" finds "+primary+" gone", func() bool {
-		_, err := b.tested(standby, "db", "accept-loss", group, "--to", standby, "--reason", "a trial", "--dry-run")
-		return err == nil
-	})
-	b.acceptsLoss(primary, standby, "older release", "lost since: +unknown")
-	defer b.freeConnections()() // the older daemon can't log in to a full server
-	b.must(b.PowerOn(primary))
-	b.rehearsesRebuild(primary, standby, "may be DELETED")
-	b.prints(primary, []string{"db", "rebuild", group}, "was rebuilt")
-	b.must(b.by.paired(b))
-	b.reloadUpgraded(standby, primary, "arb", primary, standby)
-}

@@ -3,86 +3,94 @@
 package db_test
 
 import (
-	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/solevip/solevip/test/kit/lab"
-	"github.com/solevip/solevip/test/kit/need"
+	"github.com/solevip/solevip/test/kit/published"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
-// released is the commit of 0.2.0, the oldest version whose pairs must keep working.
-const released = "f0a0e30"
-
-var releasedProgram = programOf(released)
-
-// programOf returns a function that builds solevip of a commit once.
-func programOf(commit string) func() (string, error) {
-	return sync.OnceValues(func() (string, error) {
-		const script = `mkdir "$0" && git -C ../.. archive -o "$0.tar" "$1" && cd "$0" && tar -xf "$0.tar" && CGO_ENABLED=0 go build -buildvcs=false -o solevip ./cmd/solevip`
-		dir := filepath.Join(workshop, commit)
-		if out, err := exec.Command("sh", "-c", script, dir, commit).CombinedOutput(); err != nil {
-			return "", fmt.Errorf("build %s: %w: %s", commit, err, out)
-		}
-		return filepath.Join(dir, "solevip"), nil
-	})
+// fromRelease is solevip as published, until a scenario installs the one under test.
+type fromRelease struct {
+	builtIn
+	published.Release
+	program func() (string, error)
 }
 
-func needCommit(t *testing.T, commit string) {
-	t.Helper()
-	if exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run() != nil {
-		need.Missing(t, "needs commit %s; run git fetch --unshallow", commit)
-	}
+func newFromRelease(r published.Release) *fromRelease {
+	return &fromRelease{Release: r, program: sync.OnceValues(func() (string, error) { return r.Build(workshop) })}
 }
 
-// fromRelease is solevip as released, until a scenario installs the one under test.
-type fromRelease struct{ builtIn }
+// Release 0.1.0 managed no database.
+var (
+	release020 = newFromRelease(published.V020)
+	release030 = newFromRelease(published.V030)
+	release040 = newFromRelease(published.V040)
+	release050 = newFromRelease(published.V050)
+)
 
-func (fromRelease) options(lo *lab.Options, e engine, o options) {
+func (*fromRelease) options(lo *lab.Options, e engine, o options) {
 	addDatabase(lo, e, o)
 	lo.Binary, lo.NoGraceKey = filepath.Join(workshop, "installed"+unique()), true
 }
 
-// settings spare PostgreSQL a restart, also in the production profile. That release's db init
+// settings spare PostgreSQL a restart, also in the production profile. The db init of 0.2.0
 // restarts the standby for wal_log_hints, and fails if its daemon starts the server at that moment.
-func (r fromRelease) settings(e engine) string {
+func (r *fromRelease) settings(e engine) string {
 	if _, is := e.(postgreSQL); is {
 		return r.builtIn.settings(e) + "\nwal_log_hints = on"
 	}
 	return r.builtIn.settings(e)
 }
 
-func (fromRelease) prepare(b *bed) error {
-	program, err := releasedProgram()
+func (r *fromRelease) prepare(b *bed) error {
+	program, err := r.program()
 	if err != nil {
 		return err
 	}
 	return os.Symlink(program, b.Binary)
 }
 
-// upgrade installs the program under test, and reloads one daemon after the other. Nothing moves, and
-// the pair stays one while its nodes run different releases.
-func (b *bed) upgrade(writer, partner string, order ...string) {
+func (b *bed) installTested() {
 	b.t.Helper()
-	epoch := b.epoch(writer)
-	b.reloadUpgraded(writer, partner, order...)
-	b.await("the partner has a heartbeat", func() bool { return b.lastHeartbeat(partner) > 0 })
-	b.relaySyncIsSettled(writer)
-	b.relaySyncIsSettled(partner)
-	b.keepsPairing(writer)
-	b.sameEpoch(writer, epoch)
-	b.isComplete(writer)
+	b.must(os.Symlink(solevip, b.Binary+".new"))
+	b.must(os.Rename(b.Binary+".new", b.Binary))
+}
+
+// stopAndUpgrade stops the daemons in the manual's order, and starts the program under test. It
+// returns the pair, which may have changed its roles.
+func (b *bed) stopAndUpgrade(primary, standby string) (string, string) {
+	b.t.Helper()
+	for _, node := range []string{standby, primary, "arb"} {
+		b.must(b.SignalDaemon(node, syscall.SIGTERM))
+		b.await("the daemon on "+node+" has exited", func() bool { return !b.Runs(node) })
+	}
+	b.installTested()
+	b.whole()
+	b.awaitNewestLedger()
+	now := b.standing(primary)
+	b.await("the standby has a heartbeat", func() bool { return b.lastHeartbeat(now.Partner) > 0 })
+	b.stays(now.Writer, "after the upgrade")
+	b.isComplete(now.Writer)
+	return now.Writer, now.Partner
+}
+
+func (b *bed) awaitNewestLedger() {
+	b.t.Helper()
+	b.await("the ledger has the newest version", func() bool {
+		s, err := b.Status(b.t.Context(), "arb")
+		return err == nil && s.Quorum && s.Upgrade == nil
+	})
 }
 
 // reloadUpgraded upgrades some nodes, and checks after each that the status promises a failover.
 func (b *bed) reloadUpgraded(writer, partner string, order ...string) {
 	b.t.Helper()
-	b.must(os.Symlink(solevip, b.Binary+".new"))
-	b.must(os.Rename(b.Binary+".new", b.Binary))
+	b.installTested()
 	for i, node := range order {
 		b.mustAsk(node, "reload")
 		b.await(node+" has a quorum", func() bool { s, err := b.Status(b.t.Context(), node); return err == nil && s.Quorum })
@@ -97,7 +105,7 @@ func (b *bed) reloadUpgraded(writer, partner string, order ...string) {
 	}
 }
 
-// relaySyncIsSettled checks what became of the released program's sync_relay_log = 1. A MariaDB that
+// relaySyncIsSettled checks what became of the sync_relay_log = 1 of 0.2.0. A MariaDB that
 // a control program starts has no file of solevip's, so its value counts as the operator's.
 func (b *bed) relaySyncIsSettled(node string) {
 	b.t.Helper()
@@ -112,55 +120,36 @@ func (b *bed) relaySyncIsSettled(node string) {
 	}
 }
 
-// TestUpgrade begins with a pair that the released program set up, and never runs db init again.
-// After the failover the former writer becomes the partner, without a new copy.
-func TestUpgrade(t *testing.T) {
+// TestUpgradeAfterAStop begins with a pair that an old release set up, and never runs db init again.
+// After the failover the previous primary becomes the standby, without a new copy.
+func TestUpgradeAfterAStop(t *testing.T) {
 	tier.Long(t)
-	needCommit(t, released)
 	t.Parallel()
-	fenced := options{protection: underFence}
-	playOn(t, onAll, onMariaDB, fromRelease{}, scenario{name: "upgrade by reload, the writer last", o: fenced, befall: func(b *bed, writer, partner string) {
-		b.upgrade(writer, partner, "arb", partner, writer)
-		b.failsOver(writer, partner)
-	}})
-	playOn(t, onAll, 0, fromRelease{}, scenario{name: "dry runs before the reload", o: fenced, accepted: true, befall: lossWithOlderDaemons})
-	playOn(t, onAll, 0, fromRelease{}, scenario{name: "failover halfway through an upgrade", o: fenced, befall: func(b *bed, writer, partner string) {
-		b.reloadUpgraded(writer, partner, "arb", partner)
-		b.failsOver(writer, partner)
-	}})
-	playOn(t, onAll, 0, fromRelease{}, scenario{name: "upgrade by reload, the writer first", o: fenced, befall: func(b *bed, writer, partner string) {
-		b.upgrade(writer, partner, writer, partner, "arb")
-		b.failsOver(writer, partner)
-	}})
-}
-
-// recentRelease is a release whose pairs are upgraded without any disturbance.
-type recentRelease struct {
-	fromRelease
-	version, commit string
-	program         func() (string, error)
-}
-
-func newRecentRelease(version, commit string) recentRelease {
-	return recentRelease{version: version, commit: commit, program: programOf(commit)}
-}
-
-var (
-	release040 = newRecentRelease("0.4.0", "00541132")
-	release050 = newRecentRelease("0.5.0", "fcca8e2f")
-)
-
-func (r recentRelease) prepare(b *bed) error {
-	program, err := r.program()
-	if err != nil {
-		return err
+	for _, r := range []*fromRelease{release020, release030, release040} {
+		r.Need(t)
+		upgrade := func(b *bed, primary, standby string) {
+			primary, standby = b.stopAndUpgrade(primary, standby)
+			if r == release020 {
+				b.relaySyncIsSettled(primary)
+				b.relaySyncIsSettled(standby)
+			}
+			b.keepsPairing(primary)
+			b.failsOver(primary, standby)
+		}
+		s := scenario{name: "stop " + r.Version + ", then upgrade", o: options{protection: underFence}, befall: upgrade}
+		if r == release020 {
+			playOn(t, onAll, onMariaDB, r, s)
+		} else {
+			playOn(t, onAll, 0, r, s)
+		}
 	}
-	return os.Symlink(program, b.Binary)
 }
 
-// playUpgrades begins with a pair that the release set up, and never runs db init again.
-func (r recentRelease) playUpgrades(t *testing.T) {
-	needCommit(t, r.commit)
+// TestUpgradeFrom050 reloads the daemons of a pair one after the other, and never runs db init again.
+func TestUpgradeFrom050(t *testing.T) {
+	tier.Long(t)
+	r := release050
+	r.Need(t)
 	t.Parallel()
 	fenced := options{protection: underFence}
 	whole := func(b *bed, primary, standby string) {
@@ -169,10 +158,7 @@ func (r recentRelease) playUpgrades(t *testing.T) {
 			b.reloadUpgraded(primary, standby, "arb", standby, primary)
 			expectSafeSettings()
 		})
-		b.await("the ledger has the newest version", func() bool {
-			s, err := b.Status(b.t.Context(), "arb")
-			return err == nil && s.Quorum && s.Upgrade == nil
-		})
+		b.awaitNewestLedger()
 		b.awaitVerifiedReplication(standby, primary)
 		b.failsOver(primary, standby)
 		b.whole()
@@ -182,8 +168,13 @@ func (r recentRelease) playUpgrades(t *testing.T) {
 		b.reloadUpgraded(primary, standby, "arb", standby)
 		b.failsOver(primary, standby)
 	}
-	playOn(t, onAll, 0, r, scenario{name: "upgrade from " + r.version + ", then a failover", o: fenced, befall: whole})
-	playOn(t, onAll, 0, r, scenario{name: "failover halfway from " + r.version, o: fenced, befall: halfway})
+	playOn(t, onAll, 0, r, scenario{name: "upgrade from " + r.Version + ", then a failover", o: fenced, befall: whole})
+	playOn(t, onAll, 0, r, scenario{name: "failover halfway from " + r.Version, o: fenced, befall: halfway})
+	primaryFirst := func(b *bed, primary, standby string) {
+		b.reloadUpgraded(primary, standby, primary, standby, "arb")
+		b.failsOver(primary, standby)
+	}
+	playOn(t, onAll, 0, r, scenario{name: "upgrade by reload, the primary first", o: fenced, befall: primaryFirst})
 }
 
 // awaitVerifiedReplication waits until a replica streams over TLS from a primary that it has verified.
@@ -217,14 +208,4 @@ func (b *bed) useUnsafeDefaults(primary, standby string) (expectSafeSettings fun
 		}
 	}
 	return func() {}
-}
-
-func TestUpgradeFrom040(t *testing.T) {
-	tier.Long(t)
-	release040.playUpgrades(t)
-}
-
-func TestUpgradeFrom050(t *testing.T) {
-	tier.Long(t)
-	release050.playUpgrades(t)
 }

@@ -24,24 +24,26 @@ import (
 	"github.com/solevip/solevip/test/kit/manual"
 	"github.com/solevip/solevip/test/kit/need"
 	"github.com/solevip/solevip/test/kit/nspawn"
+	"github.com/solevip/solevip/test/kit/published"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 
 // release is a published version, whose package is built by its own script.
 type release struct {
-	commit string
-	deb    func() ([]byte, error)
+	published.Release
+	deb func() ([]byte, error)
 }
 
+// Release 0.1.0 had no package.
 var (
-	release020 = newRelease("f0a0e30")
-	release030 = newRelease("c69005cf")
-	release040 = newRelease("00541132")
-	release050 = newRelease("fcca8e2f")
+	release020 = newRelease(published.V020)
+	release030 = newRelease(published.V030)
+	release040 = newRelease(published.V040)
+	release050 = newRelease(published.V050)
 )
 
-func newRelease(commit string) release {
-	return release{commit, sync.OnceValues(func() ([]byte, error) {
+func newRelease(r published.Release) release {
+	return release{r, sync.OnceValues(func() ([]byte, error) {
 		dir, err := os.MkdirTemp("", "solevip-release")
 		if err != nil {
 			return nil, err
@@ -49,15 +51,15 @@ func newRelease(commit string) release {
 		defer os.RemoveAll(dir)
 		const script = `git clone -q --shared --no-checkout ../.. "$0"; cd "$0"; git checkout -q "$1"
 			DIST=dist packaging/packages.sh; mv dist/solevip_*.deb built.deb`
-		if out, err := exec.Command("sh", "-ec", script, dir, commit).CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("package of %s: %w\n%s", commit, err, out)
+		if out, err := exec.Command("sh", "-ec", script, dir, r.Commit).CombinedOutput(); err != nil {
+			return nil, fmt.Errorf("package of %s: %w\n%s", r.Version, err, out)
 		}
 		return os.ReadFile(filepath.Join(dir, "built.deb"))
 	})}
 }
 
 // TestAnsibleUpgradesAPair begins with a database pair that a published release has set up. A client
-// writes throughout.
+// writes throughout. A cluster that is older than 0.5.0 must be stopped, and is upgraded by hand.
 func TestAnsibleUpgradesAPair(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -65,26 +67,24 @@ func TestAnsibleUpgradesAPair(t *testing.T) {
 		for name, play := range map[string]func(*site){
 			"from 0.2.0": func(s *site) {
 				s.pairOfRelease(release020)
-				s.upgradeInOneRun()
+				s.stopAndUpgrade(release020)
 				for _, member := range members { // as the changelog says
 					s.confirm(member, "solevip db init orders")
 				}
 				s.switchOver()
 			},
-			"from 0.3.0": func(s *site) { s.upgradeAndFailOver(release030, 4) },
-			"from 0.4.0": func(s *site) { s.upgradeAndFailOver(release040, 5) },
+			"from 0.3.0": func(s *site) { s.upgradeAndFailOver(release030) },
+			"from 0.4.0": func(s *site) { s.upgradeAndFailOver(release040) },
 			"from 0.5.0": (*site).upgradeAndOperate,
 			"with faults": func(s *site) {
-				s.pairOfRelease(release020)
+				s.pairOfRelease(release050)
 				s.upgradeWithBrokenStandby()
 			},
 		} {
 			t.Run(string(e.kind)+"/"+name, func(t *testing.T) {
 				need.Available(t, nspawn.Available(e.kind))
 				need.Available(t, nspawn.Available(nspawn.Ansible))
-				if exec.Command("git", "cat-file", "-e", release020.commit+"^{commit}").Run() != nil {
-					need.Missing(t, "needs commit %s; run git fetch --unshallow", release020.commit)
-				}
+				release020.Need(t)
 				t.Parallel()
 				s, began := newSite(t, e, nspawn.Ansible), time.Now()
 				defer func() {
@@ -98,11 +98,28 @@ func TestAnsibleUpgradesAPair(t *testing.T) {
 	}
 }
 
-func (s *site) upgradeAndFailOver(from release, ledgerVersion int) {
+func (s *site) upgradeAndFailOver(from release) {
 	s.pairOfRelease(from)
-	s.awaitLedgerVersion(ledgerVersion)
-	s.upgradeWithoutNewProblems()
+	s.stopAndUpgrade(from)
 	s.cutWriter()
+}
+
+// stopAndUpgrade first tries the package beside the running daemons, which it must leave alone.
+func (s *site) stopAndUpgrade(from release) {
+	const install = "DEBIAN_FRONTEND=noninteractive dpkg -i /mnt/new.deb"
+	s.awaitLedgerVersion(from.Ledger)
+	before := s.awaitPair()
+	s.run(nspawn.Client, "cp solevip_*.deb /mnt/new.deb")
+	s.playbookLeaves(nodes, func() {
+		s.must(s.onAll(nodes, "{ "+install+" 2>&1 || true; } | grep 'not installed, because the running daemon'"))
+	})
+	for _, node := range []string{before.partner, before.writer, "arb"} {
+		s.run(node, "systemctl stop solevip")
+	}
+	s.must(s.onAll(nodes, install))
+	s.must(s.onAll(nodes, "systemctl start --no-block solevip"))
+	s.expectUpgraded(before)
+	s.awaitWrites()
 }
 
 // upgradeAndOperate upgrades a pair of 0.5.0 under sysbench or pgbench, and then works with it.
@@ -203,12 +220,12 @@ func (s *site) pairOfRelease(r release) {
 	s.run(nspawn.Client, "cp /mnt/solevip_test.deb /tmp/new.deb")
 	s.share(r)
 	steps := manual.FencedPair(s.t, databaseFlag, " --database "+string(s.engine.kind))
-	if r.commit == release020.commit { // It has neither that flag nor a unit for arbiters.
+	if r.Release == published.V020 { // It has neither that flag nor a unit for arbiters.
 		steps = manual.FencedPair(s.t, databaseFlag, "", "solevip-arbiter", "solevip")
 		steps.Init += fmt.Sprintf("\nsed -i '/^  orders:/a\\%s' orders/*/solevip.yaml", databaseLine(s.t, s.engine.kind))
 	}
 	s.run("db1", s.engine.createShop)
-	if r.commit == release020.commit && s.engine.kind == nspawn.MariaDB { // Its db init hangs with socket activation.
+	if r.Release == published.V020 && s.engine.kind == nspawn.MariaDB { // Its db init hangs with socket activation.
 		s.must(s.onAll(members, "systemctl stop mariadb.socket mariadb; systemctl mask mariadb.socket; systemctl start mariadb"))
 	}
 	s.initAndInstall(steps)
@@ -248,7 +265,7 @@ func (s *site) upgradeInOneRun() {
 			var status api.Status
 			s.must(json.Unmarshal([]byte(s.run(node, "cat /mnt/"+member+"-"+node+".json")), &status))
 			g := status.Groups[0]
-			ready := g.Verdict.State == api.StateReady || g.Verdict.State == "" // 0.2.0 gives no verdict
+			ready := g.Verdict.State == api.StateReady
 			if (status.Version == version) != slices.Contains(upgraded, node) || !g.Held || !ready || g.Database.Partner != before.partner {
 				s.t.Errorf("before the upgrade of %s, %s runs %s and reports %+v, %+v", member, node, status.Version, g.Verdict, g.Database)
 			}
@@ -322,12 +339,8 @@ func (s *site) upgradeWithBrokenStandby() {
 	s.run("db2", fail)
 	s.await("the primary has no standby", func() error { return s.onAll(nodes, `! solevip status -o json | grep '"partner":'`) })
 	s.playbookLeaves(nodes, func() { s.failingPlaybook("-e solevip_wait=2", "arb", "This node was not changed: "+refusal) })
-	repair() // 0.2.0 goes on reporting the failed start.
+	repair()
 
-	// An earlier upgrade got no further than the arbiter, whose verdict counts 0.2.0 as a fault.
-	s.share(release030)
-	s.run("arb", "apt-get install -y /mnt/solevip_test.deb")
-	s.await("the arbiter's false alarm", func() error { return s.onAll([]string{"arb"}, "solevip status -o json | grep database-unreported") })
 	s.beforeInstall("db2", fail)
 	s.playbookLeaves([]string{"db1"}, func() { s.failingPlaybook("-e solevip_wait=30", "db2", "This node was changed, and now: "+refusal) })
 	repair()
