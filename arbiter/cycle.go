@@ -11,12 +11,6 @@ import (
 // database, no other node may take the group, and so no claim ever fences it. Then any member may
 // bring the evidence: it reads that the power is off ([Witness]), or cuts it once ([Cycle]).
 
-// withCycles is the version of the ledger that brought [Witness], [Cycle] and [Cycled].
-const withCycles = 3
-
-// KnowsCycles reports whether a member that takes no group can bring evidence about a boot.
-func (r Record) KnowsCycles() bool { return r.AtLeast(withCycles) }
-
 // PowerCycle records whether a node is owed its power, and its newest power cycle. It outlasts the
 // boots of both nodes.
 type PowerCycle struct {

@@ -14,12 +14,6 @@ import (
 // the ledger says so ([Pair]). To go on alone, the ledger says so first ([Alone]), and then the server
 // stops waiting. So whoever the ledger names is complete, whatever fails in between.
 
-// withData is the version of the ledger that brought databases.
-const withData = 2
-
-// KnowsData reports whether the ledger can tell who has the data behind a group.
-func (r Record) KnowsData() bool { return r.AtLeast(withData) }
-
 // Data is who has every acknowledged write of the database behind a group. The zero value is a group
 // without a database, or one of which nobody said yet who has the data.
 type Data struct {

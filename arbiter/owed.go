@@ -5,12 +5,6 @@ import "fmt"
 // A power-off that may need undoing is recorded before its command is sent, in the target's
 // [PowerCycle]. So any member can switch the machine on again, whatever becomes of the fencing node.
 
-// withOwe is the version of the ledger that brought [Owe], [PowerCut] and [CycleDropped].
-const withOwe = 6
-
-// KnowsOwe reports whether the ledger records the power-off commands of all fences.
-func (r Record) KnowsOwe() bool { return r.AtLeast(withOwe) }
-
 // Then says whether a machine is switched on again after a fence has cut its power.
 type Then string
 

@@ -1,8 +1,5 @@
 package arbiter
 
-// withUnclean is the version of the ledger that brought [Unclean], [Group.MovedTo] and [Intent.Why].
-const withUnclean = 3
-
 // Unclean says why a node gave a group back with a dirty [Release]. The node may be powered off for
 // that, and its log with it. It is for people: no rule reads it.
 type Unclean struct {
@@ -17,9 +14,6 @@ func (u Unclean) Of(node string) string {
 	}
 	return u.Why
 }
-
-// KnowsUnclean reports whether commands may say where a group was moved, and why a stop failed.
-func (r Record) KnowsUnclean() bool { return r.AtLeast(withUnclean) }
 
 // withFaults is the version of the ledger that brought [Group.Fault] and [Group.Reset].
 const withFaults = 6

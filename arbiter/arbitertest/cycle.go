@@ -9,7 +9,7 @@ import (
 // cycle is a command of a member that brings evidence about the writer of a database, or the
 // writer's next boot, or nil.
 func (c *Commands) cycle(self arbiter.Boot, r arbiter.Record) arbiter.Command {
-	if !c.Databases || !r.KnowsCycles() {
+	if !c.Databases || !r.AtLeast(withCycles) {
 		return nil
 	}
 	node := pick(c.Rand, c.Nodes)
@@ -35,7 +35,7 @@ func (c *Commands) cycle(self arbiter.Boot, r arbiter.Record) arbiter.Command {
 
 // owed is a command about the power that a fence owes its target, or nil.
 func (c *Commands) owed(self arbiter.Boot, r arbiter.Record) arbiter.Command {
-	if !r.KnowsOwe() {
+	if !r.AtLeast(withOwe) {
 		return nil
 	}
 	node := pick(c.Rand, c.Nodes)
@@ -55,7 +55,7 @@ func (c *Commands) owed(self arbiter.Boot, r arbiter.Record) arbiter.Command {
 }
 
 // restores says whether a fence owes its target the power.
-func (c *Commands) restores(r arbiter.Record) bool { return c.Databases && r.KnowsCycles() && c.one(4) }
+func (c *Commands) restores(r arbiter.Record) bool { return c.Databases && r.AtLeast(withCycles) && c.one(4) }
 
 // cycles has a lone writer come back on a virtual machine, and be power-cycled at the second attempt.
 func cycles(t *testing.T, ledgers map[string]Ledger) {

@@ -15,12 +15,12 @@ func (c *Commands) database(self arbiter.Boot, r arbiter.Record) arbiter.Command
 	g := r.Groups[group]
 	epoch := c.number(g.Epoch)
 	switch {
-	case !c.Databases || !r.KnowsData():
+	case !c.Databases || !r.AtLeast(withData):
 		return nil
 	case c.one(30):
 		to := pick(c.Rand, append(slices.Clone(c.Nodes), "", "")) // forgotten again, so that others may have the group
 		return arbiter.Entrust{Node: self.Node, Group: group, Epoch: epoch, To: to, Operator: "ops", Reason: "it was filled", At: 13}
-	case r.KnowsCycles() && g.Data.Writer != "" && (c.one(25) || g.Data.Ordinary != "" && c.one(4)):
+	case r.AtLeast(withCycles) && g.Data.Writer != "" && (c.one(25) || g.Data.Ordinary != "" && c.one(4)):
 		undo := g.Data.Ordinary != "" && !c.one(4)
 		return arbiter.Detach{Node: self.Node, Group: group, Epoch: epoch, Operator: "ops", Undo: undo, Seen: c.number(g.Data.Serial)}
 	case r.KnowsCopies() && g.Data.Writer != "" && (c.one(25) || g.Data.CopyOf(self.Node) == "" && c.one(2)):
@@ -93,7 +93,7 @@ func databases(t *testing.T, ledgers map[string]Ledger) {
 func (c *Commands) life() string { return pick(c.Rand, []string{"life-1", "life-1", "life-2", ""}) }
 
 func (c *Commands) servers(r arbiter.Record) string {
-	if !c.Databases || !r.KnowsData() {
+	if !c.Databases || !r.AtLeast(withData) {
 		return ""
 	}
 	all := map[string]arbiter.Served{}
