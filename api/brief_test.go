@@ -33,7 +33,8 @@ func TestFailedFenceInAFewWords(t *testing.T) {
 		{"something new", "level 1: script /x status: " + long, "script /x: " + long[:80] + "…"},
 		{"no level", "the fencer's daemon was restarted before the fence had a result", "the fencer's daemon was restarted before the fence had a result"},
 	} {
-		f := api.Fence{Target: "db1", State: "failed", Outcome: "unknown", Causes: problem.LegacyFenceCauses(row.detail)}
+		f := api.Fence{Target: "db1", State: "failed", Outcome: "unknown",
+			Causes: problem.LegacyFenceCauses(row.detail)}
 		if got := f.Cause(); got != row.want {
 			t.Errorf("%s: %q, want %q", row.name, got, row.want)
 		}

@@ -13,7 +13,8 @@ func TestCausesAreReadFromTheDetailOfAnOlderReport(t *testing.T) {
 		r := Record{Version: version, Nodes: map[string]Node{"b": {Boot: b}}}
 		for _, said := range []problem.FenceCauses{problem.ListFenceCauses(problem.FenceCause{Code: problem.FenceStillOn}), causes} {
 			r = r.withFence(Fence{Target: a, By: b, Group: "db", State: FenceOpen})
-			c := Report{Boot: b, Target: a, Group: "db", Method: "script /x", Outcome: "unknown", Detail: "level 1: script /x status: exit status 1: no answer"}
+			c := Report{Boot: b, Target: a, Group: "db", Method: "script /x", Outcome: "unknown",
+				Detail: "level 1: script /x status: exit status 1: no answer"}
 			if version > 2 {
 				c.Causes = string(said)
 			}

@@ -32,7 +32,8 @@ func TestABackupOfAFormerVersionIsImportedAsTheOldestVersion(t *testing.T) {
 	for version := range OldestVersion {
 		backup := Record{Version: version, Nodes: map[string]Node{"a": {Boot: a, Knows: version}}, Groups: map[string]Group{"db": {Epoch: 4, Holder: a, Data: Data{Writer: "a"}}}}
 		r, err := Apply(Record{}, Import{Node: "a", Record: Imported(backup, "i", "db")})
-		if g := r.Groups["db"]; err != nil || r.Version != OldestVersion || g.Suspect != a || g.Epoch <= 4 || g.Data.Writer != "" {
+		if g := r.Groups["db"]; err != nil || r.Version != OldestVersion || g.Suspect != a || g.Epoch <= 4 ||
+			g.Data.Writer != "" {
 			t.Fatalf("version %d: %+v, %v", version, r, err)
 		}
 		if _, err := Apply(r, Register{Boot: a, Knows: version}); err == nil {

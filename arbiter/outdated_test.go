@@ -59,7 +59,9 @@ func TestAnOutdatedLedgerGetsOnlyFieldsOfItsVersion(t *testing.T) {
 
 func TestAnOutdatedLedgerWaitsOnlyForOlderNodes(t *testing.T) {
 	all := []string{"a", "b", "c", "arb"}
-	r := register(t, register(t, register(t, Record{}, "a", Version, all...), "b", OldestVersion, all...), "c", 5, all...)
+	r := register(t, Record{}, "a", Version, all...)
+	r = register(t, r, "b", OldestVersion, all...)
+	r = register(t, r, "c", OldestVersion-1, all...)
 	if got := r.OutdatedNodes(all); !r.Outdated() || !slices.Equal(got, []string{"arb", "c"}) {
 		t.Errorf("version %d waits for %v", r.Version, got)
 	}

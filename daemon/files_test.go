@@ -39,7 +39,8 @@ func TestDeadlineInTheFileIsNeverNearWhileTheLeaseIsRenewed(t *testing.T) {
 	})
 }
 
-// Release 0.5.0 asks the files for the ledger's version. On a backup nothing else changes when the last node was upgraded.
+// Release 0.5.0 asks the files for the ledger's version. On a backup nothing else changes when the
+// last node was upgraded.
 func TestFilesTellWhenTheLedgerHasANewVersion(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		c.held()

@@ -151,8 +151,11 @@ func states() map[string]api.Status {
 	}
 	whole := orders() // as the arbiter sees it, by what the members have published
 	whole.Node = "arb"
-	whole.Nodes[0] = api.Machine{Name: "db1", Role: "member", Voter: ok(true), Findings: &api.Findings{CanFence: map[string]bool{"db2": false}, Problems: problem.FromTexts("cluster.insecure is on", "mail can't be sent")}}
-	whole.Nodes[1].Findings = &api.Findings{CanFence: map[string]bool{"db1": true}, Problems: problem.FromTexts("mail can't be sent"), MoreWarnings: 2}
+	whole.Nodes[0] = api.Machine{Name: "db1", Role: "member", Voter: ok(true),
+		Findings: &api.Findings{CanFence: map[string]bool{"db2": false},
+			Problems: problem.FromTexts("cluster.insecure is on", "mail can't be sent")}}
+	whole.Nodes[1].Findings = &api.Findings{CanFence: map[string]bool{"db1": true},
+		Problems: problem.FromTexts("mail can't be sent"), MoreWarnings: 2}
 	whole.Nodes[1].Unfit = map[string]string{"mysql": "check disk: full"}
 	whole.History = []api.Change{
 		{At: ago(50 * time.Hour), Groups: []string{"mysql"}, Count: 1, Epoch: 7, From: "db2", To: "db1", Why: "switchover to db1", DownMS: 12},

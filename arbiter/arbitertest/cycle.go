@@ -55,7 +55,9 @@ func (c *Commands) owed(self arbiter.Boot, r arbiter.Record) arbiter.Command {
 }
 
 // restores says whether a fence owes its target the power.
-func (c *Commands) restores(r arbiter.Record) bool { return c.Databases && r.AtLeast(withCycles) && c.one(4) }
+func (c *Commands) restores(r arbiter.Record) bool {
+	return c.Databases && r.AtLeast(withCycles) && c.one(4)
+}
 
 // cycles has a lone writer come back on a virtual machine, and be power-cycled at the second attempt.
 func cycles(t *testing.T, ledgers map[string]Ledger) {

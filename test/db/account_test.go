@@ -249,7 +249,9 @@ func TestAccount(t *testing.T) {
 	playOn(t, onAll, 0, logsEverything{}, scenario{name: "the account is the members' alone", befall: membersOnly})
 	playOn(t, onAll, 0, demandsTLS{}, scenario{name: "members verify each other's servers", befall: onlyWithTLS})
 	if exec.Command("git", "cat-file", "-e", release020.Commit+"^{commit}").Run() == nil {
-		playOn(t, onAll, 0, release020, scenario{name: "db init replaces the password of the release", o: options{protection: underFence}, befall: passwordIsReplaced})
-		playOn(t, onAll, 0, release020, scenario{name: "the same with an account that was narrowed", o: options{protection: underFence}, befall: narrowedPasswordIsReplaced})
+		playOn(t, onAll, 0, release020, scenario{name: "db init replaces the password of the release",
+			o: options{protection: underFence}, befall: passwordIsReplaced})
+		playOn(t, onAll, 0, release020, scenario{name: "the same with an account that was narrowed",
+			o: options{protection: underFence}, befall: narrowedPasswordIsReplaced})
 	}
 }

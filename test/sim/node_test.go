@@ -185,7 +185,8 @@ func (n *Node) losePower(long time.Duration) {
 // start begins a daemon, unless there is one, or the node is no member at present.
 func (n *Node) start() {
 	if removed := n.w.short && n == n.w.newcomer(); n.running && n.process == nil && !removed && !n.isPaused() {
-		n.file, n.old = n.newFile(), n.old && n.w.ledger.record.Version <= arbiter.OldestVersion && (n.w.plan.Upgrades || n.w.chance(50))
+		n.file, n.old = n.newFile(), n.old && n.w.ledger.record.Version <= arbiter.OldestVersion &&
+			(n.w.plan.Upgrades || n.w.chance(50))
 		n.begin(false)
 		n.process.started = true
 	}

@@ -81,7 +81,8 @@ func (w *World) tend() {
 		case n.process != nil && n.process.ended != "":
 			n.halt("operator restarts the machine")
 			w.after(w.between(2*time.Second, 5*time.Second), n.bootAfterFault)
-		case n.old && n.process != nil && !n.process.stopping && w.ledger.record.KnownTo(n.name, arbiter.OldestVersion) != nil:
+		case n.old && n.process != nil && !n.process.stopping &&
+			w.ledger.record.KnownTo(n.name, arbiter.OldestVersion) != nil:
 			n.kill("operator upgrades it")
 			w.after(time.Second, n.start)
 		}

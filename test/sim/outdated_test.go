@@ -13,16 +13,16 @@ import (
 var outdatedStories = []story{
 	{"an outdated ledger waits for its last node", under(fenced, unattended, withoutCopies), awaitsLastNode},
 	{"an outdated ledger waits for its last node, under lease", under(leased, unattended), awaitsLastNode},
-	{"an outdated ledger waits for its last node, with a database", under(fenced, withDatabases, unattended, withoutCopies),
-		awaitsLastNode},
+	{"an outdated ledger has a database", under(fenced, withDatabases, unattended, withoutCopies), awaitsLastNode},
 }
 
 func TestOutdatedLedgerStories(t *testing.T) { playAll(t, outdatedStories, max(2, *seeds/4)) }
 
 var outdatedMistakes = []mistake{
-	{name: "a node takes a group in an outdated ledger", in: outdatedStories[0].in, play: awaitsLastNode, edits: []edit{{
-		"arbiter/outdated.go", "return r.Version < OldestVersion", "return !planted && r.Version < OldestVersion",
-	}}},
+	{name: "a node takes a group in an outdated ledger", in: outdatedStories[0].in, play: awaitsLastNode,
+		edits: []edit{{
+			"arbiter/outdated.go", "return r.Version < OldestVersion", "return !planted && r.Version < OldestVersion",
+		}}},
 }
 
 // awaitsLastNode stops every daemon, and gives the ledger an older version. Nothing may be taken or

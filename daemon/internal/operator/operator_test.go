@@ -79,7 +79,8 @@ func TestAnOrderIsRefusedWhereItMustBeAMistake(t *testing.T) {
 func TestAHolderThatReleasedIsNotSaidToHaveFallenSilent(t *testing.T) {
 	from := arbiter.Group{Epoch: 3, Holder: snapshottest.Boot("db1")}
 	for to, want := range map[string]string{"db2": "the group could not be stopped", "": "db1 stopped responding"} {
-		after := arbiter.Group{Epoch: 4, Holder: snapshottest.Boot("db2"), Previous: "db1", MovedTo: to, Evidence: arbiter.PowerOffVerified}
+		after := arbiter.Group{Epoch: 4, Holder: snapshottest.Boot("db2"), Previous: "db1", MovedTo: to,
+			Evidence: arbiter.PowerOffVerified}
 		r := arbiter.Record{Groups: map[string]arbiter.Group{"db": after}}
 		p := progress{move: move{from: from, to: "db2"}, group: "db"}
 		if err := p.note(r); err != nil {

@@ -18,7 +18,8 @@ import (
 func ownProblems(snap *snapshot.Snapshot, local *snapshot.Local, d Details) []api.Problem {
 	cl := snap.Cluster
 	all := slices.Concat(
-		present(promiseMissed(cl)), reported(snap, fileProblems(cl.Self, local), d.Ledger.Problems), ledgerHalted(cl), serviceProblems(snap, cl.Self), local.Alarms,
+		present(promiseMissed(cl)), reported(snap, fileProblems(cl.Self, local), d.Ledger.Problems),
+		ledgerHalted(cl), serviceProblems(snap, cl.Self), local.Alarms,
 		present(local.Ended, maintenanceProblem(snap), DrainStuck(cl)),
 		groupProblems(snap, obstacles, databaseProblems, failoverWarnings, conflictProblems, silentStrays, failbackSuspended),
 		certificateProblems(cl.Self, local.Certificates),

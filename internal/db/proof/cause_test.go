@@ -37,7 +37,8 @@ func (s site) seen() Case {
 			report.Facts = side.Facts.String()
 		}
 		r.Nodes[side.Node] = arbiter.Node{
-			Boot: arbiter.Boot{Node: side.Node}, Knows: arbiter.Version, Down: s.down, Fenced: slices.Contains(s.off, side.Node),
+			Boot: arbiter.Boot{Node: side.Node}, Knows: arbiter.Version, Down: s.down,
+			Fenced:  slices.Contains(s.off, side.Node),
 			Servers: arbiter.Servers(map[string]arbiter.Served{"db": report}),
 		}
 	}

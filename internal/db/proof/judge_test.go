@@ -43,7 +43,8 @@ var scenarios = []struct {
 
 	{"the partner's daemon is silent", func(p *Pair) { p.Partner.Fresh = false }, Unproved, "db2 has not reported", false},
 	{"the writer's daemon is silent", func(p *Pair) { p.Writer.Fresh = false }, Unproved, "db1 has not reported", true},
-	{"the partner has not reported yet", func(p *Pair) { p.Partner.Reports, p.Partner.Facts = false, Facts{} }, Unproved, "is starting", true},
+	{"the partner has not reported yet", func(p *Pair) { p.Partner.Reports, p.Partner.Facts = false, Facts{} },
+		Unproved, "is starting", true},
 	{"the partner's server hangs", func(p *Pair) { p.Partner.Up = false }, Unproved, "server of db2 is not responding", false},
 	{"the partner has not looked since the pairing", func(p *Pair) { p.Partner.Serial-- }, Unproved, "db2 has not reported yet that synchronous", true},
 	{"the writer has not looked since the pairing", func(p *Pair) { p.Writer.Serial-- }, Unproved, "db1 has not reported yet that synchronous", true},

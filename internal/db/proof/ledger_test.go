@@ -19,7 +19,8 @@ type cluster struct {
 }
 
 func (c cluster) known() Known {
-	r := arbiter.Record{Version: arbiter.Version, Nodes: map[string]arbiter.Node{}, Groups: map[string]arbiter.Group{"db": c.group}}
+	r := arbiter.Record{Version: arbiter.Version, Nodes: map[string]arbiter.Node{},
+		Groups: map[string]arbiter.Group{"db": c.group}}
 	for _, s := range []Side{c.Writer, c.Partner} {
 		report := arbiter.Served{Life: s.Life, Copy: s.Node}
 		if s.Reports {

@@ -87,7 +87,8 @@ type planner struct {
 // router of a vrrp group may be any member that can be, unless this node hears it and knows its name.
 func (p planner) loses(g api.Group) bool {
 	node := p.change.Node
-	unnamed := g.Holder == "" && !slices.Contains(g.Members, p.Node) || g.Holder != "" && node != p.Node && !slices.Contains(g.Members, g.Holder)
+	unnamed := g.Holder == "" && !slices.Contains(g.Members, p.Node) ||
+		g.Holder != "" && node != p.Node && !slices.Contains(g.Members, g.Holder)
 	holds := g.Holder == node || g.Protection == vrrp && unnamed && p.candidate(g, node).Handover != api.HandoverImpossible
 	return (holds || p.isNext(g)) && !p.keeps(g)
 }

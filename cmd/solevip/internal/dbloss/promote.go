@@ -50,7 +50,9 @@ const (
 func PlanPromotion(c Cluster, r api.EntrustRequest) Promotion {
 	g := c.Record.Groups[c.Group]
 	// The daemon has checked that the ledger accepts this command.
-	after, _ := arbiter.Entrust{Node: c.Self, Group: c.Group, Epoch: g.Epoch, To: r.To, Operator: r.Operator, Reason: r.Reason}.AfterFence(c.Record)
+	after, _ := arbiter.Entrust{
+		Node: c.Self, Group: c.Group, Epoch: g.Epoch, To: r.To, Operator: r.Operator, Reason: r.Reason,
+	}.AfterFence(c.Record)
 	p := Promotion{Group: c.Group, Primary: r.To, Position: c.position(r.To), Previous: g.Data.Writer, Fences: g.Suspect.Node, Replicas: []Replica{}}
 	if g.Data.Epoch == 0 { // the named node was never promoted, or the ledger was restored
 		p.Previous = cmp.Or(g.Data.Former, g.Data.Writer)

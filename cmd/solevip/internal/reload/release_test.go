@@ -28,7 +28,9 @@ func TestOnlyThePreviousReleaseReloadsIntoThisOne(t *testing.T) {
 			_ = json.NewEncoder(w).Encode(api.Status{Upgrade: row.upgrade})
 		})
 		if row.drains {
-			mux.HandleFunc("POST /v1/drain", func(http.ResponseWriter, *http.Request) { t.Error("a drain was asked for") })
+			mux.HandleFunc("POST /v1/drain", func(http.ResponseWriter, *http.Request) {
+				t.Error("a drain was asked for")
+			})
 		}
 		l, err := net.Listen("unix", api.Socket(dir))
 		if err != nil {
