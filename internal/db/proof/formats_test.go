@@ -8,6 +8,10 @@ import (
 
 func TestFormatsOfThePreviousRelease(t *testing.T) {
 	formats.Check(t, map[string]any{
-		"facts": new(Facts),
+		"facts": new(struct {
+			Facts
+			// Only a node of 0.5.0 that has not found its server sends this. It is ignored.
+			NoProver bool `json:"no_prover"`
+		}),
 	})
 }
