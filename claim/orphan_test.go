@@ -13,7 +13,7 @@ func TestForgottenFencesAreClosed(t *testing.T) {
 	b, c, d := arbiter.Boot{Node: "b"}, arbiter.Boot{Node: "c"}, arbiter.Boot{Node: "d"}
 	s := claim.NewSession(us, "", ttl, margin)
 	s.Step(0, claim.Seen{Record: arbiter.Record{
-		Index: 1, Nodes: map[string]arbiter.Node{"a": {Boot: us, Beat: 1}},
+		Version: arbiter.Version, Index: 1, Nodes: map[string]arbiter.Node{"a": {Boot: us, Beat: 1}},
 		Fences: []arbiter.Fence{
 			{Target: d, By: us, State: arbiter.FenceFailed, Group: "g"},
 			{Target: b, By: us, State: arbiter.FenceOpen, Group: "g", Epoch: 3},
