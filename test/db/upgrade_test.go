@@ -72,11 +72,12 @@ func (b *bed) stopAndUpgrade(primary, standby string) (string, string) {
 	b.installTested()
 	b.whole()
 	b.awaitNewestLedger()
-	now := b.standing(primary)
-	b.await("the standby has a heartbeat", func() bool { return b.lastHeartbeat(now.Partner) > 0 })
-	b.stays(now.Writer, "after the upgrade")
-	b.isComplete(now.Writer)
-	return now.Writer, now.Partner
+	primary = b.flows("after the upgrade")
+	standby = lab.Other(primary)
+	b.must(b.by.paired(b))
+	b.await("the standby has a heartbeat", func() bool { return b.lastHeartbeat(standby) > 0 })
+	b.isComplete(primary)
+	return primary, standby
 }
 
 func (b *bed) awaitNewestLedger() {

@@ -118,8 +118,8 @@ func (s *site) stopAndUpgrade(from release) {
 	}
 	s.must(s.onAll(nodes, install))
 	s.must(s.onAll(nodes, "systemctl start --no-block solevip"))
-	s.expectUpgraded(before)
 	s.awaitWrites()
+	s.expectUpgraded(s.awaitPair()) // the standby may have started first, and is then the primary
 }
 
 // upgradeAndOperate upgrades a pair of 0.5.0 under sysbench or pgbench, and then works with it.
