@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"syscall"
 	"time"
 )
 
@@ -50,4 +51,17 @@ type TCPFrom struct {
 
 func (p TCPFrom) Probe(ctx context.Context) error {
 	return p.From.converse(ctx, "tcp", p.Address, func(net.Conn) error { return nil })
+}
+
+func (s Source) control(_, _ string, c syscall.RawConn) error {
+	var errBind, errMark error
+	err := c.Control(func(fd uintptr) {
+		if s.Interface != "" {
+			errBind = syscall.BindToDevice(int(fd), s.Interface)
+		}
+		if s.Mark != 0 {
+			errMark = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_MARK, int(s.Mark))
+		}
+	})
+	return errors.Join(err, errBind, errMark)
 }

@@ -1,11 +1,14 @@
 package proc
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"os"
 	"os/exec"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // outputPipe carries a program's output to a writer. The pipes of os/exec won't do: its WaitDelay
@@ -82,4 +85,18 @@ func (p *outputPipe) finish(keep bool) error {
 		}
 	}
 	return err
+}
+
+// unreadBytes is how much a pipe holds.
+func unreadBytes(pipe *os.File) (n int, err error) {
+	raw, err := pipe.SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	closed := raw.Control(func(fd uintptr) {
+		var held uint32
+		held, err = unix.IoctlGetUint32(int(fd), unix.TIOCINQ) // FIONREAD in pipe(7)
+		n = int(held)
+	})
+	return n, cmp.Or(closed, err)
 }

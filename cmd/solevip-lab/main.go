@@ -1,5 +1,3 @@
-//go:build linux
-
 // Command solevip-lab runs a cluster in network namespaces on one machine: to see solevip work,
 // to break things, and to compare. It is a front to the packages test/kit/lab and test/kit/nspawn.
 package main

@@ -1,5 +1,3 @@
-//go:build linux
-
 // Package balancing tests virtual servers with the built program on a kernel that has IPVS. Each
 // test boots one guest, in which network namespaces play the directors, real servers and client.
 package balancing

@@ -1,5 +1,3 @@
-//go:build linux
-
 // Package bench_test measures what docs/performance.md says, beside keepalived, fence_ipmilan and ipmitool on
 // the same machine in one run, and prints it as one table. It asserts nothing about time.
 package bench_test

@@ -1,5 +1,3 @@
-//go:build linux
-
 // Package clouds_test runs packaging/examples/cloud.sh against imitations of the providers' APIs,
 // which keep state and refuse what the providers refuse. Each test has a network namespace of its
 // own, which leads nowhere.

@@ -1,5 +1,3 @@
-//go:build linux
-
 // Package db_test holds the proof that a group with a database keeps every write that a client was
 // told is committed, and that no two servers take writes: real servers, real clients that remember
 // what they were told, machines in network namespaces whose power is really cut. The same load

@@ -1,5 +1,3 @@
-//go:build linux
-
 // Package examples_test runs the PgBouncer script of packaging/examples against real pools.
 package examples_test
 

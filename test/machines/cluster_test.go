@@ -1,5 +1,3 @@
-//go:build linux
-
 // Package machines_test runs clusters of virtual machines with Debian's kernel: real boots, a
 // hardware watchdog, delay, VLANs, bonds and IPVS. Their processors are emulated, so the tests check
 // what happens and in which order, never how fast. One cluster runs at a time.

@@ -1,5 +1,3 @@
-//go:build linux
-
 package machines_test
 
 import (

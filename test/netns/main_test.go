@@ -1,5 +1,3 @@
-//go:build linux
-
 // Package netns_test holds the faults that solevip promises to survive, on real packets: real
 // binaries, each machine in a network namespace, BMCs that really cut power, and package lab's judge, which
 // asks every machine by its own MAC address. What a daemon says about itself is compared with what the judge saw, never

@@ -1,5 +1,3 @@
-//go:build linux
-
 // Package packages holds the packages to what an administrator expects of them: they install what the manual
 // names, an upgrade keeps the daemon at work, a removal keeps what is theirs, and a purge leaves nothing.
 package packages

@@ -1,5 +1,3 @@
-//go:build linux
-
 // Package recipes_test follows docs/recipes.md with the real programs in network namespaces. The
 // configuration and the commands come from the document, and solevip keeps its default timing.
 //

@@ -1,5 +1,3 @@
-//go:build linux
-
 // Package setup tests what the set-up scripts share, with the real apt and dpkg in a root of their own.
 package setup
 

@@ -326,15 +326,15 @@ var adapterMistakes = []struct {
 	test string
 }{
 	{mistake{name: "a guard that was armed too late is not noticed", edits: []edit{{
-		"vip/bind_linux.go", "if over > 0 {", "if over > 0 && !planted {",
+		"vip/bind.go", "if over > 0 {", "if over > 0 && !planted {",
 	}}}, "TestGuardThatWasArmedTooLateIsArmedAnew"},
 	{mistake{name: "an address is there before its guard is read back", edits: []edit{{
-		"vip/bind_linux.go", "armed, err := k.arm(guarded)\n", "if planted {\n _ = k.place(guarded)\n}\narmed, err := k.arm(guarded)\n",
+		"vip/bind.go", "armed, err := k.arm(guarded)\n", "if planted {\n _ = k.place(guarded)\n}\narmed, err := k.arm(guarded)\n",
 	}}}, "TestNoAddressIsThereBeforeItsGuardIsReadBack"},
 	{mistake{name: "the pool's timer is renewed for some of its members", edits: []edit{{
-		"vip/internal/guard/pool_linux.go", "case l.poolRead, first >= 0", "case planted && renewed > 0:\ncase l.poolRead, first >= 0",
+		"vip/internal/guard/pool.go", "case l.poolRead, first >= 0", "case planted && renewed > 0:\ncase l.poolRead, first >= 0",
 	}}}, "TestPoolFollowsEveryPermit"},
 	{mistake{name: "a tickle needs no announced permit", edits: []edit{{
-		"vip/clients_linux.go", "if !g.serves(cl.k.clock()) {", "if !planted && !g.serves(cl.k.clock()) {",
+		"vip/clients.go", "if !g.serves(cl.k.clock()) {", "if !planted && !g.serves(cl.k.clock()) {",
 	}}}, "TestOnlyAnAnnouncedAddressWithAPermitTickles"},
 }

@@ -1,5 +1,3 @@
-//go:build linux
-
 // Package systemd follows the README and docs/databases.md on machines as people have them: Debian
 // with systemd, its database packages, the .deb, and the file as solevip init wrote it. It types the
 // documents' own commands, and measures no times.

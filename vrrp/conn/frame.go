@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
+	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/vrrp"
 )
@@ -83,3 +84,25 @@ func headerSum(h []byte) uint16 {
 	}
 	return ^uint16(sum)
 }
+
+// frames is a packet socket that sends on any interface and receives nothing.
+type frames struct{ fd int }
+
+func openFrames() (*frames, error) {
+	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	if err != nil {
+		return nil, fmt.Errorf("packet socket: %w", err)
+	}
+	return &frames{fd}, nil
+}
+
+func (f *frames) send(index int, frame []byte) error {
+	for {
+		err := unix.Sendto(f.fd, frame, 0, &unix.SockaddrLinklayer{Ifindex: index})
+		if !errors.Is(err, unix.EINTR) {
+			return err
+		}
+	}
+}
+
+func (f *frames) close() error { return unix.Close(f.fd) }

@@ -1,6 +1,10 @@
 package sysclock
 
-import "math"
+import (
+	"math"
+
+	"golang.org/x/sys/unix"
+)
 
 // nominalTick is the length of an unslewed tick in microseconds: USER_HZ is 100.
 const nominalTick = 10_000
@@ -25,4 +29,14 @@ func slewOf(tick, freq, offset, constant int64, status int32) float64 {
 		unit = 1e-9
 	}
 	return rate + math.Copysign(math.Abs(float64(offset))*unit/math.Exp2(shiftPLL+float64(constant)), float64(offset))
+}
+
+// Slew is how far the rate of the kernel's timers is from that of its raw clock, in either
+// direction. It is a fraction: 0.01 is 1 %. See adjtimex(2).
+func Slew() (float64, error) {
+	var t unix.Timex // Modes is 0: nothing is set
+	if _, err := unix.Adjtimex(&t); err != nil {
+		return 0, err
+	}
+	return slewOf(int64(t.Tick), int64(t.Freq), int64(t.Offset), int64(t.Constant), t.Status), nil
 }

@@ -1,12 +1,16 @@
 package mysqlbase
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/test/kit/need"
 )
 
 // The states are those of MariaDB 10.11 and MySQL 9.7. Session 1 is the heartbeat's.
@@ -52,6 +56,25 @@ func TestWhatAHeartbeatWaitsFor(t *testing.T) {
 		s.judge(now, a, logSize{"log.1", 100 + row.logged})
 		if got := s.judge(now.Add(row.after), a, logSize{"log.1", 100 + row.logged}); got.On != row.want {
 			t.Errorf("%s: %+v, want %v", row.name, got, row.want)
+		}
+	}
+}
+
+func TestTheLogsIndexIsReadAsTheServersUser(t *testing.T) {
+	need.OtherUsers(t)
+	const nobody = 65534
+	top := t.TempDir()
+	at := func(name string) string { return filepath.Join(top, name) }
+	list := []byte("./log.000001\n./log.000002\n")
+	if err := errors.Join(os.Chmod(top, 0o755), os.Chmod(filepath.Dir(top), 0o755), os.Mkdir(at("data"), 0o700), os.Chown(at("data"), nobody, nobody),
+		os.WriteFile(at("data/log.000002"), []byte("seven b"), 0o644), os.WriteFile(at("data/own.index"), list, 0o644),
+		os.WriteFile(at("roots"), list, 0o600), os.Symlink(at("roots"), at("data/linked.index"))); err != nil {
+		t.Fatal(err)
+	}
+	h := &Host{o: &Options{Data: at("data")}}
+	for index, want := range map[string]logSize{"own.index": {at("data/log.000002"), 7}, "linked.index": {}} {
+		if got := h.sizeOfLog(index); got != want {
+			t.Errorf("%s gives %v, not %v", index, got, want)
 		}
 	}
 }

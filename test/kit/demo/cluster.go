@@ -1,5 +1,3 @@
-//go:build linux
-
 // Package demo plays faults in a lab and describes the results for a new user. [VIP] compares
 // solevip with keepalived, and [Database] counts a client's rows after a failover. The caller
 // provides the rights that the lab needs.

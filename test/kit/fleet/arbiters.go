@@ -1,5 +1,3 @@
-//go:build linux
-
 // Package fleet puts three arbiters under the load of many clusters, on this machine's loopback
 // interface. The arbiters are the real program. The nodes are its real client, driven as a daemon
 // drives it; they bring no address up.

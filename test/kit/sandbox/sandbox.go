@@ -1,5 +1,3 @@
-//go:build linux
-
 // Package sandbox runs the calling program again, as root of new mount, network and PID
 // namespaces with an empty /run. When the caller ends, even by SIGKILL, the kernel removes all
 // that was started in there. It is no security boundary: the host's other files stay visible.

@@ -1,5 +1,3 @@
-//go:build linux
-
 // Package simnet simulates a network with one VIP, for daemons that run as separate processes
 // without any privilege. Its state is in files, so that a VIP outlives its daemon as it does in a
 // kernel. It does not prevent two holders, and models neither ARP nor the traffic of Raft.

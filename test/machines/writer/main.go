@@ -1,5 +1,3 @@
-//go:build linux
-
 // Command writer is the client in the test of docs/services.md. It writes numbered records until it
 // is killed, and prints each number once the server has acknowledged it.
 //

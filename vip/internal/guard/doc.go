@@ -7,7 +7,7 @@
 // and not live. Live elements time out in the kernel. The kernel compares the timeout with jiffies
 // for each packet, so an element ends on time however late garbage collection runs.
 //
-// Node ports need one more table in each of the families ip and ip6; see nodeport_linux.go.
+// Node ports need one more table in each of the families ip and ip6; see nodeport.go.
 //
 // From Linux 6.9 the tables are persistent and owned by the guard's socket. No other process can
 // change or flush them. When this process ends they stay, and their elements run out, until the

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/user"
 	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/solevip/solevip/api"
@@ -87,4 +88,12 @@ func serveSocket(cleanup *app.Cleanup, log *slog.Logger, path string, h http.Han
 		return err
 	})
 	return nil
+}
+
+// ownerOnly sets a socket's mode before it is bound. With a loose umask anybody could otherwise
+// connect between bind and chmod.
+func ownerOnly(_, _ string, c syscall.RawConn) error {
+	var failed error
+	err := c.Control(func(fd uintptr) { failed = syscall.Fchmod(int(fd), 0o600) })
+	return errors.Join(err, failed)
 }

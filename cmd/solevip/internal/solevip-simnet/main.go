@@ -1,5 +1,3 @@
-//go:build linux
-
 // Command solevip-simnet is the daemon of solevip run on a simulated network interface. The demo
 // starts it where namespaces are not available. It is not part of a release.
 package main

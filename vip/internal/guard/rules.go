@@ -15,7 +15,7 @@ import (
 )
 
 // ruleWriter queues the rules for a layout. Every rule of the guard is in this file, in
-// screenrules_linux.go or in nodeport_linux.go. nft must be able to list each one, and to load that
+// screenrules.go or in nodeport.go. nft must be able to list each one, and to load that
 // listing again.
 type ruleWriter struct {
 	layout *layout

@@ -24,7 +24,7 @@ import (
 // other times. The chain has no timeout, and the next process adopts it.
 //
 // A screen names the connections that a hold spares, and stops requests until the daemon lets them
-// pass (screen_linux.go). It outlasts an installation, but stops nothing unless it is renewed.
+// pass (screen.go). It outlasts an installation, but stops nothing unless it is renewed.
 //
 // A refusal drops connection attempts. Its rules are in a chain that each installation rewrites, so
 // the next process removes them.
