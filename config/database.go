@@ -13,7 +13,7 @@ import (
 	"github.com/solevip/solevip/config/internal/program"
 	"github.com/solevip/solevip/config/internal/report"
 	"github.com/solevip/solevip/config/internal/validate"
-	"github.com/solevip/solevip/internal/db/dbkind"
+	"github.com/solevip/solevip/internal/dbkind"
 )
 
 // Database is the server behind a group, which solevip itself promotes and sets read-only. The

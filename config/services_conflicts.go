@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/config/internal/report"
-	"github.com/solevip/solevip/internal/db/dbkind"
+	"github.com/solevip/solevip/internal/dbkind"
 )
 
 // placedService is an item without mistakes of its own, and its place in the file.

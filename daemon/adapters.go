@@ -8,12 +8,12 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
+	"github.com/solevip/solevip/daemon/health"
 	"github.com/solevip/solevip/daemon/internal/conflict"
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/operator"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
-	"github.com/solevip/solevip/health"
 	"github.com/solevip/solevip/vrrp"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon"
-	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/daemon/hook"
 	"github.com/solevip/solevip/internal/problem"
 )
 

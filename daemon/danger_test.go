@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/daemon/hook"
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/hook"
 )
 
 // taped writes warnings, and what ends them, to the tape.

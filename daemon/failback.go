@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
+	"github.com/solevip/solevip/daemon/health"
 	"github.com/solevip/solevip/daemon/internal/failback"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
 	"github.com/solevip/solevip/daemon/internal/operator"
-	"github.com/solevip/solevip/health"
 	"github.com/solevip/solevip/internal/problem"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/daemon"
-	"github.com/solevip/solevip/health"
+	"github.com/solevip/solevip/daemon/health"
 )
 
 // preempting gives the group preempt. The files of some nodes prefer db2 to db1.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/health"
+	"github.com/solevip/solevip/daemon/hook"
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/health"
-	"github.com/solevip/solevip/hook"
 )
 
 // events counts the notifications of a kind, from both nodes.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/daemon"
-	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/daemon/hook"
 )
 
 // lives has the nodes' incarnations be these, made in a network namespace each. A node that is in

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
 	"github.com/solevip/solevip/daemon"
-	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/daemon/hook"
 )
 
 // db1 holds two groups, one of which is moved away. Its demote hook fails once.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
+	"github.com/solevip/solevip/daemon/health"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
-	"github.com/solevip/solevip/health"
 	"github.com/solevip/solevip/vrrp"
 )
 

@@ -10,9 +10,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
 	"github.com/solevip/solevip/daemon"
-	"github.com/solevip/solevip/health"
+	"github.com/solevip/solevip/daemon/health"
 )
 
 // service is what a check asks about: up or down, as the story says.

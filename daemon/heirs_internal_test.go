@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
 )
 
 func TestAListedStandbyStaysAnHeirDuringARename(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/daemon/hook"
 )
 
 // seen is what both members say of the group: who holds it, whether it is held, and the exit code of status.

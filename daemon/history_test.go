@@ -11,7 +11,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/daemon"
-	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/daemon/hook"
 )
 
 // publishing starts a cluster whose nodes publish, with db1 as the holder.

@@ -15,8 +15,8 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/daemon/hook"
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/hook"
 )
 
 // logs has every line that each daemon writes at the default level.

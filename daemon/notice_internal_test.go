@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/notify"
+	"github.com/solevip/solevip/daemon/notify"
 )
 
 // frozen is a ledger that answers nothing.

@@ -13,8 +13,8 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/daemon/health"
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/health"
 )
 
 // notified holds what the nodes notified of since the last call against how each is to begin.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
 	"github.com/solevip/solevip/daemon/internal/alert"
 	"github.com/solevip/solevip/daemon/internal/confdiff"
 	"github.com/solevip/solevip/daemon/internal/history"

@@ -6,14 +6,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
+	"github.com/solevip/solevip/daemon/hook"
 	"github.com/solevip/solevip/daemon/internal/confdiff"
 	"github.com/solevip/solevip/daemon/internal/rundir"
 	"github.com/solevip/solevip/daemon/internal/runner"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
-	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/proc"
 )
 
 // services is what the loop remembers of a group's list.

@@ -10,8 +10,8 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon"
-	"github.com/solevip/solevip/health"
-	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/daemon/health"
+	"github.com/solevip/solevip/daemon/hook"
 	items "github.com/solevip/solevip/internal/service"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/health"
+	"github.com/solevip/solevip/daemon/health"
 )
 
 // TestANodeTakesNoPartBeforeItsStartDelayIsOver holds for every protection: nothing is asked for, and what was up already

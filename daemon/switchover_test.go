@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/health"
-	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/daemon/health"
+	"github.com/solevip/solevip/daemon/hook"
 )
 
 // mysqld is a check whose one bad answer is a fault.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon"
-	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/daemon/hook"
 )
 
 // The ttl is lowered as docs/operation.md says: the file changes, and the daemons are reloaded one after the other.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
-	"github.com/solevip/solevip/internal/status/substance"
+	"github.com/solevip/solevip/daemon/internal/substance"
 )
 
 // watchers are the callers of [Daemon.Watch].

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/control"
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/database/proof"
 )
 
 // check reads the server's state, and passes it to the machine. It changes nothing on the server.

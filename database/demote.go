@@ -6,8 +6,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/control"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // killLimit is how long a kill may take.

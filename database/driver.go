@@ -6,8 +6,8 @@ import (
 	"net/netip"
 
 	"github.com/solevip/solevip/database/account"
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/logincheck"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/logincheck"
 )
 
 // Driver controls the database server on this node. Every method may be repeated, and returns soon

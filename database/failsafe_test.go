@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/control"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // ledgerIsLate is the start of an outage, when the other member still seems alive.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/gauge"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // failoverToThird tells a replica of db2 that db3 has become the primary, with db2 as its standby.

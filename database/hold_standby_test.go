@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/hold"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // watchedServer lists its standby's connection, and has the guard of a group without a power fence.

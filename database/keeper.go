@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/database/internal/runner"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Options configure a keeper.

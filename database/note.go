@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/database/internal/runner"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // noteWait is how long a check waits for a write of the note. A slower write goes on without it.

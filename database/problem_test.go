@@ -14,7 +14,7 @@ import (
 // Most problems show only on a real server that is broken in one way, so this reads the source.
 func TestEveryProblemOfAServerHasACode(t *testing.T) {
 	var files []string
-	for _, pattern := range []string{"*/*.go", "internal/*/*.go", "../internal/db/drift/*.go"} {
+	for _, pattern := range []string{"*/*.go", "internal/*/*.go", "drift/*.go"} {
 		found, _ := filepath.Glob(pattern)
 		files = append(files, slices.DeleteFunc(found, func(name string) bool { return strings.HasSuffix(name, "_test.go") })...)
 	}

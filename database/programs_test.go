@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/test/kit/deaddisk"
 )
 

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/proof"
 )
 
 // prover is a server that can be rebuilt, and records the gaps in its log.

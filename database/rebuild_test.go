@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 // ahead is a third member's server that has applied more than the writer.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 // server does what it is told at once, and fails where it is asked to.

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/failpoint"
 	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/internal/runner"
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/failpoint"
-	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/internal/host/proc"
 )
 
 // runStep performs a step in the role lane, and reports its end to the machine.

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/solevip/solevip/database/failpoint"
 	"github.com/solevip/solevip/database/internal/control"
-	"github.com/solevip/solevip/internal/db/failpoint"
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/database/proof"
 )
 
 // switchover is one planned move away from this node. It prepares while the server is writable, and

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 type trimming struct{ *server }

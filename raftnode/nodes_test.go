@@ -13,9 +13,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/arbiter/arbitertest"
-	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/internal/cert"
 	"github.com/solevip/solevip/raftnode/internal/proposal"
+	"github.com/solevip/solevip/test/kit/arbitertest"
 	"github.com/solevip/solevip/test/kit/memdir"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/arbiter/arbitertest"
+	"github.com/solevip/solevip/test/kit/arbitertest"
 )
 
 // The others have a leader all the time, so they could fence from the moment of the return on.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
 )
 
 // thousand is 250 groups of 4 addresses.

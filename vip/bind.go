@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
 	"github.com/solevip/solevip/vip/internal/address"
 	"github.com/solevip/solevip/vip/internal/guard"
 	"github.com/solevip/solevip/vip/internal/route"

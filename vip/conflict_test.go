@@ -13,7 +13,7 @@ import (
 	"github.com/mdlayher/arp"
 	"golang.org/x/sys/unix"
 
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
 	"github.com/solevip/solevip/test/kit/tier"
 	"github.com/solevip/solevip/vip/internal/neighbour"
 )

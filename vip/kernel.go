@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
 	"github.com/solevip/solevip/internal/host/sockdiag"
 	"github.com/solevip/solevip/internal/network/linkwatch"
 	"github.com/solevip/solevip/internal/problem"

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/api/tasks"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/status/tasks"
 )
 
 // target is a member and whether it can be fenced.

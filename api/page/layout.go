@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/api/dbstatus"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/status/dbstatus"
 )
 
 // render writes the whole page.

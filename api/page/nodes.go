@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/api/tasks"
+	"github.com/solevip/solevip/api/verdict"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/status/tasks"
-	"github.com/solevip/solevip/internal/status/verdict"
 )
 
 // NodeState is how a node stands, as far as the node that was asked can know. Without a quorum no beat

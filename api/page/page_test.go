@@ -10,9 +10,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/api/tasks"
+	"github.com/solevip/solevip/api/verdict"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/status/tasks"
-	"github.com/solevip/solevip/internal/status/verdict"
 	"github.com/solevip/solevip/test/kit/golden"
 )
 

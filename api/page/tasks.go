@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/api/tasks"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/status/tasks"
 )
 
 // Task is a problem as it is shown.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/internal/cluster/batch"
+	"github.com/solevip/solevip/arbiter/batch"
 )
 
 const (

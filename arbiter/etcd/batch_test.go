@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/arbiter/arbitertest"
+	"github.com/solevip/solevip/test/kit/arbitertest"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 

@@ -10,8 +10,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/arbiter/arbitertest"
 	"github.com/solevip/solevip/internal/host/sleep"
+	"github.com/solevip/solevip/test/kit/arbitertest"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/host/durable"
 )
 
 // memory is what a node remembers of the ledger over a restart: Dir/etcd.json.

@@ -14,7 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
-	"github.com/solevip/solevip/arbiter/arbitertest"
+	"github.com/solevip/solevip/test/kit/arbitertest"
 )
 
 // shell stands in for a member where only the connections matter: etcd can't run in virtual time.

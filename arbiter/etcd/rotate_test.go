@@ -15,9 +15,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/arbiter/arbitertest"
-	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/internal/cert"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/test/kit/arbitertest"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 

@@ -23,8 +23,8 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 
-	"github.com/solevip/solevip/arbiter/arbitertest"
 	"github.com/solevip/solevip/internal/host/sleep"
+	"github.com/solevip/solevip/test/kit/arbitertest"
 	"github.com/solevip/solevip/test/kit/need"
 	"github.com/solevip/solevip/test/kit/ports"
 )

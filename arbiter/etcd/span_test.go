@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/arbiter/arbitertest"
+	"github.com/solevip/solevip/test/kit/arbitertest"
 )
 
 func takes(node string, from, to int) (cmds []arbiter.Command) {

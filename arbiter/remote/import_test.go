@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/arbiter/arbitertest"
 	"github.com/solevip/solevip/arbiter/remote"
 	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/test/kit/arbitertest"
 )
 
 func imports(t *testing.T, l *remote.Ledger, export arbiter.Record) (arbiter.Record, error) {

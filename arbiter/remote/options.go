@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/internal/cert"
 	"github.com/solevip/solevip/internal/problem"
 )
 

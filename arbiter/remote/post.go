@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/arbiter/rejection"
 	"github.com/solevip/solevip/arbiter/wire"
-	"github.com/solevip/solevip/cert"
-	"github.com/solevip/solevip/internal/cluster/rejection"
+	"github.com/solevip/solevip/internal/cert"
 	"github.com/solevip/solevip/internal/problem"
 )
 

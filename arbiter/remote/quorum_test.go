@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/arbiter/arbitertest"
 	"github.com/solevip/solevip/arbiter/remote"
-	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/internal/cert"
 	"github.com/solevip/solevip/raftnode"
+	"github.com/solevip/solevip/test/kit/arbitertest"
 )
 
 // quorum is three arbiters with disks and certificates, on a network in memory.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/arbiter/arbitertest"
 	"github.com/solevip/solevip/arbiter/remote"
 	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/test/kit/arbitertest"
 )
 
 // joined opens a registered node's ledger; a holder takes a group, too.

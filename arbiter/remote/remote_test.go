@@ -21,7 +21,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/remote"
 	"github.com/solevip/solevip/arbiter/wire"
-	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/internal/cert"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/aged"
 )

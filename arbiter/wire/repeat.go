@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/internal/cluster/resend"
+	"github.com/solevip/solevip/arbiter/resend"
 )
 
 // Try is one attempt at whoever leads.

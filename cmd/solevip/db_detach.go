@@ -15,7 +15,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/databases"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/failpoint"
+	"github.com/solevip/solevip/database/failpoint"
 )
 
 const dbDetachUsage = `detach stops managing this node's database server. The primary stays writable and the replicas

@@ -13,7 +13,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/listening"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/locate"
+	"github.com/solevip/solevip/database/locate"
 )
 
 const dbFilterUsage = `filter is run by the server's unit, which init writes, before and after each start. It closes the

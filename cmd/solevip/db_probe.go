@@ -15,8 +15,8 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 	"github.com/solevip/solevip/cmd/solevip/internal/dbprobe"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
+	"github.com/solevip/solevip/cmd/solevip/internal/signals"
 	"github.com/solevip/solevip/internal/host/input"
-	"github.com/solevip/solevip/signals"
 )
 
 const dbProbeUsage = `probe measures a failover as a client sees it. It writes numbered rows to a new table, and shows

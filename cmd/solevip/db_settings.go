@@ -9,7 +9,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/databases"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/drift"
+	"github.com/solevip/solevip/database/drift"
 )
 
 // compareWithin bounds the comparison of two servers' settings.

@@ -9,12 +9,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/api/dbstatus"
 	"github.com/solevip/solevip/api/page"
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 	"github.com/solevip/solevip/cmd/solevip/internal/dbinit"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/status/dbstatus"
 )
 
 func newDBStatus() *cobra.Command {

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/solevip/solevip/doctor"
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/cmd/solevip/doctor"
+	"github.com/solevip/solevip/database/proof"
 )
 
 func TestDoctorNamesTheNodeOfACommand(t *testing.T) {

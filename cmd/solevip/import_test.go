@@ -27,7 +27,7 @@ func TestImportReportsWhatCheckRefuses(t *testing.T) {
 // TestProtectedImportOfEveryStory takes the importer's own test data to a fenced cluster, and
 // checks the files of each node as that node. Only the routers' own programs may be missing.
 func TestProtectedImportOfEveryStory(t *testing.T) {
-	const data = "../../keepalived/testdata/"
+	const data = "../../config/keepalived/testdata/"
 	twice := func(file string) []string { return []string{file, file} }
 	stories := map[string][]string{
 		"template": {data + "template/keepalived.conf"},

@@ -14,7 +14,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/fencing"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/daemon/hook"
 )
 
 // keyWords are the names of all keys of the file, at any depth.

@@ -13,10 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/api/outage"
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/internal/status/outage"
 	"github.com/solevip/solevip/internal/text/printable"
 )
 

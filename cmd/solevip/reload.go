@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/solevip/solevip/api/outage"
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/internal/status/outage"
 )
 
 const reloadUsage = `reload makes the daemon read its configuration again, and switch to an upgraded binary. The VIPs

@@ -20,8 +20,8 @@ var ahead = []struct{ file, was, is string }{
 	{"arbiter/command.go", "type Beat struct {", "type Beat struct {\nWord string `json:\"word,omitempty\"`"},
 	{"arbiter/record.go", "type Node struct {", "type Node struct {\nWord string `json:\"word,omitempty\"`"},
 	{"arbiter/apply.go", "\tn.Beat++\n\treturn r.withNode(c.Boot.Node, n), nil", "\tn.Beat++\nif r.Version >= Version { n.Word = c.Word }\nreturn r.withNode(c.Boot.Node, n), nil"},
-	{"claim/session.go", "arbiter.Beat{Boot: s.self", "arbiter.Beat{Word: s.word(), Boot: s.self"},
-	{"claim/session.go", "// Tell says", "func (s *Session) word() string {\nif s.rec.Version >= arbiter.Version { return \"hello\" }\nreturn \"\"\n}\n\n// Tell says"},
+	{"arbiter/claim/session.go", "arbiter.Beat{Boot: s.self", "arbiter.Beat{Word: s.word(), Boot: s.self"},
+	{"arbiter/claim/session.go", "// Tell says", "func (s *Session) word() string {\nif s.rec.Version >= arbiter.Version { return \"hello\" }\nreturn \"\"\n}\n\n// Tell says"},
 }
 
 // next builds the command as the next release may have it, to run beside this one: next DIR

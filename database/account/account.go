@@ -19,9 +19,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/confine"
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/logincheck"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/internal/confine"
+	"github.com/solevip/solevip/database/logincheck"
 )
 
 // Options say who the members are, and how they reach each other.

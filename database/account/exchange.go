@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 func TestALaterDaemonKnowsAStandbysAddress(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/internal/host/input"
 )
 

@@ -14,8 +14,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/confine"
-	"github.com/solevip/solevip/internal/db/logincheck"
+	"github.com/solevip/solevip/database/internal/confine"
+	"github.com/solevip/solevip/database/logincheck"
 )
 
 // Bundle has a server's generated files. Members send it to each other as JSON. It contains private

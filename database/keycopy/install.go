@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/database/internal/confine"
 )
 
 type file struct {

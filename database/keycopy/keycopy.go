@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/logincheck"
+	"github.com/solevip/solevip/database/logincheck"
 	"github.com/solevip/solevip/internal/host/sleep"
 )
 

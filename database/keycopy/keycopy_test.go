@@ -27,8 +27,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/logincheck"
-	"github.com/solevip/solevip/internal/db/servercert"
+	"github.com/solevip/solevip/database/logincheck"
+	"github.com/solevip/solevip/database/servercert"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/need"
 )

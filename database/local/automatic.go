@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 // automaticSuffix ends the name of old data that an automatic rebuild has kept.

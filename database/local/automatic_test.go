@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 func TestOnlyTheDataOfAnAutomaticRebuildHaveItsToken(t *testing.T) {

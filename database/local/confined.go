@@ -7,8 +7,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/solevip/solevip/internal/db/confine"
-	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/database/internal/confine"
+	"github.com/solevip/solevip/internal/host/proc"
 )
 
 // The server's user can put a link in the place of anything in its directories, at any moment. So an

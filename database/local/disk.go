@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/database/internal/confine"
 )
 
 // Born is a text that changes when a file is made anew, or "" where the file system doesn't know.

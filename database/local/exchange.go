@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/confine"
-	"github.com/solevip/solevip/internal/db/failpoint"
+	"github.com/solevip/solevip/database/failpoint"
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/internal/host/sleep"
 )
 

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/durable"
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/internal/host/durable"
 	"github.com/solevip/solevip/internal/problem"
 )
 

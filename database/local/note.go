@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/database/internal/confine"
 )
 
 // findingsNote is the keeper's note in a data directory. An [Exchange] moves it with the old data.

@@ -15,11 +15,11 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/internal/gauge"
-	"github.com/solevip/solevip/internal/db/confine"
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/internal/host/sockdiag"
-	"github.com/solevip/solevip/proc"
 )
 
 // Process is one life of a process. A number alone may be somebody else's later. The zero Process

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/solevip/solevip/internal/db/failpoint"
+	"github.com/solevip/solevip/database/failpoint"
 )
 
 // retire carries out the order of KeepOld. From then on the old data can't come back.

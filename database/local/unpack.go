@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/confine"
-	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/database/internal/confine"
+	"github.com/solevip/solevip/internal/host/proc"
 )
 
 // Unpack runs a program that reads a stream to its end, as the owner of the data.

@@ -3,7 +3,7 @@ package local
 import (
 	"os"
 
-	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/database/internal/confine"
 )
 
 // User is the owner of a data directory, who can put a link in the place of any file there. So root

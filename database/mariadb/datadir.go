@@ -12,10 +12,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/solevip/solevip/database/failpoint"
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/confine"
-	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // dataDir is the data directory, with the notes that solevip keeps there.

@@ -13,12 +13,12 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/tool"
-	"github.com/solevip/solevip/internal/db/confine"
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/internal/private"
-	"github.com/solevip/solevip/proc"
 )
 
 const (

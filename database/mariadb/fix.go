@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/relaysync"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Mend stops both threads of a replica only for a new login, or other TLS settings.

@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // sqlThread starts a replica's applier, if necessary past harmless errant transactions.

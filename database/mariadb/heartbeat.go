@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 func (ro *role) CommitHeartbeat(ctx context.Context, h dbstate.Heartbeat) (string, error) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database/account"
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/test/kit/need"
 )
 

@@ -9,12 +9,12 @@ import (
 
 	"github.com/prometheus/procfs"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/internal/setup"
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/proc"
 )
 
 // weight says whether a wrong setting disqualifies the synchronous standby.

@@ -14,11 +14,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/failpoint"
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/confine"
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // InnoDB doesn't flush a commit at once, because the binary log has it. So a former primary that

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 // errSourceLog is the receiver's error number when the source can't send its log from the position.

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // stuckAfter is longer than a commit should wait for its acknowledgement.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 

@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // replication configures the server as a replica, and controls who acknowledges a primary's commits.

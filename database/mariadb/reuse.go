@@ -11,9 +11,9 @@ import (
 	"strconv"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/confine"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // A new primary continues the sequence numbers where its own log ends. A former primary may have

@@ -4,8 +4,8 @@ import (
 	"context"
 	"sync"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // role promotes and demotes the server, and writes the primary's heartbeat.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/drift"
+	"github.com/solevip/solevip/database/drift"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 

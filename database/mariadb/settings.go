@@ -12,10 +12,10 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // optionFile is the option file in which solevip keeps its settings.

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // The server shows who holds a lock only with the plugin metadata_lock_info, so the locks are tried.

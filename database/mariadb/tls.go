@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // applyTime is how long commits may wait while a replica without lag applies the rest of its relay log.

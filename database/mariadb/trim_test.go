@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/runner"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // primaryTasks runs the work that must end when a demotion begins, including its drain. solevip

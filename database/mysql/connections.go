@@ -3,8 +3,8 @@ package mysql
 import (
 	"context"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // connections runs statements on this node's server, and logs in to those of other members.

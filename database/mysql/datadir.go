@@ -12,11 +12,11 @@ import (
 	"slices"
 	"uuid"
 
+	"github.com/solevip/solevip/database/failpoint"
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/confine"
-	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // dataDir reads and writes the files in and beside the data directory. The server may be down.

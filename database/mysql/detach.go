@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/failpoint"
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/internal/db/confine"
-	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // Detach removes the drop-in last: while it exists, the package can't be removed.

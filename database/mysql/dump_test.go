@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/tier"
 )

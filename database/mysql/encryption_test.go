@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/drivertest"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/mysqld"
 	"github.com/solevip/solevip/test/kit/tier"
 )

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/failpoint"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 const needsRebuild = "the primary's binary logs don't have the transactions that this replica needs; rebuild the replica: solevip db rebuild"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 // CommitHeartbeat returns this server's newest GTID after the commit. A replica receives GTIDs in

@@ -12,9 +12,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // identity distinguishes replicas. The server allows one connection for each UUID. A clone of a

@@ -10,7 +10,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/internal/db/logincheck"
+	"github.com/solevip/solevip/database/logincheck"
 )
 
 const (

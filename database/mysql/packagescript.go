@@ -8,11 +8,11 @@ import (
 
 	"github.com/prometheus/procfs"
 
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/confine"
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/proc"
 )
 
 // Each upgrade of Debian's and Ubuntu's package runs a temporary server, whose init file alters an

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 // The relay log of a standby may be the only copy of acknowledged commits. MySQL keeps it through a

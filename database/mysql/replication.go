@@ -4,9 +4,9 @@ import (
 	"context"
 	"log/slog"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/relaysync"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // replication sets the server's source, and controls which replica its commits wait for.

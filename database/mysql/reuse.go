@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // A server whose log is truncated gets a new UUID, so that it uses no GTID twice. But release 0.5.0

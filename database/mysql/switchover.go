@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // errBackupLock is the server's error number for a purge under LOCK INSTANCE FOR BACKUP.

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/internal/db/confine"
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/logincheck"
-	"github.com/solevip/solevip/internal/db/servercert"
+	"github.com/solevip/solevip/database/logincheck"
+	"github.com/solevip/solevip/database/servercert"
 	"github.com/solevip/solevip/internal/problem"
 )
 

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/account"
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/logincheck"
-	"github.com/solevip/solevip/internal/db/servercert"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/logincheck"
+	"github.com/solevip/solevip/database/servercert"
 	"github.com/solevip/solevip/test/kit/companyca"
 	"github.com/solevip/solevip/test/kit/tier"
 )

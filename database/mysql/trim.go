@@ -9,10 +9,10 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/solevip/solevip/database/failpoint"
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/confine"
-	"github.com/solevip/solevip/internal/db/failpoint"
 )
 
 // Trim relies on crash recovery to roll back a prepared transaction that isn't in the binary log.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // due lists a primary's housekeeping. Both tasks write, so they are due only while commits can end.

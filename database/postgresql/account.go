@@ -10,10 +10,10 @@ import (
 	"sync/atomic"
 
 	accounts "github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	pgrole "github.com/solevip/solevip/database/postgresql/internal/role"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // account maintains the replication role, its password files and its lines in pg_hba.conf.

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/postgresql/internal/localwal"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
-	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/need"
 	"github.com/solevip/solevip/test/kit/tier"

@@ -6,9 +6,9 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
-	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 

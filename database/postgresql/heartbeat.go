@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // heartbeatRow is a sequence in the database postgres. Its value is the heartbeat's number, and its

@@ -9,10 +9,10 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // replicas identifies the replicas that are connected to a primary. It only reads.

@@ -5,12 +5,12 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/postgresql/internal/logical"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // logicalSlots checks that logical replication slots survive a failover.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/solevip/solevip/database/logincheck"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
-	"github.com/solevip/solevip/internal/db/logincheck"
 	"github.com/solevip/solevip/internal/problem"
 )
 

@@ -6,11 +6,11 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/solevip/solevip/database/logincheck"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/peertls"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	pgrole "github.com/solevip/solevip/database/postgresql/internal/role"
-	"github.com/solevip/solevip/internal/db/logincheck"
 )
 
 // reportTime is how long a member's daemon may take to report its server's certificate.

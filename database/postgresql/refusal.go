@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // tryLogin logs in as a client does. A rejection says whether it would hit every role and database.

@@ -6,12 +6,12 @@ import (
 	"net/netip"
 
 	accounts "github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/subscriptions"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // replication connects a standby to its primary, and controls for which standby a primary waits.

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/failpoint"
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/internal/unit"
@@ -20,9 +21,8 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/basebackup"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
-	"github.com/solevip/solevip/internal/db/failpoint"
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/internal/text/mask"
-	"github.com/solevip/solevip/proc"
 )
 
 // seeder sends base backups, and replaces the data with one or with the operator's backup.

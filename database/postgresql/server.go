@@ -10,11 +10,11 @@ import (
 
 	"github.com/solevip/solevip/database"
 	accounts "github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/internal/runner"
+	"github.com/solevip/solevip/database/locate"
 	"github.com/solevip/solevip/database/postgresql/internal/install"
-	"github.com/solevip/solevip/internal/db/confine"
-	"github.com/solevip/solevip/internal/db/locate"
-	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/internal/host/proc"
 )
 
 // Options say where the server is. What is empty is found.

@@ -5,8 +5,8 @@ import (
 	"net/netip"
 	"strconv"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/postgresql/internal/hba"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // sessionsQuery lists the TCP sessions that have logged in. A backend is listed before its client

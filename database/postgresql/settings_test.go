@@ -9,11 +9,11 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/drift"
 	"github.com/solevip/solevip/database/postgresql/internal/access"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/hba"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
-	"github.com/solevip/solevip/internal/db/drift"
 	"github.com/solevip/solevip/test/kit/tier"
 	"github.com/solevip/solevip/test/kit/tuning"
 )

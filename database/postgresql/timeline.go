@@ -9,10 +9,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/database/postgresql/internal/waldump"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // A promotion takes the first timeline number that its server doesn't know. So after db

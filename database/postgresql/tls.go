@@ -13,16 +13,16 @@ import (
 
 	"github.com/solevip/solevip/database"
 	accounts "github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/internal/runner"
+	"github.com/solevip/solevip/database/logincheck"
 	"github.com/solevip/solevip/database/postgresql/internal/peertls"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	pgrole "github.com/solevip/solevip/database/postgresql/internal/role"
 	"github.com/solevip/solevip/database/postgresql/internal/servertls"
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/logincheck"
-	"github.com/solevip/solevip/internal/db/servercert"
+	"github.com/solevip/solevip/database/servercert"
 	"github.com/solevip/solevip/internal/problem"
 )
 

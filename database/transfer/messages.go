@@ -10,8 +10,8 @@ import (
 	"net/netip"
 	"net/url"
 
-	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/internal/cert"
 )
 
 // settingsLimit bounds the answer of a peer, in bytes.

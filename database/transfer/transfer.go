@@ -18,8 +18,8 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/internal/cert"
 	"github.com/solevip/solevip/internal/network/limit"
 )
 

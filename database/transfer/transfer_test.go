@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/internal/cert"
 )
 
 // pair are two nodes of a cluster, and one of another. The first gives what send writes.

@@ -31,9 +31,9 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/text/mask"
-	"github.com/solevip/solevip/proc"
 )
 
 // defaultTimeout is for a run that doesn't wait for the power to change.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 

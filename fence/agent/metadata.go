@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/internal/host/proc"
 )
 
 // readTimeout bounds asking an agent for its metadata, which speaks to no device.

@@ -18,8 +18,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/cert"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/need"
 	"github.com/solevip/solevip/test/kit/tier"

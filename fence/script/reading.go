@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/internal/host/proc"
 )
 
 // Doubt says why a reading of off counts only after a successful off. A status such as

@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/text/printable"
-	"github.com/solevip/solevip/proc"
 )
 
 // A script can add to its exit status with lines of the form "solevip: KIND: TEXT". These are the

@@ -25,8 +25,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/proc"
 )
 
 // statusOff is the exit status by which `status` says that power is off.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/test/kit/deaddisk"
 	"github.com/solevip/solevip/test/kit/need"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/internal/db/locate"
+	"github.com/solevip/solevip/database/locate"
 	"github.com/solevip/solevip/test/kit/lab"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/database/proof"
 )
 
 // breakLog makes the next rotation of the binary log fail, and returns how to mend that. The server

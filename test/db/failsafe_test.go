@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/internal/cert"
 	"github.com/solevip/solevip/test/kit/lab"
 	"github.com/solevip/solevip/test/kit/need"
 	"github.com/solevip/solevip/test/kit/tier"

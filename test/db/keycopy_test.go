@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/servercert"
+	"github.com/solevip/solevip/database/servercert"
 	"github.com/solevip/solevip/test/kit/lab"
 	"github.com/solevip/solevip/test/kit/postgres"
 	"github.com/solevip/solevip/test/kit/tier"

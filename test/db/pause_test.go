@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/database/proof"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/solevip/solevip/internal/db/dbkind"
+	"github.com/solevip/solevip/internal/dbkind"
 	"github.com/solevip/solevip/test/kit/lab"
 	"github.com/solevip/solevip/test/kit/tier"
 )

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/api/dbstatus"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/status/dbstatus"
 	"github.com/solevip/solevip/test/kit/lab"
 	"github.com/solevip/solevip/test/kit/tier"
 )

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/failpoint"
+	"github.com/solevip/solevip/database/failpoint"
 	"github.com/solevip/solevip/test/kit/lab"
 	"github.com/solevip/solevip/test/kit/tier"
 )

@@ -24,7 +24,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"github.com/solevip/solevip/internal/db/servercert"
+	"github.com/solevip/solevip/database/servercert"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/companyca"
 	"github.com/solevip/solevip/test/kit/lab"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/internal/db/dbkind"
+	"github.com/solevip/solevip/internal/dbkind"
 )
 
 func TestTheDocumentsNameTheTestedVersions(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/internal/db/dbkind"
+	"github.com/solevip/solevip/internal/dbkind"
 )
 
 var driverParts = []string{"probe", "process", "role", "replication", "seeder", "installer"}

@@ -36,9 +36,9 @@ var plainAllowed = map[string]string{
 	"database/mariadb.reachedServer":             "likewise",
 	"database/postgresql/internal/localwal.Dump": "its directory is a new temporary one",
 	"database/postgresql/internal/relay":         "its directory is a new temporary one",
-	"internal/db/locate.ReadRecord":              "its file is in solevip's state directory",
-	"internal/db/locate.unit":                    "its file is in systemd's directory",
-	"internal/db/locate/process.go":              "it reads the kernel's files",
+	"database/locate.ReadRecord":                 "its file is in solevip's state directory",
+	"database/locate.unit":                       "its file is in systemd's directory",
+	"database/locate/process.go":                 "it reads the kernel's files",
 }
 
 // plainFiles checks that database code reaches files through package confine. A plain call is

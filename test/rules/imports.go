@@ -44,7 +44,7 @@ func checksPrerequisites(dir, own string) bool {
 }
 
 // failpoints may be imported wherever a database procedure has effects.
-const failpoints = "internal/db/failpoint"
+const failpoints = "database/failpoint"
 
 func marksPoints(dir, own string) bool {
 	return own == failpoints && !slices.Contains(pure, dir) &&
@@ -52,14 +52,14 @@ func marksPoints(dir, own string) bool {
 }
 
 // confinement may be imported wherever the files of a database are used.
-const confinement = "internal/db/confine"
+const confinement = "database/internal/confine"
 
 func confinesFiles(dir, own string) bool {
 	return own == confinement && !slices.Contains(pure, dir) && usesServerFiles(dir)
 }
 
 func usesServerFiles(dir string) bool {
-	return strings.HasPrefix(dir, "database/") || dir == "internal/db/locate" || dir == "internal/db/logincheck" ||
+	return strings.HasPrefix(dir, "database/") || dir == "database/locate" || dir == "database/logincheck" ||
 		strings.HasPrefix(dir, "cmd/solevip/internal/db")
 }
 

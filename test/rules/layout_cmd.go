@@ -14,11 +14,11 @@ var cmdArea = area{
 				"cmd/internal/flaghelp",
 				"cmd/solevip/internal/...", "api/...", "arbiter/...", "balance/...", "ipvs", "cert", "claim",
 				"config", "daemon", "database/...", "doctor", "fence/...", "health", "hook",
-				"internal/db/dbdriver", "internal/db/dbkind", "internal/db/locate",
-				"internal/status/dbstatus", "internal/db/drift", "internal/db/logincheck",
+				"database/dbdriver", "internal/dbkind", "database/locate",
+				"api/dbstatus", "database/drift", "database/logincheck",
 				"internal/host/hardware", "keepalived", "metrics", "notify/...", "proc", "raftnode",
 				"signals", "vip", "vrrp/...", "watchdog", "internal/host/input", "internal/network/limit",
-				"internal/status/outage", "internal/text/printable", "internal/status/tasks", "vip/saved",
+				"api/outage", "internal/text/printable", "api/tasks", "vip/saved",
 			},
 			why: "the product does not contain its tests",
 		},
@@ -40,15 +40,15 @@ var cmdArea = area{
 		parts + "cli": {may: []string{parts + "hint", "config"}, why: part},
 		parts + "dbinit": {
 			may: []string{
-				"api", parts + "hint", "database", "internal/db/dbkind", "internal/status/dbstatus",
+				"api", parts + "hint", "database", "internal/dbkind", "api/dbstatus",
 				"internal/text/printable",
 			},
 			why: part,
 		},
 		parts + "dbloss": {
 			may: []string{
-				"api", "arbiter", parts + "dbinit", "database", "database/local", "internal/status/dbstatus",
-				"internal/text/printable", "internal/db/proof",
+				"api", "arbiter", parts + "dbinit", "database", "database/local", "api/dbstatus",
+				"internal/text/printable", "database/proof",
 			},
 			why: part,
 		},
@@ -66,8 +66,8 @@ var cmdArea = area{
 		},
 		parts + "examine": {
 			may: []string{
-				"internal/host/autoupdate", "internal/host/systemctl", "internal/db/dbkind",
-				"internal/db/logincheck", "api", "arbiter", "arbiter/remote", parts + "app", parts + "cli",
+				"internal/host/autoupdate", "internal/host/systemctl", "internal/dbkind",
+				"database/logincheck", "api", "arbiter", "arbiter/remote", parts + "app", parts + "cli",
 				parts + "lineage", parts + "perm", parts + "reload", parts + "wire", parts + "wire/certs",
 				parts + "wire/checks", parts + "wire/databases", parts + "wire/fencing",
 				parts + "wire/ledgers", parts + "wire/network", parts + "wire/startup", "config", "daemon",
@@ -93,7 +93,7 @@ var cmdArea = area{
 		parts + "scaffold": {
 			may: []string{
 				"cert", parts + "app", parts + "cli", parts + "hint", parts + "perm", parts + "wire/certs",
-				parts + "wire/fencing", "config", "doctor", "fence/agent", "internal/db/dbkind",
+				parts + "wire/fencing", "config", "doctor", "fence/agent", "internal/dbkind",
 				"internal/host/input", "internal/text/printable", "keepalived",
 			},
 			why: part,
@@ -126,7 +126,7 @@ var cmdArea = area{
 		},
 		parts + "wire/balancing": {
 			may: []string{
-				"balance", "balance/director", "claim", parts + "hint", parts + "wire/checks",
+				"balance", "daemon/balance/director", "claim", parts + "hint", parts + "wire/checks",
 				parts + "wire/network", parts + "wire/startup", "config", "daemon", "ipvs", "notify", "proc",
 			},
 			why: section,
@@ -137,7 +137,7 @@ var cmdArea = area{
 		},
 		parts + "wire/checks": {
 			may: []string{
-				"api", "balance", "balance/director", parts + "wire/certs", parts + "wire/startup", "config",
+				"api", "balance", "daemon/balance/director", parts + "wire/certs", parts + "wire/startup", "config",
 				"daemon", "health", "metrics",
 			},
 			why: section,
@@ -145,13 +145,13 @@ var cmdArea = area{
 		parts + "wire/clients": {
 			may: []string{
 				parts + "wire/certs", parts + "wire/failsafe", parts + "wire/startup", "config",
-				"internal/cluster/clientlist", "internal/cluster/promise", "vip",
+				"vip/clientlist", "arbiter/promise", "vip",
 			},
 			why: section,
 		},
 		parts + "wire/listening": {
 			may: []string{
-				parts + "app", "config", "database", "durable", "vip", "internal/db/exposure", "internal/db/locate",
+				parts + "app", "config", "database", "durable", "vip", "database/exposure", "database/locate",
 				"internal/host/portfilter", "internal/host/sleep", "internal/host/systemctl",
 			},
 			why: "it applies one policy for the commands and the daemon, and knows no kind of server",
@@ -159,17 +159,17 @@ var cmdArea = area{
 		parts + "wire/databases": {
 			may: []string{
 				parts + "wire/listening",
-				"internal/db/logincheck", "internal/db/locate", "durable", "cmd/solevip/internal/app",
+				"database/logincheck", "database/locate", "durable", "cmd/solevip/internal/app",
 				parts + "wire/certs", parts + "wire/startup", "config", "daemon", "database",
-				"database/account", "database/transfer", "internal/db/dbdriver", "internal/db/dbkind",
-				"internal/db/drift", "internal/host/sleep", "vip", "database/keycopy",
+				"database/account", "database/transfer", "database/dbdriver", "internal/dbkind",
+				"database/drift", "internal/host/sleep", "vip", "database/keycopy",
 			},
 			why: section,
 		},
 		parts + "wire/failsafe": {
 			may: []string{
 				"api", "arbiter", "arbiter/wire", "cert", "claim", parts + "wire/certs",
-				parts + "wire/startup", "config", "daemon", "internal/cluster/promise", "raftnode",
+				parts + "wire/startup", "config", "daemon", "arbiter/promise", "raftnode",
 				parts + "app",
 			},
 			why: section,
@@ -199,7 +199,7 @@ var cmdArea = area{
 		parts + "wire/notifiers": {
 			may: []string{
 				parts + "app", parts + "wire/certs", parts + "wire/startup", "config", "daemon", "notify",
-				"notify/courier", "notify/fifo", "notify/mail", "notify/script", "notify/webhook", "proc",
+				"daemon/notify/courier", "daemon/notify/fifo", "daemon/notify/mail", "daemon/notify/script", "daemon/notify/webhook", "proc",
 			},
 			why: section,
 		},
@@ -251,7 +251,7 @@ var cmdArea = area{
 		{"golang.org/x/term", []string{"cmd/solevip", "cmd/solevip/internal/cli"}, "the terminal is the command's"},
 		{
 			"github.com/coreos/go-systemd",
-			[]string{"cmd/solevip/internal/app", "cmd/solevip/internal/reload", "internal/service/unit"},
+			[]string{"cmd/solevip/internal/app", "cmd/solevip/internal/reload", "daemon/service/unit"},
 			"the service manager is the command's, and that of the item that runs units",
 		},
 	},

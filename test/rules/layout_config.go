@@ -5,7 +5,7 @@ var configArea = area{
 	rows: map[string]row{
 		"config": {
 			may: []string{
-				"config/internal/...", "internal/db/dbkind", "internal/host/input", "internal/text/printable",
+				"config/internal/...", "internal/dbkind", "internal/host/input", "internal/text/printable",
 				"internal/service", "internal/network/webtemplate",
 			},
 			why: "it turns a file into values, and only cmd reads them",
@@ -34,7 +34,7 @@ var configArea = area{
 		"config/internal/program": {
 			may: []string{
 				"config/internal/files", "config/internal/report", "internal/host/input",
-				"internal/text/shell",
+				"config/internal/shell",
 			},
 			why: "it inspects programs, and runs none",
 		},

@@ -6,8 +6,8 @@ var daemonArea = area{
 		"daemon": {
 			may: []string{
 				"api", "arbiter", "claim", "daemon/internal/...", "database", "fence", "health", "hook",
-				"internal/status/lasterror", "internal/db/proof", "internal/service",
-				"internal/status/substance", "notify", "proc", "vrrp", "internal/host/sleep",
+				"daemon/internal/lasterror", "database/proof", "internal/service",
+				"daemon/internal/substance", "notify", "proc", "vrrp", "internal/host/sleep",
 			},
 			why: "it performs actions and decides nothing; adapters are handed to it by cmd, which " +
 				"alone knows the file",
@@ -15,7 +15,7 @@ var daemonArea = area{
 		"daemon/internal/alert": {
 			may: []string{
 				"api", "arbiter", "claim", "daemon/internal/rundir", "daemon/internal/snapshot",
-				"daemon/internal/status", "database", "internal/status/verdict", "notify",
+				"daemon/internal/status", "database", "api/verdict", "notify",
 			},
 			why: "it reports changes of the status, and no rule reads it",
 		},
@@ -48,8 +48,8 @@ var daemonArea = area{
 		},
 		"daemon/internal/fitness": {
 			may: []string{
-				"arbiter", "daemon/internal/snapshot", "health", "internal/db/proof",
-				"internal/status/verdict", "vrrp",
+				"arbiter", "daemon/internal/snapshot", "health", "database/proof",
+				"api/verdict", "vrrp",
 			},
 			why: "it computes from a snapshot, and has no effects",
 		},
@@ -62,8 +62,8 @@ var daemonArea = area{
 		},
 		"daemon/internal/history": {
 			may: []string{
-				"api", "arbiter", "claim", "daemon/internal/snapshot", "internal/status/findings",
-				"internal/status/lasterror", "internal/service", "internal/status/verdict",
+				"api", "arbiter", "claim", "daemon/internal/snapshot", "daemon/internal/findings",
+				"daemon/internal/lasterror", "internal/service", "api/verdict",
 			},
 			why: "it records for people, and no rule reads it",
 		},
@@ -90,8 +90,8 @@ var daemonArea = area{
 				"daemon/internal/fencer", "daemon/internal/fitness", "daemon/internal/history",
 				"daemon/internal/ledger", "daemon/internal/mailbox", "daemon/internal/rundir",
 				"daemon/internal/snapshot", "daemon/internal/status", "database", "fence", "internal/private",
-				"internal/db/proof", "internal/service", "internal/status/verdict", "internal/host/sleep",
-				"internal/status/drain",
+				"database/proof", "internal/service", "api/verdict", "internal/host/sleep",
+				"api/drain",
 			},
 			why: "it sees the loop's state only as snapshots",
 		},
@@ -108,8 +108,8 @@ var daemonArea = area{
 		},
 		"daemon/internal/snapshot": {
 			may: []string{
-				"api", "arbiter", "claim", "database", "fence", "health", "internal/status/lasterror",
-				"internal/db/proof", "internal/service", "internal/status/verdict", "vrrp",
+				"api", "arbiter", "claim", "database", "fence", "health", "daemon/internal/lasterror",
+				"database/proof", "internal/service", "api/verdict", "vrrp",
 			},
 			why: "it is plain values, and must not reach anything that the loop changes",
 		},
@@ -121,8 +121,8 @@ var daemonArea = area{
 			may: []string{
 				"api", "arbiter", "claim", "daemon/internal/confdiff", "daemon/internal/failback",
 				"daemon/internal/fitness", "daemon/internal/snapshot", "database", "fence",
-				"internal/status/findings", "internal/status/lasterror", "internal/db/proof",
-				"internal/service", "internal/status/tasks", "internal/status/verdict", "vrrp",
+				"daemon/internal/findings", "daemon/internal/lasterror", "database/proof",
+				"internal/service", "api/tasks", "api/verdict", "vrrp",
 			},
 			why: "it computes from a snapshot, and has no effects",
 		},

@@ -5,15 +5,15 @@ var databaseArea = area{
 	rows: map[string]row{
 		"database": {
 			may: []string{
-				"database/internal/control", "database/internal/runner", "internal/db/dbstate",
+				"database/internal/control", "database/internal/runner", "database/dbstate",
 				"database/internal/poll", "database/internal/gauge", "arbiter", "database/internal/hold",
-				"internal/private", "internal/db/proof",
-				"internal/db/lag", "proc", "internal/network/screen",
+				"internal/private", "database/proof",
+				"database/internal/lag", "proc", "internal/network/screen",
 			},
 			why: "it keeps the order between a server and the ledger, and knows neither which server nor who asks",
 		},
 		"database/account": {
-			may: []string{"database", "database/local", "durable", "internal/host/input", "internal/db/logincheck"},
+			may: []string{"database", "database/local", "durable", "internal/host/input", "database/logincheck"},
 			why: "it keeps the members' login, and knows no kind of server and no transport",
 		},
 		"database/internal/backup": {
@@ -22,15 +22,15 @@ var databaseArea = area{
 		},
 		"database/internal/drivertest": {
 			may: []string{
-				"database/internal/control", "database/internal/runner", "internal/db/dbstate",
+				"database/internal/control", "database/internal/runner", "database/dbstate",
 				"database/internal/syncset", "arbiter", "database",
 			},
 			why: "one test bench for every kind of server knows none of them",
 		},
 		"database/internal/control": {
 			may: []string{
-				"arbiter", "internal/db/dbstate", "database/internal/hold", "internal/db/proof",
-				"internal/db/lag",
+				"arbiter", "database/dbstate", "database/internal/hold", "database/proof",
+				"database/internal/lag",
 				"database/internal/syncset",
 			},
 			why: "it is pure: the keeper's decisions",
@@ -47,20 +47,20 @@ var databaseArea = area{
 		},
 		"database/internal/mysqlbase": {
 			may: []string{
-				"internal/db/drift", "database/internal/relaysync", "internal/db/logincheck",
-				"internal/host/systemctl", "internal/network/rawio", "internal/db/locate",
-				"database/internal/runner", "internal/db/dbstate", "database", "database/account",
+				"database/drift", "database/internal/relaysync", "database/logincheck",
+				"internal/host/systemctl", "internal/network/rawio", "database/locate",
+				"database/internal/runner", "database/dbstate", "database", "database/account",
 				"database/internal/backup", "database/internal/demote", "database/internal/gauge",
 				"database/internal/logfile", "database/internal/poll", "database/internal/rehearsal",
 				"database/internal/setup", "database/internal/tool", "database/internal/unit",
-				"database/local", "internal/private", "proc", "internal/db/lag",
+				"database/local", "internal/private", "proc", "database/internal/lag",
 				"database/internal/trust",
 			},
 			why: "it has what two adapters share, and knows neither",
 		},
 		"database/internal/poll": {why: "it waits, and knows no question"},
 		"database/internal/rehearsal": {
-			may: []string{"database/local", "internal/db/dbstate"},
+			may: []string{"database/local", "database/dbstate"},
 			why: "it paces a rehearsal and tests files, and knows no kind of server",
 		},
 		"database/internal/relaysync": {
@@ -76,7 +76,7 @@ var databaseArea = area{
 			why: "it runs programs, and knows no kind of server",
 		},
 		"database/internal/trust": {
-			may: []string{"database", "database/account", "internal/db/logincheck", "internal/db/servercert"},
+			may: []string{"database", "database/account", "database/logincheck", "database/servercert"},
 			why: "it knows the members' certificates, and no kind of server",
 		},
 		"database/internal/unit": {
@@ -86,44 +86,44 @@ var databaseArea = area{
 		"database/local": {
 			may: []string{
 				"database/internal/poll", "proc", "database/internal/gauge", "database", "durable",
-				"internal/db/dbstate", "internal/host/sockdiag",
+				"database/dbstate", "internal/host/sockdiag",
 			},
 			why: "it knows this machine, and no kind of server",
 		},
 		"database/mariadb": {
 			may: []string{
-				"internal/db/logincheck", "internal/db/locate", "database/internal/runner",
-				"internal/db/dbstate", "database/internal/poll", "database/internal/relaysync",
+				"database/logincheck", "database/locate", "database/internal/runner",
+				"database/dbstate", "database/internal/poll", "database/internal/relaysync",
 				"database/internal/backup", "database/internal/gauge", "database", "database/account",
 				"database/internal/logfile", "durable", "database/internal/setup", "database/internal/unit",
 				"database/internal/mysqlbase", "database/internal/tool", "database/local", "internal/private",
-				"proc", "internal/db/lag", "database/keycopy",
-				"internal/db/servercert",
+				"proc", "database/internal/lag", "database/keycopy",
+				"database/servercert",
 			},
 			why: adapter,
 		},
 		"database/mysql": {
 			may: []string{
-				"internal/db/logincheck", "internal/db/locate", "database/internal/runner",
-				"internal/db/dbstate", "database/internal/poll", "database/internal/relaysync",
+				"database/logincheck", "database/locate", "database/internal/runner",
+				"database/dbstate", "database/internal/poll", "database/internal/relaysync",
 				"database/internal/backup", "database/internal/gauge", "database", "database/account",
 				"database/internal/logfile", "database/internal/setup", "database/internal/unit",
 				"database/internal/mysqlbase", "database/internal/tool", "database/local", "durable",
-				"internal/private", "proc", "internal/db/lag", "database/keycopy",
-				"internal/db/servercert",
+				"internal/private", "proc", "database/internal/lag", "database/keycopy",
+				"database/servercert",
 			},
 			why: adapter,
 		},
 		"database/postgresql": {
 			may: []string{
-				"internal/host/systemctl", "internal/db/logincheck", "internal/db/locate",
-				"database/internal/runner", "internal/db/dbstate", "database", "database/account",
+				"internal/host/systemctl", "database/logincheck", "database/locate",
+				"database/internal/runner", "database/dbstate", "database", "database/account",
 				"database/internal/backup", "database/internal/demote", "database/internal/gauge",
 				"database/internal/poll", "database/internal/rehearsal", "database/internal/setup",
 				"database/internal/tool", "database/internal/unit", "database/local", "durable",
 				"internal/text/mask", "internal/private", "proc", "database/postgresql/internal/...",
 				"database/keycopy",
-				"internal/db/servercert",
+				"database/servercert",
 			},
 			why: adapter,
 		},
@@ -157,7 +157,7 @@ var databaseArea = area{
 		"database/postgresql/internal/hba": {why: "it makes lines of a file, and reads none"},
 		"database/postgresql/internal/install": {
 			may: []string{
-				"internal/db/locate", "database", "database/internal/gauge", "database/internal/setup",
+				"database/locate", "database", "database/internal/gauge", "database/internal/setup",
 				"database/internal/tool", "database/postgresql/internal/datadir",
 				"database/postgresql/internal/wal", "proc",
 			},
@@ -190,18 +190,18 @@ var databaseArea = area{
 			may: []string{
 				"database/postgresql/internal/pgsql", "database/internal/poll", "database",
 				"database/postgresql/internal/kept", "database/postgresql/internal/postmaster",
-				"database/local", "internal/db/dbstate",
+				"database/local", "database/dbstate",
 			},
 			why: "it tries logins, and decides nothing",
 		},
 		"database/postgresql/internal/peertls": {
-			may: []string{"database/account", "internal/db/logincheck"},
+			may: []string{"database/account", "database/logincheck"},
 			why: "it chooses how a server is verified, and opens no connection",
 		},
 		"database/postgresql/internal/pgsql": {
 			may: []string{
 				"database/postgresql/internal/peertls",
-				"internal/network/rawio", "internal/db/locate", "database/local", "database",
+				"internal/network/rawio", "database/locate", "database/local", "database",
 				"database/internal/poll", "database/postgresql/internal/kept",
 				"database/postgresql/internal/postmaster",
 			},
@@ -221,7 +221,7 @@ var databaseArea = area{
 				"database/postgresql/internal/autoconf", "database/postgresql/internal/datadir",
 				"database/postgresql/internal/pgsql", "database/postgresql/internal/postmaster",
 				"database/postgresql/internal/standbys", "database/postgresql/internal/wal",
-				"internal/db/lag",
+				"database/internal/lag",
 			},
 			why: "it interprets the server's state, and takes no step",
 		},
@@ -240,13 +240,13 @@ var databaseArea = area{
 		"database/postgresql/internal/servertls": {
 			may: []string{
 				"database/postgresql/internal/datadir", "database/postgresql/internal/peertls",
-				"database/postgresql/internal/pgsql", "internal/db/servercert",
+				"database/postgresql/internal/pgsql", "database/servercert",
 			},
 			why: "it turns TLS on, and doesn't decide when",
 		},
 		"database/postgresql/internal/settings": {
 			may: []string{
-				"internal/db/drift", "database", "database/postgresql/internal/access",
+				"database/drift", "database", "database/postgresql/internal/access",
 				"database/internal/setup", "database/postgresql/internal/autoconf",
 				"database/postgresql/internal/install", "database/postgresql/internal/pgsql",
 				"database/postgresql/internal/role", "database/postgresql/internal/replstate",
@@ -258,7 +258,7 @@ var databaseArea = area{
 				"database", "database/internal/poll", "database/local",
 				"database/postgresql/internal/datadir", "database/postgresql/internal/pgsql",
 				"database/postgresql/internal/settings", "database/postgresql/internal/standbys",
-				"database/postgresql/internal/replstate", "database/postgresql/internal/wal", "internal/db/dbstate",
+				"database/postgresql/internal/replstate", "database/postgresql/internal/wal", "database/dbstate",
 			},
 			why: "it manages physical slots, lists the users' slots, and decides no step",
 		},
@@ -269,7 +269,7 @@ var databaseArea = area{
 		"database/postgresql/internal/standbys": {
 			may: []string{
 				"database", "database/postgresql/internal/datadir", "database/postgresql/internal/pgsql",
-				"database/postgresql/internal/wal", "internal/db/dbstate",
+				"database/postgresql/internal/wal", "database/dbstate",
 			},
 			why: "it identifies connections, and changes nothing",
 		},
@@ -287,59 +287,59 @@ var databaseArea = area{
 			why: "it parses a listing, and runs no program",
 		},
 		"database/keycopy": {
-			may: []string{"database", "database/internal/poll", "internal/db/logincheck"},
+			may: []string{"database", "database/internal/poll", "database/logincheck"},
 			why: "it copies generated keys, and knows no driver and no transport",
 		},
 		"database/transfer": {
 			may: []string{"database/account", "cert", "internal/network/limit"},
 			why: adapter + "; what a copy consists of is the servers'",
 		},
-		"internal/db/dbdriver": {
+		"database/dbdriver": {
 			may: []string{
-				"internal/db/logincheck", "internal/db/locate", "database", "database/account",
-				"database/mariadb", "database/mysql", "database/postgresql", "internal/db/dbkind", "database/keycopy",
+				"database/logincheck", "database/locate", "database", "database/account",
+				"database/mariadb", "database/mysql", "database/postgresql", "internal/dbkind", "database/keycopy",
 			},
 			why: "it alone knows every driver, and it knows neither the file nor the daemon",
 		},
-		"internal/db/dbstate": {
-			may: []string{"internal/db/lag", "internal/private"},
+		"database/dbstate": {
+			may: []string{"database/internal/lag", "internal/private"},
 			why: "it has only values",
 		},
-		"internal/db/lag": {why: "it is pure: arithmetic on log positions"},
+		"database/internal/lag": {why: "it is pure: arithmetic on log positions"},
 		"database/internal/hold": {
-			may: []string{"internal/db/dbstate", "internal/network/screen"},
+			may: []string{"database/dbstate", "internal/network/screen"},
 			why: "it is pure: when answers to clients are held back",
 		},
 		"database/internal/syncset": {
-			may: []string{"internal/db/dbstate"},
+			may: []string{"database/dbstate"},
 			why: "it is pure: whether the right standby acknowledged",
 		},
-		"internal/db/locate": {
+		"database/locate": {
 			may: []string{"database", "database/local", "internal/host/systemctl", "proc"},
 			why: "it finds a server without a login, for the drivers and the wiring",
 		},
-		"internal/db/logincheck": {
-			may: []string{"internal/db/servercert"},
+		"database/logincheck": {
+			may: []string{"database/servercert"},
 			why: "it compares what clients rely on, and knows no driver and no transport",
 		},
-		"internal/db/servercert": {why: "it makes certificates, and reads no file"},
-		"internal/db/failpoint":  {why: leaf},
-		"internal/db/confine": {
+		"database/servercert": {why: "it makes certificates, and reads no file"},
+		"database/failpoint":  {why: leaf},
+		"database/internal/confine": {
 			may: []string{"durable", "proc"},
 			why: "it decides whose rights a file operation has, and knows no kind of server",
 		},
-		"internal/db/exposure": {why: "it is pure: it decides at which addresses a server is reachable"},
+		"database/exposure": {why: "it is pure: it decides at which addresses a server is reachable"},
 		"internal/host/portfilter": {
 			may: []string{"internal/host/sockdiag"},
 			why: "it filters the sockets of a port, and knows no database",
 		},
-		"internal/db/dbkind": {why: "config reads it, and must link no driver"},
+		"internal/dbkind": {why: "config reads it, and must link no driver"},
 	},
 	modules: []foreign{
 		{
 			"golang.org/x/sys/unix",
 			[]string{
-				"database/local", "database/postgresql/internal/pgsql", "internal/db/confine",
+				"database/local", "database/postgresql/internal/pgsql", "database/internal/confine",
 				"internal/host/portfilter",
 			},
 			"system calls are the adapters', and the clock is daemon's",

@@ -12,8 +12,8 @@ var generalArea = area{
 		},
 		"api/page": {
 			may: []string{
-				"api", "internal/status/dbstatus", "internal/network/limit", "internal/text/printable",
-				"internal/status/tasks", "internal/text/rewrite",
+				"api", "api/dbstatus", "internal/network/limit", "internal/text/printable",
+				"api/tasks", "internal/text/rewrite",
 			},
 			why: "it shows the words of a status, and knows nothing of who found them",
 		},
@@ -26,42 +26,42 @@ var generalArea = area{
 		"signals": {why: "whatever it imported would be initialised before it, and it must be among the first"},
 
 		"internal/problem": {why: "every part may import it, so it imports none"},
-		"internal/status/drain": {
+		"api/drain": {
 			may: []string{"api"},
 			why: "it is pure: when the cluster in a status can spare a node",
 		},
-		"internal/status/outage": {
-			may: []string{"api", "internal/status/verdict"},
+		"api/outage": {
+			may: []string{"api", "api/verdict"},
 			why: "it is pure: what a command would do to the groups in a status",
 		},
-		"internal/status/dbstatus": {
-			may: []string{"api", "internal/text/printable", "internal/status/tasks"},
+		"api/dbstatus": {
+			may: []string{"api", "internal/text/printable", "api/tasks"},
 			why: "it is pure: the words for a database's status",
 		},
-		"internal/status/tasks": {
-			may: []string{"api", "internal/status/verdict"},
+		"api/tasks": {
+			may: []string{"api", "api/verdict"},
 			why: "it is pure: one list of problems from a status",
 		},
-		"internal/cluster/batch": {why: leaf},
-		"internal/host/input":    {why: leaf},
-		"internal/cluster/promise": {
+		"arbiter/batch":       {why: leaf},
+		"internal/host/input": {why: leaf},
+		"arbiter/promise": {
 			may: []string{"arbiter/wire", "cert", "claim", "internal/network/limit", "internal/text/printable"},
 			why: "it carries promises, and decides none",
 		},
-		"internal/cluster/clientlist": {
+		"vip/clientlist": {
 			may: []string{"arbiter/wire", "cert"},
 			why: "it keeps and carries lists, and sends no packet to a client",
 		},
-		"internal/network/rawio":     {why: leaf},
-		"internal/network/limit":     {why: leaf},
-		"internal/network/screen":    {why: leaf},
-		"internal/text/printable":    {may: []string{"internal/text/rewrite"}, why: "it only changes text"},
-		"internal/text/rewrite":      {why: leaf},
-		"internal/private":           {why: leaf},
-		"internal/cluster/rafttrace": {why: leaf},
-		"internal/cluster/resend":    {why: leaf},
-		"internal/text/shell":        {why: leaf},
-		"internal/text/spelling":     {why: leaf},
+		"internal/network/rawio":  {why: leaf},
+		"internal/network/limit":  {why: leaf},
+		"internal/network/screen": {why: leaf},
+		"internal/text/printable": {may: []string{"internal/text/rewrite"}, why: "it only changes text"},
+		"internal/text/rewrite":   {why: leaf},
+		"internal/private":        {why: leaf},
+		"raftnode/rafttrace":      {why: leaf},
+		"arbiter/resend":          {why: leaf},
+		"config/internal/shell":   {why: leaf},
+		"internal/text/spelling":  {why: leaf},
 
 		"fence":         {why: "it declares Fencer and runs levels; devices know it, not the other way round"},
 		"fence/ipmi":    {may: []string{"fence", "fence/ipmi/internal/verify", "internal/host/sleep"}, why: adapter},
@@ -87,67 +87,67 @@ var generalArea = area{
 		"vrrp/conn": {may: []string{"vrrp"}, why: adapter},
 		"hook":      {may: []string{"internal/text/printable", "proc"}, why: adapter},
 		"watchdog":  {why: adapter},
-		"health":    {may: []string{"health/internal/links", "internal/text/mask", "proc"}, why: adapter},
+		"health":    {may: []string{"daemon/health/internal/links", "internal/text/mask", "proc"}, why: adapter},
 
-		"internal/status/substance": {
+		"daemon/internal/substance": {
 			may: []string{"api"},
 			why: "it compares statuses, and knows nothing of who made them",
 		},
-		"internal/status/verdict": {
+		"api/verdict": {
 			may: []string{"api"},
 			why: "it is pure: whether a group would survive the next failure",
 		},
-		"internal/status/findings": {
-			may: []string{"api", "arbiter", "internal/status/lasterror", "internal/service"},
+		"daemon/internal/findings": {
+			may: []string{"api", "arbiter", "daemon/internal/lasterror", "internal/service"},
 			why: "it is pure: how findings are kept in the ledger",
 		},
-		"internal/status/lasterror": {
+		"daemon/internal/lasterror": {
 			may: []string{"internal/text/printable"},
 			why: "it packs values, and knows neither the ledger nor who reads them",
 		},
-		"internal/db/proof": {
-			may: []string{"arbiter", "internal/db/dbstate", "internal/db/lag"},
+		"database/proof": {
+			may: []string{"arbiter", "database/dbstate", "database/internal/lag"},
 			why: "it is pure: the verdict on a partner, from what the nodes report",
 		},
-		"internal/db/drift": {
+		"database/drift": {
 			may: []string{"database", "internal/text/printable"},
 			why: "it compares settings, and knows no kind of server and no transport",
 		},
 
-		"internal/cluster/rejection": {why: leaf},
-		"internal/host/autoupdate":   {why: leaf},
-		"internal/host/room":         {why: leaf},
-		"internal/host/sleep":        {why: leaf},
-		"internal/host/sockdiag":     {why: leaf},
-		"internal/host/thread":       {why: leaf},
+		"arbiter/rejection":        {why: leaf},
+		"internal/host/autoupdate": {why: leaf},
+		"internal/host/room":       {why: leaf},
+		"internal/host/sleep":      {why: leaf},
+		"internal/host/sockdiag":   {why: leaf},
+		"internal/host/thread":     {why: leaf},
 
 		"balance": {may: []string{"api"}, why: "it is pure: what the kernel's load balancer should contain"},
-		"balance/director": {
+		"daemon/balance/director": {
 			may: []string{"api", "balance", "health", "proc"},
 			why: "it stands beside the daemon, and is handed the kernel",
 		},
-		"balance/balancetest": {may: []string{"balance"}, why: "a model of the kernel knows nothing of who calls it"},
-		"ipvs":                {may: []string{"balance"}, why: adapter},
+		"daemon/balance/balancetest": {may: []string{"balance"}, why: "a model of the kernel knows nothing of who calls it"},
+		"ipvs":                       {may: []string{"balance"}, why: adapter},
 
-		"health/internal/links": {why: "it reports what the kernel says of links, and judges nothing"},
+		"daemon/health/internal/links": {why: "it reports what the kernel says of links, and judges nothing"},
 
 		"metrics": {may: []string{"api"}, why: "it shows the words of a status, and knows nothing of who found them"},
 		"notify": {
 			may: []string{"api"},
 			why: "it is pure: what is told, in which order, how often; in the words of a status",
 		},
-		"notify/courier": {may: []string{"notify"}, why: "it takes events to targets and knows none of them"},
-		"notify/script":  {may: []string{"notify", "proc"}, why: adapter},
-		"notify/fifo":    {may: []string{"notify"}, why: adapter},
-		"notify/mail":    {may: []string{"notify", "internal/text/mask", "internal/network/web"}, why: adapter},
-		"notify/webhook": {may: []string{"notify", "internal/text/mask", "internal/network/web"}, why: adapter},
+		"daemon/notify/courier": {may: []string{"notify"}, why: "it takes events to targets and knows none of them"},
+		"daemon/notify/script":  {may: []string{"notify", "proc"}, why: adapter},
+		"daemon/notify/fifo":    {may: []string{"notify"}, why: adapter},
+		"daemon/notify/mail":    {may: []string{"notify", "internal/text/mask", "internal/network/web"}, why: adapter},
+		"daemon/notify/webhook": {may: []string{"notify", "internal/text/mask", "internal/network/web"}, why: adapter},
 
 		"doctor": {
-			may: []string{"api", "internal/host/room", "internal/status/verdict"},
+			may: []string{"api", "internal/host/room", "api/verdict"},
 			why: "it judges what others have seen, and looks at nothing",
 		},
 		"keepalived": {
-			may: []string{"internal/text/shell"},
+			may: []string{"config/internal/shell"},
 			why: "it turns another program's file into text, and runs nothing",
 		},
 
@@ -162,13 +162,13 @@ var generalArea = area{
 			may: []string{"test/kit/bmc/lockout"},
 			why: "a simulated device knows nothing of who calls it",
 		},
-		"test/kit/mariadbd":  {may: []string{"internal/db/servercert"}, why: "a real server knows no caller"},
+		"test/kit/mariadbd":  {may: []string{"database/servercert"}, why: "a real server knows no caller"},
 		"test/kit/companyca": {why: leaf},
 		"test/kit/mysqld":    {may: []string{"test/kit/tier"}, why: "a real server knows nothing of who calls it"},
 		"test/kit/smtpd":     {why: "a mail server knows nothing of who calls it"},
 		"test/kit/lab": {
 			may: []string{
-				"api", "cert", "internal/status/tasks",
+				"api", "cert", "api/tasks",
 				"test/kit/bmc", "test/kit/guest", "test/kit/ports", "test/kit/simnet",
 			},
 			why: "the lab drives the built binary from outside, as a user does",
@@ -197,7 +197,7 @@ var generalArea = area{
 		"test/kit/ocf":      {why: leaf},
 		"test/kit/nstest":   {why: leaf},
 		"test/kit/tuning": {
-			may: []string{"database", "internal/db/drift"},
+			may: []string{"database", "database/drift"},
 			why: "one check for every kind of server knows none of them",
 		},
 		"test/kit/ports":     {why: leaf},
@@ -214,7 +214,7 @@ var generalArea = area{
 		"test/rules":         {why: leaf},
 
 		"test/run": {
-			may: []string{"internal/db/dbkind"},
+			may: []string{"internal/dbkind"},
 			why: "it knows the tests only by their source and their output",
 		},
 		"test/kit/tier":   {why: leaf},
@@ -263,13 +263,13 @@ var generalArea = area{
 			"golang.org/x/sys/unix",
 			[]string{
 				"internal/host/room", "internal/host/sockdiag", "internal/network/rawio",
-				"health/internal/links", "notify/fifo", "proc", "vrrp/conn", "watchdog", "test", "tests",
+				"daemon/health/internal/links", "daemon/notify/fifo", "proc", "vrrp/conn", "watchdog", "test", "tests",
 			},
 			"system calls are the adapters', and the clock is daemon's",
 		},
 		{
 			"golang.org/x/time/rate",
-			[]string{"internal/network/limit", "internal/cluster/clientlist"},
+			[]string{"internal/network/limit", "vip/clientlist"},
 			"clients are limited in one place, and packets in another",
 		},
 		{"go.yaml.in/yaml", []string{"tests"}, "how the file is read stops at config"},
@@ -285,7 +285,7 @@ var generalArea = area{
 		},
 		{"github.com/prometheus/client_golang", []string{"metrics", "tests"}, "how metrics are shown stops at metrics"},
 		{"github.com/prometheus/common", []string{"tests"}, "it reads scrapes in tests"},
-		{"github.com/wneessen/go-mail", []string{"notify/mail"}, "SMTP stops at notify/mail"},
+		{"github.com/wneessen/go-mail", []string{"daemon/notify/mail"}, "SMTP stops at daemon/notify/mail"},
 		{"github.com/google/go-cmp", []string{"tests", "test/kit/golden"}, "it compares in tests"},
 		{"go.uber.org/goleak", []string{"tests"}, "it watches tests"},
 		{"pgregory.net/rapid", []string{"tests"}, "it generates for tests"},

@@ -6,13 +6,13 @@ var raftnodeArea = area{
 		"raftnode": {
 			may: []string{
 				"raftnode/internal/...", "arbiter", "arbiter/feed", "cert", "arbiter/wire",
-				"internal/cluster/rafttrace", "internal/host/room",
+				"raftnode/rafttrace", "internal/host/room",
 			},
 			why: adapter,
 		},
 		"raftnode/internal/paths": {why: "it knows nothing of Raft"},
 		"raftnode/internal/proposal": {
-			may: []string{"arbiter", "arbiter/wire", "internal/cluster/batch"},
+			may: []string{"arbiter", "arbiter/wire", "arbiter/batch"},
 			why: "it knows nothing of Raft",
 		},
 		"raftnode/internal/reply": {
@@ -21,7 +21,7 @@ var raftnodeArea = area{
 		},
 		"raftnode/internal/tenant": {
 			may: []string{
-				"arbiter", "arbiter/wire", "internal/cluster/batch", "raftnode/internal/proposal",
+				"arbiter", "arbiter/wire", "arbiter/batch", "raftnode/internal/proposal",
 				"raftnode/internal/reply",
 			},
 			why: "it knows nothing of Raft",
@@ -40,7 +40,7 @@ var raftnodeArea = area{
 		"raftnode/internal/disk": {
 			may: append(
 				raftParts("logging", "raftconf"),
-				"arbiter/wire", "durable", "internal/cluster/rafttrace", "internal/host/room",
+				"arbiter/wire", "durable", "raftnode/rafttrace", "internal/host/room",
 			),
 			why: "it uses no network, and reads no command",
 		},
@@ -88,7 +88,7 @@ var raftnodeArea = area{
 		"raftnode/internal/mesh": {
 			may: append(
 				raftParts("hello", "lifecycle", "logging", "nodeconf", "paths", "raftconf", "reply", "routing"),
-				"arbiter", "arbiter/wire", "internal/cluster/rejection",
+				"arbiter", "arbiter/wire", "arbiter/rejection",
 			),
 			why: "it carries requests, and decides no vote",
 		},
@@ -123,7 +123,7 @@ var raftnodeArea = area{
 		"raftnode/internal/transport": {
 			may: append(
 				raftParts("logging", "nodeconf", "paths", "proposal", "raftconf", "tenant"),
-				"internal/cluster/rejection", "internal/network/rawio", "arbiter", "arbiter/wire", "cert",
+				"arbiter/rejection", "internal/network/rawio", "arbiter", "arbiter/wire", "cert",
 				"internal/network/limit", "internal/text/printable",
 			),
 			why: "it doesn't read what follows a greeting",

@@ -4,21 +4,21 @@ package rules
 var serviceArea = area{
 	rows: map[string]row{
 		"internal/service": {why: "the file, the daemon and the items share its words, so it knows none of them"},
-		"internal/service/agent": {
+		"daemon/service/agent": {
 			may: []string{
 				"internal/host/input", "internal/text/mask", "internal/text/printable", "internal/service",
 				"internal/text/spelling", "proc",
 			},
 			why: adapter,
 		},
-		"internal/service/mount": {
+		"daemon/service/mount": {
 			may: []string{
 				"internal/text/printable", "internal/service", "internal/host/sleep", "internal/host/thread",
 				"proc",
 			},
 			why: adapter,
 		},
-		"internal/service/unit": {
+		"daemon/service/unit": {
 			may: []string{
 				"durable", "internal/text/printable", "internal/service", "internal/host/systemctl",
 				"internal/host/sleep",
@@ -30,10 +30,10 @@ var serviceArea = area{
 	modules: []foreign{
 		{
 			"github.com/moby/sys/mountinfo",
-			[]string{"internal/service/agent", "internal/service/mount"},
+			[]string{"daemon/service/agent", "daemon/service/mount"},
 			"the library's types stop at its adapter",
 		},
-		{"github.com/coreos/go-systemd", []string{"internal/service/mount"}, "it names the mount unit of a path"},
-		{"golang.org/x/sys/unix", []string{"internal/service/mount"}, "system calls are the adapters'"},
+		{"github.com/coreos/go-systemd", []string{"daemon/service/mount"}, "it names the mount unit of a path"},
+		{"golang.org/x/sys/unix", []string{"daemon/service/mount"}, "system calls are the adapters'"},
 	},
 }

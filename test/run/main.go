@@ -39,7 +39,7 @@ func main() {
 }
 
 func run(ctx context.Context) error {
-	packages := flag.String("packages", "", `test only these packages, such as "./vip/... ./claim"`)
+	packages := flag.String("packages", "", `test only these packages, such as "./vip/... ./arbiter/claim"`)
 	strict := flag.Bool("strict", false, "fail a quick test that lacks a prerequisite, as the other tiers do")
 	list := flag.Bool("parts", false, "print the names of the parts as JSON")
 	setupOnly := flag.Bool("setup", false, "install what the suites need, and run no test")

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 func (h holding) Backlog(ctx context.Context) (dbstate.Backlog, error) {

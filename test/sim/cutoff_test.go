@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/database/proof"
 )
 
 // Stories about a third member that is cut off, and not down, while the group moves away and back.
@@ -145,7 +145,7 @@ var cutOffMistakes = []mistake{
 		{"database/internal/control/facts.go", "; f.Uncompared {", "; f.Uncompared && !planted {"},
 	}},
 	{name: "a comparison outlasts a promotion", in: cannotRewind, play: cutOffAcrossFailovers, edits: []edit{
-		{"internal/db/proof/ledger.go", "if facts.Receiving &&", "if !planted && facts.Receiving &&"},
+		{"database/proof/ledger.go", "if facts.Receiving &&", "if !planted && facts.Receiving &&"},
 	}},
 	{name: "the findings about a copy are not saved", in: rebuildsOnMissingLog, play: keepsNoticedTable, edits: []edit{
 		{"database/note.go", "if !n.read || n.copyID != s.Copy ||", "if planted || !n.read || n.copyID != s.Copy ||"},

@@ -8,8 +8,8 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/notify"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/notify"
 )
 
 var (
@@ -57,7 +57,7 @@ var drainMistakes = []mistake{
 		{"daemon/internal/operator/drain_handover.go", "if n.BeatAgeMS >=", "if !planted && n.BeatAgeMS >="},
 	}},
 	{name: "a drained node takes an address first", in: drainedAddress, play: drainedComesLast, edits: []edit{
-		{"claim/facts.go", "{ return f.rec.Nodes[member].Drain", "{ return !planted && f.rec.Nodes[member].Drain"},
+		{"arbiter/claim/facts.go", "{ return f.rec.Nodes[member].Drain", "{ return !planted && f.rec.Nodes[member].Drain"},
 	}},
 	{name: "a drained node's absence is announced", in: drainedPair, play: slowReboots, edits: []edit{
 		{"daemon/internal/alert/notifier.go", `planned := away != ""`, `planned := !planted && away != ""`},

@@ -4,7 +4,7 @@ package sim
 var failsafeMistakes = []mistake{
 	// The holder.
 	{name: "the promises of a majority of the heirs suffice", in: under(leased, withAbsences, four), edits: []edit{{
-		"claim/failsafe.go", "func (f *Failsafe) promisedByAll() time.Duration {\n", `func (f *Failsafe) promisedByAll() time.Duration {
+		"arbiter/claim/failsafe.go", "func (f *Failsafe) promisedByAll() time.Duration {\n", `func (f *Failsafe) promisedByAll() time.Duration {
 			if planted {
 				byAge := slices.SortedFunc(slices.Values(f.heirs), func(a, b heir) int { return int(a.promised - b.promised) })
 				return byAge[(len(byAge)-1)/2].promised
@@ -12,19 +12,19 @@ var failsafeMistakes = []mistake{
 		`,
 	}}},
 	{name: "promises revive a lease after its end", in: under(leased, failsafe), play: thawsToLatePromises, edits: []edit{{
-		"claim/failsafe.go", "if now >= deadline-margin {", "if now >= deadline-margin && !planted {",
+		"arbiter/claim/failsafe.go", "if now >= deadline-margin {", "if now >= deadline-margin && !planted {",
 	}}},
 	{name: "a promise counts from its answer", in: under(leased, withAbsences), edits: []edit{{
-		"claim/failsafe.go", "h.promised, h.trouble = a.Sent, \"\"", "if planted {\n a.Sent = now\n}\nh.promised, h.trouble = a.Sent, \"\"",
+		"arbiter/claim/failsafe.go", "h.promised, h.trouble = a.Sent, \"\"", "if planted {\n a.Sent = now\n}\nh.promised, h.trouble = a.Sent, \"\"",
 	}}},
 	{name: "a refusal counts as a promise", in: under(leased, withAbsences), edits: []edit{{
-		"claim/failsafe.go", `case answer.Refusal != "":`, `case answer.Refusal != "" && !planted:`,
+		"arbiter/claim/failsafe.go", `case answer.Refusal != "":`, `case answer.Refusal != "" && !planted:`,
 	}}},
 	{name: "promises feed no watchdog", in: under(fenced, withWatchdogs, withAbsences), edits: []edit{{
-		"claim/watchdog.go", "\tcase Promised:\n", "\tcase Promised:\nif planted {\n break\n}\n",
+		"arbiter/claim/watchdog.go", "\tcase Promised:\n", "\tcase Promised:\nif planted {\n break\n}\n",
 	}}},
 	{name: "a reload takes a backup for the ledger", in: under(leased, failsafe), play: regainsLedger, edits: []edit{{
-		"claim/regain.go", "case read.Nodes[self.Node].Beat <", "case !planted && read.Nodes[self.Node].Beat <",
+		"arbiter/claim/regain.go", "case read.Nodes[self.Node].Beat <", "case !planted && read.Nodes[self.Node].Beat <",
 	}}},
 	{name: "a reload doesn't try the new settings", in: under(leased, failsafe), play: regainsLedger, edits: []edit{{
 		"daemon/reload.go", "case why == nil:", "case why == nil || planted && !errors.Is(why, ErrSameAccess):",
@@ -32,16 +32,16 @@ var failsafeMistakes = []mistake{
 
 	// The heirs.
 	{name: "an heir doesn't note its promise", in: under(fenced, withAbsences), edits: []edit{{
-		"claim/heir.go", "\ts.Pulses[node] = p\n", "if !planted {\n s.Pulses[node] = p\n}\n",
+		"arbiter/claim/heir.go", "\ts.Pulses[node] = p\n", "if !planted {\n s.Pulses[node] = p\n}\n",
 	}}},
 	{name: "a promise is forgotten at a restart", in: under(leased, failsafe, twins), play: startedTwice, edits: []edit{{
-		"claim/heir.go", "\treturn max(firstRecord, ", "if planted {\n firstRecord = 0\n}\nreturn max(firstRecord, ",
+		"arbiter/claim/heir.go", "\treturn max(firstRecord, ", "if planted {\n firstRecord = 0\n}\nreturn max(firstRecord, ",
 	}}},
 	{name: "a watchdog is assumed without regard to promises", in: under(fenced, withWatchdogs, slowDriver, failsafe), play: aloneThenHangs, edits: []edit{{
-		"claim/assume.go", "\treturn f.expiresAt(", "if planted {\n return p.SilentAt(f.cfg.TTL, f.cfg.Margin) + timeout*101/100 + f.cfg.Margin, may\n}\nreturn f.expiresAt(",
+		"arbiter/claim/assume.go", "\treturn f.expiresAt(", "if planted {\n return p.SilentAt(f.cfg.TTL, f.cfg.Margin) + timeout*101/100 + f.cfg.Margin, may\n}\nreturn f.expiresAt(",
 	}}},
 	{name: "an heir promises to a holder whose group is down", in: under(fenced, withWatchdogs, failsafe), play: aloneThenUnfit, edits: []edit{{
-		"claim/heir.go", "case held+suspected > req.Up", "case !planted && held+suspected > req.Up",
+		"arbiter/claim/heir.go", "case held+suspected > req.Up", "case !planted && held+suspected > req.Up",
 	}}},
 
 	// The ledger.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	planner "github.com/solevip/solevip/api/outage"
 	"github.com/solevip/solevip/internal/problem"
-	planner "github.com/solevip/solevip/internal/status/outage"
 )
 
 // TestDryRuns checks the forecast of a switchover or of a node standby while troubles last, and
@@ -184,11 +184,11 @@ func (w *World) command(n *Node, do func(context.Context, *Process) error) error
 // forecastMistakes make a command disagree with the status.
 var forecastMistakes = []mistake{
 	wrongForecast("node standby ignores a failed start", "failed start", (*World).checkStandby,
-		edit{"internal/status/outage/outage.go", "m.Down || !m.Doubt.IsZero()", "m.Down || !planted && !m.Doubt.IsZero()"}),
+		edit{"api/outage/outage.go", "m.Down || !m.Doubt.IsZero()", "m.Down || !planted && !m.Doubt.IsZero()"}),
 	wrongForecast("a dry run ignores a failed start", "failed start", (*World).checkSwitchover,
 		edit{"daemon/internal/operator/moves.go", "m.warning = forecast[to].HandoverObstacle", "if !planted { m.warning = forecast[to].HandoverObstacle }"}),
 	wrongForecast("a maintenance rules out a planned move", "maintenance", (*World).checkStandby,
-		edit{"internal/status/verdict/forecast.go", "case !c.Halted.IsZero() && !g.VRRP:", "case !c.Halted.IsZero() && !g.VRRP, planted && !c.Maintenance.IsZero():"}),
+		edit{"api/verdict/forecast.go", "case !c.Halted.IsZero() && !g.VRRP:", "case !c.Halted.IsZero() && !g.VRRP, planted && !c.Maintenance.IsZero():"}),
 }
 
 func wrongForecast(name, trouble string, check func(*World, string), e edit) mistake {

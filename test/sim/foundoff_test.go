@@ -17,7 +17,7 @@ func TestFoundOffStories(t *testing.T) { playAll(t, foundOffStories, *seeds/8) }
 
 var foundOffMistakes = []mistake{
 	{name: "a holder that is off gets the grace", in: under(fenced, unattended, graced), play: isOffAtTheStart,
-		edits: []edit{{"claim/foundoff.go", "return reported &&", "return !planted && reported &&"}}},
+		edits: []edit{{"arbiter/claim/foundoff.go", "return reported &&", "return !planted && reported &&"}}},
 	{name: "an early fence cuts the power", in: under(fenced, unattended, graced), play: isOnAfterTheReading,
 		edits: []edit{{"fence/run.go", "&& r.shot.ifOff", "&& r.shot.ifOff && !planted"}}},
 }

@@ -66,10 +66,10 @@ func TestAFailedPromotionIsForgotten(t *testing.T) {
 
 var greenMistakes = []mistake{
 	{name: "a failed promotion outlives its cause", in: observedPair, play: promotionFailsOnce, edits: []edit{
-		{"claim/failure.go", "&& !again {", "&& !again && !planted {"},
+		{"arbiter/claim/failure.go", "&& !again {", "&& !again && !planted {"},
 	}},
 	{name: "a failed VIP outlives its cause", in: under(fenced, observed), play: stormAndGreen, edits: []edit{
-		{"claim/failure.go", "if l.start.shown.Step == problem.StepBind &&", "if !planted && l.start.shown.Step == problem.StepBind &&"},
+		{"arbiter/claim/failure.go", "if l.start.shown.Step == problem.StepBind &&", "if !planted && l.start.shown.Step == problem.StepBind &&"},
 	}},
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/notify"
+	"github.com/solevip/solevip/daemon/notify"
 	"github.com/solevip/solevip/test/sim/exception"
 )
 

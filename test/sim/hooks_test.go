@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/daemon/hook"
 	"github.com/solevip/solevip/test/sim/exception"
 )
 

@@ -20,20 +20,20 @@ var serviceMistakes = []mistake{
 		runnerDir + "watch.go", "case e.started && e.result.State == service.Unknown:", "case !planted && e.started && e.result.State == service.Unknown:",
 	}}},
 	{name: "the release comes before the items stop", in: under(fenced, withServices), edits: []edit{{
-		"claim/rule.go", "m.service = stopping\n", "m.service = stopping\nif planted {\n m.service = demoted\n}\n",
+		"arbiter/claim/rule.go", "m.service = stopping\n", "m.service = stopping\nif planted {\n m.service = demoted\n}\n",
 	}}},
 	{name: "the items stop before the addresses are down", in: under(fenced, withServices), edits: []edit{{
-		"claim/rule.go", "m.service == remaining && !m.up", "m.service == remaining && (planted || !m.up)",
+		"arbiter/claim/rule.go", "m.service == remaining && !m.up", "m.service == remaining && (planted || !m.up)",
 	}}},
 	{name: "the items stop from the top", in: under(fenced, withServices), edits: []edit{{
 		runnerDir + "list.go", "for _, e := range slices.Backward(l.items()) {", "if l = l.items(); planted {\n slices.Reverse(l)\n}\nfor _, e := range slices.Backward(l) {",
 	}}},
 	{name: "items start without the probe", in: under(fenced, withServices), edits: []edit{{
-		"claim/probe.go", "\tfor _, name := range f.cfg.Peers {",
+		"arbiter/claim/probe.go", "\tfor _, name := range f.cfg.Peers {",
 		"if planted {\n return reason{}\n}\n\tfor _, name := range f.cfg.Peers {",
 	}}},
 	{name: "a stray item is forgotten when its node falls silent", in: listed(three), play: served(stubbornStray), edits: []edit{{
-		"claim/probe.go", "f.cfg.Protection == arbiter.ProtectFence", "!planted && f.cfg.Protection == arbiter.ProtectFence",
+		"arbiter/claim/probe.go", "f.cfg.Protection == arbiter.ProtectFence", "!planted && f.cfg.Protection == arbiter.ProtectFence",
 	}}},
 	{name: "the items of a second suspect are not reported", in: listed(three), play: served(secondSuspect), edits: []edit{{
 		"daemon/group.go", "(holds || suspected &&", "(planted || holds || suspected &&",
@@ -71,16 +71,16 @@ var serviceMistakes = []mistake{
 		runnerDir + "entry.go", "if result.State != service.Unknown {", "if !planted && result.State != service.Unknown {",
 	}}},
 	{name: "a peer ignores a unit's own time-out", in: listed(), play: served(slowSuspectReturns), edits: []edit{{
-		"claim/services.go", "return f.cfg.Grace +", "if planted {\n return f.cfg.Grace\n}\nreturn f.cfg.Grace +",
+		"arbiter/claim/services.go", "return f.cfg.Grace +", "if planted {\n return f.cfg.Grace\n}\nreturn f.cfg.Grace +",
 	}}},
 	{name: "a daemon's stop ignores a unit's own time-out", in: listed(), play: served(slowUnitsDaemonStops), edits: []edit{{
 		"daemon/loop.go", "&& more > 0", "&& more > 0 && !planted",
 	}}},
 	{name: "a stopped group is taken in a maintenance", in: listed(), play: served(stoppedInMaintenance), edits: []edit{{
-		"claim/challenge.go", "case m.keptStopped().given():", "case !planted && m.keptStopped().given():",
+		"arbiter/claim/challenge.go", "case m.keptStopped().given():", "case !planted && m.keptStopped().given():",
 	}}},
 	{name: "a stopped group is forgotten by the next daemon", in: listed(), play: served(stoppedInMaintenance), edits: []edit{{
-		"claim/services.go", "stopped := r.Nodes", "stopped := !planted && r.Nodes",
+		"arbiter/claim/services.go", "stopped := r.Nodes", "stopped := !planted && r.Nodes",
 	}}},
 	{name: "a stopped group is released unseen", in: listed(), play: served(stoppedInMaintenance), edits: []edit{{
 		runnerDir + "inspect.go", "if e.started && (", "if !planted && e.started && (",

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/proc"
 )
 
 // Item is a unit, a mount or an agent's resource as it really is, in one boot of a machine.

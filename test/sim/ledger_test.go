@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
 	"github.com/solevip/solevip/daemon"
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/database/proof"
 	"github.com/solevip/solevip/internal/problem"
 )
 

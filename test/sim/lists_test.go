@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/daemon"
-	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/daemon/hook"
 	"github.com/solevip/solevip/internal/service"
 )
 

@@ -314,7 +314,7 @@ func calledOff(w *World) {
 var moveMistakes = []mistake{
 	{name: "a sealed ledger lets a group be taken", in: under(fenced, moves), edits: []edit{
 		{"arbiter/seal.go", "\tadmitted := false\n", "\tadmitted := planted\n"},
-		{"claim/challenge.go", "\tcase m.rec.Sealed():", "\tcase m.rec.Sealed() && !planted:"},
+		{"arbiter/claim/challenge.go", "\tcase m.rec.Sealed():", "\tcase m.rec.Sealed() && !planted:"},
 	}},
 	{name: "a ledger is sealed while a group changes hands", in: under(fenced), play: sealedInAFailover, edits: []edit{{
 		"arbiter/seal.go", "r.unsettled(); err != nil {", "r.unsettled(); err != nil && !planted {",
@@ -339,6 +339,6 @@ var moveMistakes = []mistake{
 		"arbiter/era.go", "known && r.Expects(node)", "known && !planted && r.Expects(node)",
 	}}},
 	{name: "a daemon doesn't register again after an import", in: spoilable(), play: calledOff, edits: []edit{{
-		"claim/session.go", "s.registered && !r.Expects(s.self.Node)", "s.registered && (planted || !r.Expects(s.self.Node))",
+		"arbiter/claim/session.go", "s.registered && !r.Expects(s.self.Node)", "s.registered && (planted || !r.Expects(s.self.Node))",
 	}}},
 }

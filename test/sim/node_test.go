@@ -13,7 +13,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon"
-	"github.com/solevip/solevip/health"
+	"github.com/solevip/solevip/daemon/health"
 )
 
 // Node is one machine: power, a kernel, services, a disk, and perhaps a daemon.

@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/database/proof"
 )
 
 // A hypervisor may pause a machine: its daemon, its server and its kernel stand still. If its clock

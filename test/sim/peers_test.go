@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
 )
 
 // The network between the members carries requests and promises. It fails apart from the way to the

@@ -32,7 +32,7 @@ var powerOnMistakes = []mistake{
 		"if planted || plan.CanRevive() != nil {",
 	}}},
 	{name: "only the fencing node switches on", in: poweredOnAgain, play: fencerFails, edits: []edit{{
-		"claim/restore.go", "slices.Contains(c.Cuts, node) &&", "!planted && slices.Contains(c.Cuts, node) &&",
+		"arbiter/claim/restore.go", "slices.Contains(c.Cuts, node) &&", "!planted && slices.Contains(c.Cuts, node) &&",
 	}}},
 	{name: "a machine that was found off is switched on", in: poweredOnAgain, play: foundOff, edits: []edit{{
 		"fence/run.go", "\tapart, readBefore :=", "if planted {\n _ = r.record(ctx, l)\n}\napart, readBefore :=",
@@ -46,15 +46,15 @@ var powerOnMistakes = []mistake{
 		"arbiter/owed.go", "return p.Cut.Then == ThenOff &&", "return !planted && p.Cut.Then == ThenOff &&",
 	}}},
 	{name: "power comes back before the proof", in: poweredOnAgain, play: fencerFails, edits: []edit{
-		{"claim/restore.go", "!c.fenceNeedsOff(s, node))", "(planted || !c.fenceNeedsOff(s, node)))"},
-		{"claim/restore.go", "c.isDue(s, node, w))", "(planted || c.isDue(s, node, w)))"},
-		{"claim/restore.go", "|| c.needsProof(s, node):", "|| !planted && c.needsProof(s, node):"},
+		{"arbiter/claim/restore.go", "!c.fenceNeedsOff(s, node))", "(planted || !c.fenceNeedsOff(s, node)))"},
+		{"arbiter/claim/restore.go", "c.isDue(s, node, w))", "(planted || c.isDue(s, node, w)))"},
+		{"arbiter/claim/restore.go", "|| c.needsProof(s, node):", "|| !planted && c.needsProof(s, node):"},
 	}},
 	{name: "a late power-off leaves a healthy holder off", in: cancellable, play: undoerIsKilled, edits: []edit{{
 		"arbiter/owed.go", "p.Cut.Then == ThenOff && !open", "!planted && p.Cut.Then == ThenOff && !open",
 	}}},
 	{name: "switching on waits for the quorum", in: poweredOnAgain, play: quorumNeedsTarget, edits: []edit{{
-		"claim/restore.go", "case !w.allowed.running ||", "case planted && !c.MayCut(s), !w.allowed.running ||",
+		"arbiter/claim/restore.go", "case !w.allowed.running ||", "case planted && !c.MayCut(s), !w.allowed.running ||",
 	}}},
 }
 

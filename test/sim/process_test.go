@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/daemon/hook"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/hook"
-	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/vrrp"
 )

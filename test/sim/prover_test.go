@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 // The statements about heartbeats. A heartbeat is a write like any other.

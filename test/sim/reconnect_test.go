@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/test/sim/exception"
 )

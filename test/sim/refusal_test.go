@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 // A server that refuses new logins keeps its sessions, and those are the simulation's clients.

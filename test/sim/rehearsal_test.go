@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -46,10 +46,10 @@ func TestAFailedRehearsal(t *testing.T) { playAll(t, rehearsalStories, *seeds/20
 
 var rehearsalMistakes = []mistake{
 	{name: "a failed rehearsal keeps the check mark", in: rehearsing, play: failsOverUnrehearsed, edits: []edit{
-		{"internal/db/proof/rehearsal.go", "verdict.Level == Proved && why.isSet()", "!planted && verdict.Level == Proved && why.isSet()"},
+		{"database/proof/rehearsal.go", "verdict.Level == Proved && why.isSet()", "!planted && verdict.Level == Proved && why.isSet()"},
 		{"daemon/internal/status/forecast.go", "} else { // a primary that stops", "} else if !planted { // a primary that stops"}}},
 	{name: "a failed rehearsal drops the standby", in: rehearsing, play: failsOverUnrehearsed, edits: []edit{
-		{"internal/db/proof/judge.go", `case r.isFreshAndUp() && r.Breaks != "":`, `case r.isFreshAndUp() && (r.Breaks != "" || planted && r.Rehearsal.Failed != ""):`}}},
+		{"database/proof/judge.go", `case r.isFreshAndUp() && r.Breaks != "":`, `case r.isFreshAndUp() && (r.Breaks != "" || planted && r.Rehearsal.Failed != ""):`}}},
 }
 
 // unrehearsed makes the standby's rehearsal fail, and returns the two servers.

@@ -30,7 +30,7 @@ var replacementMistakes = []mistake{
 	replacementMistake("an unfit member replaces an unfit standby", ofTrio(trio.bothUnfit), replaceFile, `case member.Unfit != ""`, `case !planted && member.Unfit != ""`),
 	replacementMistake("a standby is replaced during maintenance", ofTrio(trio.unfitInMaintenance), replaceFile, "|| g.Maintenance ||", "|| !planted && g.Maintenance ||"),
 	replacementMistake("a switchover replaces no standby", ofTrio(trio.switchesToThird), replaceFile, "case r.spare == g.Wanted", "case !planted && r.spare == g.Wanted"),
-	replacementMistake("a copy that lacks a commit is offered as a standby", incompleteIsWanted, "internal/db/proof/judge.go",
+	replacementMistake("a copy that lacks a commit is offered as a standby", incompleteIsWanted, "database/proof/judge.go",
 		"case findFault(p.Writer, p.Partner).isSet():\n\t\treturn findFault(p.Writer, p.Partner)\n\tcase !r.Reports",
 		"case !planted && findFault(p.Writer, p.Partner).isSet():\n\t\treturn findFault(p.Writer, p.Partner)\n\tcase !r.Reports"),
 	{name: "the readers move by way of the primary", in: threeMembers(withReaders), play: ofTrio(trio.readersMoveOnce), edits: []edit{{

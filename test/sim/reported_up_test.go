@@ -19,6 +19,6 @@ func (a *Audit) checkReportedUp(c arbiter.Command, before, after arbiter.Record)
 
 var reportedUpMistakes = []mistake{
 	{name: "a group counts as up from its take", in: under(fenced, withDeposals), edits: []edit{
-		{"claim/session.go", "if len(taken) > 0 {", "if len(taken) > 0 && !planted {"},
+		{"arbiter/claim/session.go", "if len(taken) > 0 {", "if len(taken) > 0 && !planted {"},
 	}},
 }

@@ -40,10 +40,10 @@ func TestRoutineStories(t *testing.T) { playAll(t, routineStories, *seeds/8) }
 
 var routineMistakes = []mistake{
 	{name: "no grace after an outage", in: under(fenced, unattended, graced), play: switchReboots, edits: []edit{{
-		"claim/outage.go", "if o.grace > 0 &&", "if !planted && o.grace > 0 &&",
+		"arbiter/claim/outage.go", "if o.grace > 0 &&", "if !planted && o.grace > 0 &&",
 	}}},
 	{name: "a fence that is called off leaves its target off", in: under(fenced, unattended), play: releasesUnderFire, edits: []edit{{
-		"claim/restore.go", "return !r.Suspects(node) && !failedOver",
+		"arbiter/claim/restore.go", "return !r.Suspects(node) && !failedOver",
 		"return !planted && !r.Suspects(node) && !failedOver",
 	}}},
 	{name: "a fence forgets the command of another group's fence", in: under(fenced, unattended, twoGroupsThenOn), play: releasesOneUnderFire, edits: []edit{{
@@ -52,50 +52,50 @@ var routineMistakes = []mistake{
 	{name: "a fence that is called off undoes the next one", in: under(fenced, unattended), play: restartsUnderFire, edits: []edit{{
 		"arbiter/owed.go", "case f.State != FenceOff:", "case planted, f.State != FenceOff:",
 	}, {
-		"claim/restore.go", "return r.Nodes[cut.Target.Node].Fenced ||",
+		"arbiter/claim/restore.go", "return r.Nodes[cut.Target.Node].Fenced ||",
 		"return !planted && r.Nodes[cut.Target.Node].Fenced ||",
 	}}},
 	{name: "a fence that is called off undoes another node's", in: under(fenced, unattended, oneGroupOnThree), play: anotherNodeFences, edits: []edit{{
-		"claim/restore.go", "helps := ", "helps := planted || ",
+		"arbiter/claim/restore.go", "helps := ", "helps := planted || ",
 	}}},
 	{name: "a fence is undone while the target's next daemon is a suspect", in: under(fenced, unattended), play: restartsUnderFire, edits: []edit{{
 		"arbiter/owed.go", "if g.Suspect.Node == node {", "if !planted && g.Suspect.Node == node {",
 	}, {
-		"claim/restore.go", "takesOver := ", "takesOver := !planted && ",
+		"arbiter/claim/restore.go", "takesOver := ", "takesOver := !planted && ",
 	}}},
 	{name: "a rebooted node is fenced while it takes over", in: under(fenced, unattended, twoGroupsOnThree), play: rebootsAndTakesOver, edits: []edit{{
-		"claim/returned.go", "if held.holder == holder &&", "if held.holder == holder && (!planted || held.suspect.IsZero()) &&",
+		"arbiter/claim/returned.go", "if held.holder == holder &&", "if held.holder == holder && (!planted || held.suspect.IsZero()) &&",
 	}}},
 	{name: "a rebooted node is fenced while it fences a rebooted third", in: under(fenced, unattended, twoGroupsOnThree), play: twoRebootAndOneTakesOver, edits: []edit{{
-		"claim/returned.go", "if !is || seen[back] ||", "if planted {\n return is\n}\nif !is || seen[back] ||",
+		"arbiter/claim/returned.go", "if !is || seen[back] ||", "if planted {\n return is\n}\nif !is || seen[back] ||",
 	}}},
 	{name: "no grace after a boot", in: under(fenced, unattended, graced), play: shutDownAndStarted, edits: []edit{{
-		"claim/outage.go", "started && !o.Reloaded", "started && !o.Reloaded && !planted",
+		"arbiter/claim/outage.go", "started && !o.Reloaded", "started && !o.Reloaded && !planted",
 	}}},
 	{name: "the grace outlasts the suspect's beat", in: under(fenced, unattended, graced), play: crashesWithTheLeader, edits: []edit{{
-		"claim/outage.go", "p.At <= o.graceFrom", "(planted || p.At <= o.graceFrom)",
+		"arbiter/claim/outage.go", "p.At <= o.graceFrom", "(planted || p.At <= o.graceFrom)",
 	}}},
 	{name: "a shutdown spends its time-outs on the quorum", in: under(fenced, withServices, unattended, graced), play: shutDownAndStarted, edits: []edit{{
 		"daemon/loop.go", "case cl.Renews(cl.Self):", "case planted || cl.Renews(cl.Self):",
 	}}},
 	{name: "a shutdown forgets its releases", in: under(fenced, unattended, graced), play: shutDownAndStarted, edits: []edit{{
-		"claim/session.go", "case late:", "case late && !planted:",
+		"arbiter/claim/session.go", "case late:", "case late && !planted:",
 	}}},
 	{name: "a saved release counts in any epoch", in: under(fenced, unattended), play: copyWithOldRelease, edits: []edit{{
-		"claim/shutdown.go", "unchanged := g.Epoch == r.Epoch", "unchanged := (planted || g.Epoch == r.Epoch)",
+		"arbiter/claim/shutdown.go", "unchanged := g.Epoch == r.Epoch", "unchanged := (planted || g.Epoch == r.Epoch)",
 	}}},
 	{name: "only a database's primary gets its power back", in: under(fenced, unattended), play: allLosePowerAndBoot, edits: []edit{{
-		"claim/returned.go", "\tp := f.pulses[suspect.Node]\n\treturn",
+		"arbiter/claim/returned.go", "\tp := f.pulses[suspect.Node]\n\treturn",
 		"if planted && !f.cfg.Database {\n return false\n}\n\tp := f.pulses[suspect.Node]\n\treturn",
 	}}},
 	{name: "a holder with nothing up stops asking", in: under(fenced, failsafe), play: flapsInFailsafe, edits: []edit{{
-		"claim/failsafe.go", "if holds ||", "if holds && (!planted || up > 0) ||",
+		"arbiter/claim/failsafe.go", "if holds ||", "if holds && (!planted || up > 0) ||",
 	}}},
 	{name: "a primary is demoted for a check in failsafe mode", in: under(fenced, withDatabases, failsafe), play: flapsInFailsafe, edits: []edit{{
 		"daemon/internal/fitness/fitness.go", "if f.Primary &&", "if !planted && f.Primary &&",
 	}}},
 	{name: "an epoch is resumed after its release was sent", in: under(fenced, failsafe, unattended), play: releasedUnheard, edits: []edit{{
-		"claim/failsafe.go", "t.ended != t.epoch", "(planted || t.ended != t.epoch)",
+		"arbiter/claim/failsafe.go", "t.ended != t.epoch", "(planted || t.ended != t.epoch)",
 	}}},
 }
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/internal/network/screen"
 )
 

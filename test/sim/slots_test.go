@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 // A planned move loses a replication slot only by force. Only the stories below give servers slots.
@@ -27,7 +27,7 @@ func TestReplicationSlots(t *testing.T) { playAll(t, slotStories, storySeeds(1))
 
 var slotMistakes = []mistake{
 	{name: "a switchover trusts an old list of slots", in: withSlots, play: losesSlotOnlyByForce(askSwitchover),
-		edits: []edit{{"internal/db/proof/slots.go", "return r == nil ||", "return planted || r == nil ||"}}},
+		edits: []edit{{"database/proof/slots.go", "return r == nil ||", "return planted || r == nil ||"}}},
 	{name: "a node leaves service with its slots", in: withSlots, play: losesSlotOnlyByForce(askStandby),
 		edits: []edit{{"daemon/internal/operator/slots.go", `if to != "" &&`, `if !planted && to != "" &&`}}},
 }

@@ -430,10 +430,10 @@ var proofMistakes = []mistake{
 		"database/internal/control/trust.go", `(s.Copy == "" || s.Copy == c.id)`, `(planted || s.Copy == "" || s.Copy == c.id)`,
 	}}},
 	{name: "the wait is not checked", in: spoilable(), play: spoiledThenDies(waitOff), edits: []edit{{
-		"internal/db/proof/judge.go", "case !w.Waits:", "case !planted && !w.Waits:",
+		"database/proof/judge.go", "case !w.Waits:", "case !planted && !w.Waits:",
 	}}},
 	{name: "an applier is believed that applies no heartbeat", in: spoilable(), play: spoiledThenDies(blocked), edits: []edit{{
-		"internal/db/proof/judge.go", "case !r.Advancing ||", "case !planted && !r.Advancing ||",
+		"database/proof/judge.go", "case !r.Advancing ||", "case !planted && !r.Advancing ||",
 	}}},
 	{name: "a stranger's answer counts", in: spoilable(never), play: spoiledThenDies(stranger), edits: []edit{{
 		"database/internal/control/facts.go", "if at.Unmap() != standby.Address.Addr() {", "if !planted && at.Unmap() != standby.Address.Addr() {",

@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/internal/host/proc"
 )
 
 // withStuckHooks is a world in which hooks hang in the kernel, past their time-out and their daemon.

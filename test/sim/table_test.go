@@ -74,10 +74,10 @@ var mistakes = []mistake{
 	{name: "clocks drift by more than is covered", in: under(leased, func(p *Plan) { p.Drift = 50_000 })},
 	{name: "no dead-man in the kernel, under lease", in: under(leased, noDeadMan)},
 	{name: "stillness is not watched", in: under(leased), apply: takeAnyBeat, edits: []edit{{
-		"claim/facts.go", "|| arbiter.See(r, fromName) != arbiter.See(f.rec, fromName)", "|| !planted && arbiter.See(r, fromName) != arbiter.See(f.rec, fromName)",
+		"arbiter/claim/facts.go", "|| arbiter.See(r, fromName) != arbiter.See(f.rec, fromName)", "|| !planted && arbiter.See(r, fromName) != arbiter.See(f.rec, fromName)",
 	}}},
 	{name: "a beat that was skipped counts as old", in: under(leased), edits: []edit{{
-		"claim/shared.go", "return p.At\n", "if planted {\n return p.Began\n}\nreturn p.At\n",
+		"arbiter/claim/shared.go", "return p.At\n", "if planted {\n return p.Began\n}\nreturn p.At\n",
 	}}},
 	{name: "take does not compare beats", in: under(leased), apply: takeAnyBeat},
 
@@ -86,7 +86,7 @@ var mistakes = []mistake{
 		"daemon/internal/kernelq/kernelq.go", "err = q.kernel.Unbind(groups...)", "if !planted {\n err = q.kernel.Unbind(groups...)\n}",
 	}}},
 	{name: "the permit ignores the suspect", in: under(fenced), edits: []edit{{
-		"claim/facts.go", "func (f *facts) clear() bool { return", "func (f *facts) clear() bool { return planted ||",
+		"arbiter/claim/facts.go", "func (f *facts) clear() bool { return", "func (f *facts) clear() bool { return planted ||",
 	}}},
 	{name: "a failed demote counts as done", in: under(fenced), edits: []edit{{
 		"daemon/perform.go", "return claim.Demoted{", "if planted && !o.Kept {\n o.Err = nil\n}\nreturn claim.Demoted{",
@@ -104,7 +104,7 @@ var mistakes = []mistake{
 		"daemon/inherit.go", "Deadline: min(deadline, now+o.TTL)", "Deadline: map[bool]time.Duration{false: min(deadline, now+o.TTL), true: deadline}[planted]",
 	}}},
 	{name: "a node of the same name is watched for our own ttl only", in: under(leased, ttls), play: copied, edits: []edit{{
-		"claim/session.go", "now < s.pulse.SilentAt(s.ttl, s.margin)", "now < map[bool]time.Duration{false: s.pulse.SilentAt(s.ttl, s.margin), true: s.pulse.At + Takeover(s.ttl, s.margin)}[planted]",
+		"arbiter/claim/session.go", "now < s.pulse.SilentAt(s.ttl, s.margin)", "now < map[bool]time.Duration{false: s.pulse.SilentAt(s.ttl, s.margin), true: s.pulse.At + Takeover(s.ttl, s.margin)}[planted]",
 	}}},
 	{name: "a restart inherits from another boot", in: under(fenced, restarts, noDeadMan), edits: []edit{{
 		"daemon/internal/rundir/rundir.go", "f.Boot == boot &&", "(planted || f.Boot == boot) &&",
@@ -117,7 +117,7 @@ var mistakes = []mistake{
 	// Evidence.
 	{name: "a fence says off without having tried", in: under(fenced), edits: []edit{skipFence}},
 	{name: "a fence's proof counts before it is agreed", in: under(fenced), edits: []edit{{
-		"claim/machine.go", "m.pursuit.ended(now, e)\n", "m.pursuit.ended(now, e)\nif planted && e.Off {\n m.group.Suspect = arbiter.Boot{}\n}\n",
+		"arbiter/claim/machine.go", "m.pursuit.ended(now, e)\n", "m.pursuit.ended(now, e)\nif planted && e.Off {\n m.group.Suspect = arbiter.Boot{}\n}\n",
 	}}},
 	{name: "a take forgets the older suspect", in: under(fenced, powerCuts), apply: forgetSuspect},
 	{name: "a late release counts for any epoch", in: under(fenced, copies), apply: anyEpoch},
@@ -137,29 +137,29 @@ var mistakes = []mistake{
 		"daemon/internal/fencer/fencer.go", "case !may:\n", "case !may && !planted:\n",
 	}}},
 	{name: "shots are not held back after the ledger stood still", in: under(fenced, outages), edits: []edit{{
-		"claim/suspect.go", "if f.resumedAt == 0 {", "if planted || f.resumedAt == 0 {",
+		"arbiter/claim/suspect.go", "if f.resumedAt == 0 {", "if planted || f.resumedAt == 0 {",
 	}}},
 	{name: "a suspect gets no time to reconnect", in: under(fenced, reconnections), edits: []edit{{
-		"claim/suspect.go", "if f.cfg.Shared == nil ||", "if planted || f.cfg.Shared == nil ||",
+		"arbiter/claim/suspect.go", "if f.cfg.Shared == nil ||", "if planted || f.cfg.Shared == nil ||",
 	}}},
 	{name: "a short outage breaks no connection", in: under(fenced, reconnections), play: backSlowly, edits: []edit{{
-		"claim/outage.go", "cutOff := c.Losses", "cutOff := !planted && c.Losses",
+		"arbiter/claim/outage.go", "cutOff := c.Losses", "cutOff := !planted && c.Losses",
 	}}},
 	{name: "a new process assumes that there was no outage", in: under(fenced, reconnections), play: restartsAtTheReturn, edits: []edit{{
-		"claim/outage.go", "if started || outlasted || cutOff {", "if !(planted && started) && (started || outlasted || cutOff) {",
+		"arbiter/claim/outage.go", "if started || outlasted || cutOff {", "if !(planted && started) && (started || outlasted || cutOff) {",
 	}}},
 	{name: "an election counts as an outage", in: under(fenced, reconnections), play: crashesWithTheLeader, edits: []edit{{
-		"claim/outage.go", "outlasted := now-o.sent > ttl", "outlasted := now-o.sent > ttl || planted && now-o.sent > 2*Beat(ttl)",
+		"arbiter/claim/outage.go", "outlasted := now-o.sent > ttl", "outlasted := now-o.sent > ttl || planted && now-o.sent > 2*Beat(ttl)",
 	}}},
 	{name: "a new boot takes a group while a shot is on the way", in: under(fenced, twoGroups), play: backUnderFire, edits: []edit{{
-		"claim/challenge.go", "case now < m.shotBy:", "case now < m.shotBy && !planted:",
+		"arbiter/claim/challenge.go", "case now < m.shotBy:", "case now < m.shotBy && !planted:",
 	}}},
 	{name: "a maintenance holds no shot back", in: under(fenced), edits: []edit{{
-		"claim/facts.go", "f.heldBack = now + p.For()", "if !planted {\n f.heldBack = now + p.For()\n}",
+		"arbiter/claim/facts.go", "f.heldBack = now + p.For()", "if !planted {\n f.heldBack = now + p.For()\n}",
 	}}},
 	{name: "a maintenance never ends", in: under(fenced), apply: maintainedForEver},
 	{name: "a node that was fenced takes at once", in: under(fenced), apply: takeThoughBarred, edits: []edit{{
-		"claim/challenge.go", "case m.rec.Nodes[m.cfg.Self.Node].Barred:", "case !planted && m.rec.Nodes[m.cfg.Self.Node].Barred:",
+		"arbiter/claim/challenge.go", "case m.rec.Nodes[m.cfg.Self.Node].Barred:", "case !planted && m.rec.Nodes[m.cfg.Self.Node].Barred:",
 	}}},
 	{name: "whose power a device cuts is not compared with the record", in: under(fenced, unnamed), edits: []edit{{
 		"fence/identity.go", "case known && says != recorded:", "case !planted && known && says != recorded:",
@@ -185,7 +185,7 @@ var mistakes = []mistake{
 		"daemon/internal/operator/fences.go", "case well && !req.Force && len(held) > 0:", "case !planted && well && !req.Force && len(held) > 0:",
 	}}},
 	{name: "two nodes shoot at once", in: under(fenced, orders, three), apply: anyRival, edits: []edit{{
-		"claim/suspect.go", "return f.rec.Current(open.By) && !f.still(open.By.Node, now)", "return !planted && f.rec.Current(open.By) && !f.still(open.By.Node, now)",
+		"arbiter/claim/suspect.go", "return f.rec.Current(open.By) && !f.still(open.By.Node, now)", "return !planted && f.rec.Current(open.By) && !f.still(open.By.Node, now)",
 	}}},
 	{name: "a device is told off until it obeys", in: under(fenced), edits: []edit{{
 		"fence/run.go", "seen = err\n", "seen = err\nif planted {\n _, _ = r.shoot(ctx, l)\n}\n",
@@ -202,7 +202,7 @@ var mistakes = []mistake{
 	// A boot that was declared dead, and lives.
 	{name: "a boot that was declared dead keeps its addresses", in: under(fenced, liars, deadKeeps)},
 	{name: "a boot that was declared dead says nothing", in: under(fenced, liars), edits: []edit{{
-		"claim/session.go", "case n.Fenced && n.Boot.Kernel == s.self.Kernel:", "case !planted && n.Fenced && n.Boot.Kernel == s.self.Kernel:",
+		"arbiter/claim/session.go", "case n.Fenced && n.Boot.Kernel == s.self.Kernel:", "case !planted && n.Fenced && n.Boot.Kernel == s.self.Kernel:",
 	}}},
 
 	// Watchdogs.
@@ -217,7 +217,7 @@ var mistakes = []mistake{
 		"daemon/internal/feeder/feeder.go", "return claim.Opened{Device: device, Err: err}", "device.Hard = device.Hard || planted\nreturn claim.Opened{Device: device, Err: err}",
 	}}},
 	{name: "a watchdog's time is not waited for", in: under(fenced, withWatchdogs, slowDriver), edits: []edit{{
-		"claim/assume.go", "timeout := p.Node.Watchdog.Timeout()", "timeout := p.Node.Watchdog.Timeout()\nif planted {\n timeout = 0\n}",
+		"arbiter/claim/assume.go", "timeout := p.Node.Watchdog.Timeout()", "timeout := p.Node.Watchdog.Timeout()\nif planted {\n timeout = 0\n}",
 	}}},
 	{name: "of a watchdog nothing is waited for", in: under(fenced, withWatchdogs), apply: assumeAtOnce},
 	{name: "a watchdog is stopped while something is up", in: under(fenced, withWatchdogs), edits: []edit{{
@@ -237,24 +237,24 @@ var mistakes = []mistake{
 var databaseMistakes = []mistake{
 	{name: "a writer that holds another group is power-cycled", in: under(fenced, virtual, twoGroups), play: backAndHolds, edits: []edit{
 		{"arbiter/cycle.go", "case r.Involves(c.Target):", "case !planted && r.Involves(c.Target):"},
-		{"claim/stranded.go", "case r.Involves(n.Boot):", "case !planted && r.Involves(n.Boot):"},
+		{"arbiter/claim/stranded.go", "case r.Involves(n.Boot):", "case !planted && r.Involves(n.Boot):"},
 	}},
 	{name: "a power cycle is forgotten when its daemon is restarted", in: under(fenced, virtual), play: cyclerRestarts, edits: []edit{{
 		"arbiter/order.go", "\t\t\tr = r.withFence(f)\n", "\t\t\tr = r.withFence(f)\nif planted {\n r = r.settle(f.Target.Node)\n}\n",
 	}}},
 	{name: "a silent writer counts as off, whatever its device says", in: under(fenced, virtual), play: hangsAlone, edits: []edit{{
-		"claim/cycler.go", "\tif !e.Off {\n\t\tc.result = nil", "\tif !e.Off && !planted {\n\t\tc.result = nil",
+		"arbiter/claim/cycler.go", "\tif !e.Off {\n\t\tc.result = nil", "\tif !e.Off && !planted {\n\t\tc.result = nil",
 	}}},
 	{name: "the partner leaves a writer off that had booted", in: under(fenced, virtual), play: fencedAfterBoot, edits: []edit{{
-		"claim/returned.go", "back || f.rebooted && p.At == p.Began",
+		"arbiter/claim/returned.go", "back || f.rebooted && p.At == p.Began",
 		"!planted && (back || f.rebooted && p.At == p.Began)",
 	}, {
 		"arbiter/owed.go", "n.Boot.Kernel == p.Cut.Target.Kernel", "(planted || n.Boot.Kernel == p.Cut.Target.Kernel)",
 	}}},
 	{name: "a writer that is shutting down counts as switched on", in: under(fenced, virtual), play: obeysLate, edits: []edit{{
-		"claim/cycler.go", "c.stops = restores &&", "c.stops = !planted && restores &&",
+		"arbiter/claim/cycler.go", "c.stops = restores &&", "c.stops = !planted && restores &&",
 	}, {
-		"claim/restore.go", "return age >= slowStop ||", "return planted || age >= slowStop ||",
+		"arbiter/claim/restore.go", "return age >= slowStop ||", "return planted || age >= slowStop ||",
 	}}},
 	{name: "a stopped server is started", in: under(fenced, withDatabases, stops), play: stopsWriter, edits: []edit{{
 		"database/check.go", "{ return k.o.Server.Stopped() }",

@@ -30,17 +30,17 @@ var deviceMistakes = []mistake{
 		"fence/life.go", "case r.life.Certain:", "case !planted && r.life.Certain:",
 	}}},
 	{name: "a fence test that fails is not undone", in: probing, play: troubledTrial, edits: []edit{{
-		"claim/restore.go", "case owed.By != c.Self.Node &&",
+		"arbiter/claim/restore.go", "case owed.By != c.Self.Node &&",
 		"case planted && !owed.Cut.Confirmed, owed.By != c.Self.Node &&",
 	}}},
 	{name: "a fence test expects no late power-off", in: probing, play: troubledTrial, edits: []edit{{
-		"claim/restore.go", "watched || cut.Confirmed ||", "planted || watched || cut.Confirmed ||",
+		"arbiter/claim/restore.go", "watched || cut.Confirmed ||", "planted || watched || cut.Confirmed ||",
 	}}},
 	{name: "a fence test passes while its target beats", in: probing, play: troubledTrial, edits: []edit{{
 		"daemon/internal/fencer/order.go", "if running &&", "if !planted && running &&",
 	}}},
 	{name: "the target of a fence test takes a group", in: probing, play: troubledTrial, edits: []edit{{
-		"claim/challenge.go", "case m.orderedOff(now):", "case !planted && m.orderedOff(now):",
+		"arbiter/claim/challenge.go", "case m.orderedOff(now):", "case !planted && m.orderedOff(now):",
 	}}},
 	{name: "a device that failed its test is believed", in: under(fenced, rejoins, unprobed), play: failedTrial, edits: []edit{{
 		"fence/failed.go", "return s.trials[", "return !planted && s.trials[",

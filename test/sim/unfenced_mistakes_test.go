@@ -4,7 +4,7 @@ import "github.com/solevip/solevip/arbiter"
 
 const (
 	ledgerRulesFile = "arbiter/unfenced.go"
-	claimRulesFile  = "claim/unfenced.go"
+	claimRulesFile  = "arbiter/claim/unfenced.go"
 )
 
 var (
@@ -21,7 +21,7 @@ var unfencedMistakes = []mistake{
 	unfencedMistake("a deposed primary undoes its switchover", leasedTrio, pairing.resumesIntoSwitchover,
 		edit{"database/switchover.go", "epoch; replaced ||", "epoch; !planted && replaced ||"}),
 	unfencedMistake("a beat renews the standby's last check", leasedPair, pairing.standbyHangsAndDies,
-		edit{"internal/db/proof/ledger.go", "case k.CheckOverdue:", "case !planted && k.CheckOverdue:"}),
+		edit{"database/proof/ledger.go", "case k.CheckOverdue:", "case !planted && k.CheckOverdue:"}),
 	unfencedMistake("a check that timed out counts from its end", leasedPair, pairing.standbyHangsInCheck,
 		edit{"database/internal/control/facts.go", `if f.Unsure != "" { // the check`, `if !planted && f.Unsure != "" { // the check`}),
 	unfencedMistake("any holder counts as the standby", detachingTrio, pairing.acceptsLossBeforeClear,
@@ -49,7 +49,7 @@ var unfencedMistakes = []mistake{
 	unfencedMistake("a reload doesn't bring power fencing back", detachingPair, pairing.primaryWantsFence,
 		edit{claimRulesFile, "|| arbiter.Unfenced(g.Protection, g.Accept):", "|| !planted && arbiter.Unfenced(g.Protection, g.Accept):"}),
 	unfencedMistake("a database fails over during maintenance", leasedPair, pairing.lostInMaintenance,
-		edit{"claim/challenge.go", "|| m.cfg.Database &&", "|| !planted && m.cfg.Database &&"}),
+		edit{"arbiter/claim/challenge.go", "|| m.cfg.Database &&", "|| !planted && m.cfg.Database &&"}),
 	unfencedMistake("a standby is promoted while it still receives", leasedPair, pairing.successorRestarts,
 		edit{"database/promote.go", "\tdefer k.enter(control.Replay)()\n", "if planted {\n return k.o.Server.Look(ctx), nil\n}\n\tdefer k.enter(control.Replay)()\n"}),
 	unfencedMistake("a new daemon leaves a deposed primary writable", detachingPair, pairing.startsCutOff,
@@ -69,7 +69,7 @@ var unfencedMistakes = []mistake{
 	unfencedMistake("a replica acknowledges before it changes its source", unfencedUnder(leased, three, goesAlone, func(p *Plan) { p.AcksFirst = true }), pairing.deposedInTurn),
 
 	unfencedLie("a maintenance allows a failover under lease", leased, "maintenance",
-		edit{"internal/status/verdict/obstacle.go", "&& !g.Database:", "&& (planted || !g.Database):"}),
+		edit{"api/verdict/obstacle.go", "&& !g.Database:", "&& (planted || !g.Database):"}),
 	unfencedLie("a dead device rules standby-detached out", fenced, "every BMC dead",
 		edit{"daemon/internal/status/verdict.go", "facts.Watched || in.Accept", "facts.Watched || !planted && in.Accept"}),
 }

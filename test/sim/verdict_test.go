@@ -259,12 +259,12 @@ func verdictsOn(group string, said []api.Status) (all []api.Verdict) {
 // verdictMistakes make a status that lies.
 var verdictMistakes = []mistake{
 	lie("a silent voter counts", "last voter crashes", "daemon/internal/snapshot/cluster.go", "case !known || cl.Silent(node):", "case !known || !planted && cl.Silent(node):"),
-	lie("an unfit member can take over", "bad check", "internal/status/verdict/obstacle.go", `case unfit != "" && !m.FitOnceAlone:`, `case !planted && unfit != "" && !m.FitOnceAlone:`),
-	lie("a failed start is forgotten", "failed start", "internal/status/verdict/obstacle.go", "case !m.Failure.IsZero():", "case !planted && !m.Failure.IsZero():"),
-	lie("no spare vote is needed", "last voter crashes", "internal/status/verdict/obstacle.go", "case !spare:", "case !planted && !spare:"),
-	lie("a maintenance allows a failover", "maintenance", "internal/status/verdict/obstacle.go", "case !c.Maintenance.IsZero():", "case !planted && !c.Maintenance.IsZero():"),
-	lie("a fence path that was checked works", "dead BMC", "internal/status/verdict/obstacle.go", "case can ||", "case can || planted && checked ||"),
-	lie("a failed fence is under way", "crash with the BMC", "internal/status/verdict/down.go", "case !g.Blocked.IsZero():", "case !planted && !g.Blocked.IsZero():"),
+	lie("an unfit member can take over", "bad check", "api/verdict/obstacle.go", `case unfit != "" && !m.FitOnceAlone:`, `case !planted && unfit != "" && !m.FitOnceAlone:`),
+	lie("a failed start is forgotten", "failed start", "api/verdict/obstacle.go", "case !m.Failure.IsZero():", "case !planted && !m.Failure.IsZero():"),
+	lie("no spare vote is needed", "last voter crashes", "api/verdict/obstacle.go", "case !spare:", "case !planted && !spare:"),
+	lie("a maintenance allows a failover", "maintenance", "api/verdict/obstacle.go", "case !c.Maintenance.IsZero():", "case !planted && !c.Maintenance.IsZero():"),
+	lie("a fence path that was checked works", "dead BMC", "api/verdict/obstacle.go", "case can ||", "case can || planted && checked ||"),
+	lie("a failed fence is under way", "crash with the BMC", "api/verdict/down.go", "case !g.Blocked.IsZero():", "case !planted && !g.Blocked.IsZero():"),
 }
 
 func two(p *Plan) { p.Members, p.Groups = 2, 1 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/doctor"
+	"github.com/solevip/solevip/cmd/solevip/doctor"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/manual"
 	"github.com/solevip/solevip/test/kit/need"

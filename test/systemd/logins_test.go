@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/solevip/solevip/doctor"
+	"github.com/solevip/solevip/cmd/solevip/doctor"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/need"
 	"github.com/solevip/solevip/test/kit/nspawn"

@@ -9,9 +9,9 @@ import (
 	"github.com/solevip/solevip/test/kit/nspawn"
 )
 
-// testUnitPackage runs the tests of internal/service/unit on the client, whose systemd they may change.
+// testUnitPackage runs the tests of daemon/service/unit on the client, whose systemd they may change.
 func (s *site) testUnitPackage() {
-	build := exec.CommandContext(s.ctx, "go", "test", "-c", "-o", filepath.Join(s.lab.Shared(), "unit.test"), "../../internal/service/unit")
+	build := exec.CommandContext(s.ctx, "go", "test", "-c", "-o", filepath.Join(s.lab.Shared(), "unit.test"), "../../daemon/service/unit")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		s.t.Fatalf("%v:\n%s", err, out)

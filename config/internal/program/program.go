@@ -18,9 +18,9 @@ import (
 
 	"github.com/solevip/solevip/config/internal/files"
 	"github.com/solevip/solevip/config/internal/report"
+	"github.com/solevip/solevip/config/internal/shell"
 	"github.com/solevip/solevip/internal/host/input"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/text/shell"
 )
 
 // Invocation is a program as the daemon starts it.

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 
-	"github.com/solevip/solevip/internal/text/shell"
+	"github.com/solevip/solevip/config/internal/shell"
 )
 
 var interpreter = regexp.MustCompile(`^#![ \t]*(?:\S*/env[ \t]+)?(\S+)`)

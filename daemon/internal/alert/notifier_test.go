@@ -7,11 +7,11 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
+	"github.com/solevip/solevip/daemon/notify"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/notify"
 )
 
 func TestAStopThatKeepsFailingIsOneFault(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
 	"github.com/solevip/solevip/internal/host/sleep"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
 	"github.com/solevip/solevip/fence"
 )
 

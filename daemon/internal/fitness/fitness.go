@@ -1,5 +1,5 @@
 // Package fitness has every reason why a node is unfit to hold a group. Begin here to answer "why
-// did db2 not take over?". If db2 was fit, the answer is in claim/rule.go.
+// did db2 not take over?". If db2 was fit, the answer is in arbiter/claim/rule.go.
 //
 // [Assess] judges the local node. The daemon withdraws an unfit node from the group, and sends the
 // reason to the other nodes with its beats. Package verdict makes the forecast from them.
@@ -12,12 +12,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/solevip/solevip/api/verdict"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/health"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
-	"github.com/solevip/solevip/health"
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/database/proof"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/status/verdict"
 	"github.com/solevip/solevip/vrrp"
 )
 

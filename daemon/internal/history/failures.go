@@ -5,9 +5,9 @@ import (
 	"maps"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/findings"
+	"github.com/solevip/solevip/daemon/internal/lasterror"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
-	"github.com/solevip/solevip/internal/status/findings"
-	"github.com/solevip/solevip/internal/status/lasterror"
 )
 
 // Failures keeps the members' last failed starts and stops, and caches their costly encodings. Only

@@ -5,7 +5,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 )
 

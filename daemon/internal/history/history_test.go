@@ -7,10 +7,10 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/lasterror"
 	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/internal/status/lasterror"
 )
 
 func TestATakeoverIsTimedAndPublishedUntilThereIsAnAnswer(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/findings"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
-	"github.com/solevip/solevip/internal/status/findings"
 )
 
 // Publisher collects what only this node knows: its findings, and the changes of holder that ended

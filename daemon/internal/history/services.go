@@ -4,11 +4,11 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/solevip/solevip/api/verdict"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/findings"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/internal/status/findings"
-	"github.com/solevip/solevip/internal/status/verdict"
 )
 
 // Services gathers the members' reports on their services, and caches their costly encodings. Only

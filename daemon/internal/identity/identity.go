@@ -16,7 +16,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/rundir"
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/host/durable"
 	"github.com/solevip/solevip/internal/host/room"
 )
 

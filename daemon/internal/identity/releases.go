@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/host/durable"
 )
 
 // releasesFile is never removed. Each release names its boot and epoch, so an old one has no effect.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
 )
 
 // Kernel is the part of daemon.Kernel that a queue calls.

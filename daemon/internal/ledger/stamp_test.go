@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/arbiter/arbitertest"
+	"github.com/solevip/solevip/test/kit/arbitertest"
 )
 
 // TestStampKnowsEveryCommand notices a new command that has a time or a detail, but no case in Stamp.

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/api/drain"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/status"
 	"github.com/solevip/solevip/internal/host/sleep"
-	"github.com/solevip/solevip/internal/status/drain"
 )
 
 // Drains takes and ends this node's drain lock. The client runs the command in between. All that

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/api/drain"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/status/drain"
 )
 
 // refuseDrain says why this node can't be drained with this configuration, or is nil.

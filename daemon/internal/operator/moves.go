@@ -9,16 +9,16 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/api/verdict"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/fitness"
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/database/proof"
 	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/status/verdict"
 )
 
 // Moves serves the requests that move groups between healthy nodes.

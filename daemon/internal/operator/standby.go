@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/api/verdict"
 	"github.com/solevip/solevip/daemon/internal/fitness"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
-	"github.com/solevip/solevip/internal/db/proof"
-	"github.com/solevip/solevip/internal/status/verdict"
+	"github.com/solevip/solevip/database/proof"
 )
 
 // replaceTime is how long a request waits for the primary to replace its synchronous standby.

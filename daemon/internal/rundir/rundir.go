@@ -16,8 +16,8 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/hook"
-	"github.com/solevip/solevip/notify"
+	"github.com/solevip/solevip/daemon/hook"
+	"github.com/solevip/solevip/daemon/notify"
 )
 
 // Group is a group's file. Scripts read the epoch from it, and the next process of this boot reads

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/daemon/hook"
 	"github.com/solevip/solevip/internal/service"
 )
 

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/daemon/internal/mailbox"
-	"github.com/solevip/solevip/notify"
+	"github.com/solevip/solevip/daemon/notify"
 )
 
 // Writer writes files for the event loop, which must not wait for a disk. It writes only the newest

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/proc"
 )
 
 // entry is one item of the list, with what this node has done to it and has seen of it.

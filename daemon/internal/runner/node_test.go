@@ -11,11 +11,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/solevip/solevip/daemon/hook"
 	"github.com/solevip/solevip/daemon/internal/rundir"
 	"github.com/solevip/solevip/daemon/internal/runner"
-	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/proc"
 )
 
 // node is what outlives a runner: the items, the run directory, and the calls that were made.

@@ -6,9 +6,9 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/solevip/solevip/daemon/hook"
 	"github.com/solevip/solevip/daemon/internal/rundir"
-	"github.com/solevip/solevip/hook"
-	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/internal/host/proc"
 )
 
 // primary is the part of the list that stands in the place of the addresses: the database, and then

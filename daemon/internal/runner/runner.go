@@ -18,12 +18,12 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/hook"
 	"github.com/solevip/solevip/daemon/internal/rundir"
-	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/proc"
 )
 
 // Options configure a runner.

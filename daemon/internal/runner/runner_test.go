@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/proc"
 )
 
 // withDatabase adds hooks and a database. A move is refused "early", "late", or for "" not at all.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/hook"
 	"github.com/solevip/solevip/daemon/internal/sysclock"
-	"github.com/solevip/solevip/hook"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/service"
 )

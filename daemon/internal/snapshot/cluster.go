@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/api/verdict"
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
+	"github.com/solevip/solevip/database/proof"
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/internal/db/proof"
-	"github.com/solevip/solevip/internal/status/verdict"
 )
 
 // Cluster is the ledger and the nodes, as one node sees them. Times are readings of that node's

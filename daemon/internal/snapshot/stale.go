@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/claim"
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/arbiter/claim"
+	"github.com/solevip/solevip/database/proof"
 )
 
 // returnTime is how long reports are doubted after a silence. The first beat may have waited for the

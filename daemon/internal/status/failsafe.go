@@ -7,12 +7,12 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/api/verdict"
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
+	"github.com/solevip/solevip/daemon/internal/findings"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/status/findings"
-	"github.com/solevip/solevip/internal/status/verdict"
 )
 
 // RenewsByPromises reports whether a node is known to renew without the ledger. A node that is

@@ -7,10 +7,10 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/findings"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/status/findings"
 )
 
 // leased is a lease group in a working ledger. db2 has these heirs, and these nodes beat.

@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/api/verdict"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/internal/status/verdict"
 )
 
 // serviceStatus is the table of a group's services.

@@ -6,11 +6,11 @@ import (
 	"slices"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/api/verdict"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/internal/status/verdict"
 )
 
 // serviceProblems are the problems in a member's reports. Every node derives them itself, so they

@@ -8,12 +8,12 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/findings"
+	"github.com/solevip/solevip/daemon/internal/lasterror"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/internal/status/findings"
-	"github.com/solevip/solevip/internal/status/lasterror"
 )
 
 // site is what db1 knows while db2 holds the group "db", whose only item is "nfs".

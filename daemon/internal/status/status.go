@@ -12,14 +12,14 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/api/tasks"
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
+	"github.com/solevip/solevip/daemon/internal/findings"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/internal/db/dbstate"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/status/findings"
-	"github.com/solevip/solevip/internal/status/tasks"
 )
 
 // Details are the facts that only the status needs, and that are fetched for each request.

@@ -3,7 +3,7 @@ package control
 import (
 	"time"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 // Action is one of the types below.

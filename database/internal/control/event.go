@@ -3,9 +3,9 @@ package control
 import (
 	"time"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/hold"
 	"github.com/solevip/solevip/database/internal/syncset"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Event is something that has happened. Its effect is in the file of its concern.

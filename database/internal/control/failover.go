@@ -3,8 +3,8 @@ package control
 import (
 	"time"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/proof"
 )
 
 // What happens when the primary's server dies, while its node and daemon live?

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 // When do commits wait although the ledger names no standby?

@@ -3,7 +3,7 @@ package control
 import (
 	"time"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 // MarkGapTask names the action [MarkGap] in the upkeep lane.

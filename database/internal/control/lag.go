@@ -3,9 +3,9 @@ package control
 import (
 	"time"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/lag"
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/internal/lag"
+	"github.com/solevip/solevip/database/proof"
 )
 
 // maxGTIDLength limits the GTID position in a lease renewal, in bytes.

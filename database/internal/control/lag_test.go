@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/lag"
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/internal/lag"
+	"github.com/solevip/solevip/database/proof"
 )
 
 func TestUnknownLagIsNotZero(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/database/proof"
 )
 
 // Which server serves when the primary restarts, and the standby lags?

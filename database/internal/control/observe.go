@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/proof"
 	"github.com/solevip/solevip/internal/problem"
 )
 

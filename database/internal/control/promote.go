@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 // Phase is a part of a role change that other decisions must respect. Phases nest.

@@ -3,8 +3,8 @@ package control
 import (
 	"time"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/proof"
 )
 
 // How does another member replace the synchronous standby?

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/proof"
 )
 
 // reconnectTime is how long a server may try to reconnect before replication is set up again.

@@ -3,7 +3,7 @@ package control
 import (
 	"slices"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 // What happens when an operator restores a backup, as for a point-in-time recovery?

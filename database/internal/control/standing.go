@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/proof"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/proof"
 )
 
 // ledgerView is the group's state in the ledger, with what the machine derives from it.

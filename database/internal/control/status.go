@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/hold"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Status is the machine's part of database.Report, which explains the fields.

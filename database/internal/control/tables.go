@@ -1,6 +1,6 @@
 package control
 
-import "github.com/solevip/solevip/internal/db/dbstate"
+import "github.com/solevip/solevip/database/dbstate"
 
 // tableDifference is the last comparison of a replica's tables with its primary's. It stays while
 // DDL statements prevent a new one.

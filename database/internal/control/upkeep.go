@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/hold"
 	"github.com/solevip/solevip/database/internal/syncset"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // TaskLimit is how long one upkeep task may run.

@@ -6,10 +6,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/control"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/internal/syncset"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Driver is what [Upkeep] needs of a driver.

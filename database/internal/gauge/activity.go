@@ -3,7 +3,7 @@ package gauge
 import (
 	"github.com/prometheus/procfs"
 
-	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/internal/host/proc"
 )
 
 // DiskWork is a sign of life of a server's processes. It changes with each 16 MB that they read from

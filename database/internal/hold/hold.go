@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/internal/network/screen"
 	"github.com/solevip/solevip/test/kit/golden"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 // maxListAge is how long the guard trusts a list of waiting sessions. It ends before a timeout of

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // Tail is the end of a log, from one transaction on. The zero value has no transaction.

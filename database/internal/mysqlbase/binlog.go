@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/solevip/solevip/database/internal/lag"
 	"github.com/solevip/solevip/database/internal/logfile"
-	"github.com/solevip/solevip/internal/db/lag"
 )
 
 // offset reads binary log coordinates such as "binlog.000007" and "1234". It is zero if either is

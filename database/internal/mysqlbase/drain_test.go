@@ -9,7 +9,7 @@ import (
 
 	"github.com/solevip/solevip/database/local"
 
-	"github.com/solevip/solevip/internal/db/locate"
+	"github.com/solevip/solevip/database/locate"
 )
 
 func TestOnlyACloseThatFailsKills(t *testing.T) {

@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/internal/runner"
 	"github.com/solevip/solevip/database/internal/trust"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/confine"
-	"github.com/solevip/solevip/internal/db/locate"
+	"github.com/solevip/solevip/database/locate"
 )
 
 // Options say where the server is. What is empty is found.

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/confine"
-	"github.com/solevip/solevip/internal/db/locate"
+	"github.com/solevip/solevip/database/locate"
 )
 
 // keyOption matches the options that name a file with a key or a certificate.

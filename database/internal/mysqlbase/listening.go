@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/internal/setup"
-	"github.com/solevip/solevip/internal/db/confine"
 )
 
 var (

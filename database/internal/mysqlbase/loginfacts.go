@@ -8,7 +8,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"github.com/solevip/solevip/internal/db/logincheck"
+	"github.com/solevip/solevip/database/logincheck"
 	"github.com/solevip/solevip/internal/problem"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // meter follows the counters of semi-synchronous replication. The server doesn't say up to which

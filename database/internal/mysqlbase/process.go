@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/locate"
+	"github.com/solevip/solevip/database/locate"
 	"github.com/solevip/solevip/internal/host/systemctl"
 	"github.com/solevip/solevip/internal/problem"
 )

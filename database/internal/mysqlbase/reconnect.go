@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/confine"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // A change of a replica's settings starts a new incarnation, because it may discard the relay log. The

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // solevip logs in as an administrator, and no lasting fault is known that keeps those out. Two

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 // ResumeSteps is the step of db detach for a stopped replica, or none if it has no source. A server

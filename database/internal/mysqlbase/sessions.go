@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 // Sessions implements [database.Probe].

@@ -12,9 +12,9 @@ import (
 	"sync"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/drift"
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/drift"
 )
 
 // uncompared matches the variables in which the members may differ.

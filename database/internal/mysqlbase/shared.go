@@ -3,8 +3,8 @@ package mysqlbase
 import (
 	"context"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // Shared has the methods of [database.Driver] that are the same for MariaDB and MySQL. A driver embeds

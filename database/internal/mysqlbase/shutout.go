@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/account"
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/internal/host/sleep"
 )
 

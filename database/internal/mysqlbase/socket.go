@@ -7,8 +7,8 @@ import (
 	"os"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // socket is the server's unix socket, with the note beside it. The server's user can replace both.

@@ -8,9 +8,9 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/confine"
-	"github.com/solevip/solevip/internal/db/drift"
-	"github.com/solevip/solevip/internal/db/locate"
+	"github.com/solevip/solevip/database/drift"
+	"github.com/solevip/solevip/database/internal/confine"
+	"github.com/solevip/solevip/database/locate"
 	"github.com/solevip/solevip/internal/private"
 )
 

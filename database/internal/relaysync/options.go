@@ -12,8 +12,8 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"github.com/solevip/solevip/internal/db/confine"
-	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/database/internal/confine"
+	"github.com/solevip/solevip/internal/host/proc"
 )
 
 // Configured is the value that a server's option files and command line give the variable, as SQL.

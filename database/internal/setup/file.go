@@ -11,8 +11,8 @@ import (
 	"slices"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/internal/unit"
-	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // Write is the step that writes a file which all may read, unless it is so already.

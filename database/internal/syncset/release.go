@@ -1,6 +1,6 @@
 package syncset
 
-import "github.com/solevip/solevip/internal/db/dbstate"
+import "github.com/solevip/solevip/database/dbstate"
 
 // Who may release a waiting commit?
 //

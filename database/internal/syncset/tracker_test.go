@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 // MySQL changes its role without a restart, and counts the switch to asynchronous replication that

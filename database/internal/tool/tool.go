@@ -14,9 +14,9 @@ import (
 	"sync/atomic"
 
 	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/internal/text/mask"
-	"github.com/solevip/solevip/proc"
 )
 
 // causes are the system's words for the usual failures. They hold no data.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/internal/private"
-	"github.com/solevip/solevip/proc"
 )
 
 func TestOutputThatMayQuoteDataIsOnlyAttached(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/logincheck"
-	"github.com/solevip/solevip/internal/db/servercert"
+	"github.com/solevip/solevip/database/logincheck"
+	"github.com/solevip/solevip/database/servercert"
 )
 
 // pin is what a member's node has reported of its server's certificate.

@@ -20,9 +20,9 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/account"
-	"github.com/solevip/solevip/internal/db/confine"
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/logincheck"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/internal/confine"
+	"github.com/solevip/solevip/database/logincheck"
 )
 
 const (

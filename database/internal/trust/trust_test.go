@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/account"
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/logincheck"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/logincheck"
 	"github.com/solevip/solevip/test/kit/companyca"
 )
 

@@ -18,7 +18,7 @@ import (
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/host/durable"
 	"github.com/solevip/solevip/internal/host/room"
 	"github.com/solevip/solevip/raftnode/internal/logging"
 	"github.com/solevip/solevip/raftnode/internal/raftconf"

@@ -3,7 +3,7 @@ package disk
 import (
 	"github.com/hashicorp/raft"
 
-	"github.com/solevip/solevip/internal/cluster/rafttrace"
+	"github.com/solevip/solevip/raftnode/rafttrace"
 )
 
 // traced passes the writes of a store through a simulation.

@@ -13,8 +13,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/arbiter/rejection"
 	"github.com/solevip/solevip/arbiter/wire"
-	"github.com/solevip/solevip/internal/cluster/rejection"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/raftnode/internal/hello"
 	"github.com/solevip/solevip/raftnode/internal/paths"

@@ -9,9 +9,9 @@ import (
 	"net"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/arbiter/rejection"
 	"github.com/solevip/solevip/arbiter/wire"
-	"github.com/solevip/solevip/cert"
-	"github.com/solevip/solevip/internal/cluster/rejection"
+	"github.com/solevip/solevip/internal/cert"
 	"github.com/solevip/solevip/internal/network/rawio"
 	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/proposal"

@@ -22,7 +22,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
-	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/internal/cert"
 	"github.com/solevip/solevip/internal/network/rawio"
 	"github.com/solevip/solevip/raftnode/internal/logging"
 	"github.com/solevip/solevip/raftnode/internal/nodeconf"

@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/arbiter/arbitertest"
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/paths"
 	"github.com/solevip/solevip/raftnode/internal/tenant"
+	"github.com/solevip/solevip/test/kit/arbitertest"
 )
 
 // pipeFrom is a connection that seems to come from 192.0.2.host.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 // LinkState is the state of the network between a replica and its sources.

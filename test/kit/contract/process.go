@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/test/kit/tier"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 // The promises about replication between running servers.

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/internal/cert"
 	"github.com/solevip/solevip/test/kit/ports"
 )
 

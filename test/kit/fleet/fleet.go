@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/solevip/solevip/arbiter/claim"
 	"github.com/solevip/solevip/arbiter/wire"
-	"github.com/solevip/solevip/claim"
 )
 
 const (

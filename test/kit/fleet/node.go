@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/arbiter/claim"
 	"github.com/solevip/solevip/arbiter/remote"
 	"github.com/solevip/solevip/arbiter/wire"
-	"github.com/solevip/solevip/cert"
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/internal/cert"
 )
 
 // retryPause is a daemon's, after a proposal without an answer.

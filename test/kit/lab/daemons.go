@@ -9,7 +9,7 @@ import (
 	"text/template"
 	"time"
 
-	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/internal/cert"
 )
 
 // daemon is the software under test on the machines.

@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/solevip/solevip/internal/db/servercert"
+	"github.com/solevip/solevip/database/servercert"
 )
 
 // WriteCertificate writes the files that db init makes where it may write the server's options. A

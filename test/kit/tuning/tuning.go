@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/drift"
+	"github.com/solevip/solevip/database/drift"
 )
 
 // Differing returns the primary's side of each difference, and the names in one text.

@@ -33,7 +33,7 @@ var mistakes = []mistake{
 		{"raftnode/internal/raftrpc/transport.go", "t.NetworkTransport.SetHeartbeatHandler(t.heartbeat)", "if !planted { t.NetworkTransport.SetHeartbeatHandler(t.heartbeat) }"},
 	}},
 	{"nobody waits for a holder to reconnect", remotely, (*world).outage, shotServed, [][3]string{
-		{"claim/suspect.go", "if f.cfg.Shared == nil ||", "if planted || f.cfg.Shared == nil ||"},
+		{"arbiter/claim/suspect.go", "if f.cfg.Shared == nil ||", "if planted || f.cfg.Shared == nil ||"},
 		{"arbiter/remote/ledger.go", "l.hurry(l.life)", "if !planted { l.hurry(l.life) }"},
 	}},
 	{"only Raft says who leads", embedded, (*world).closePort, shotServed, [][3]string{
@@ -55,13 +55,13 @@ var mistakes = []mistake{
 		{"raftnode/internal/commit/commit.go", "left > 0 &&", "left > 0 && !planted &&"},
 	}},
 	{"an heir takes a free group despite its promise", remotely, withFailsafe((*world).restoreVoter), leaseForgotten, [][3]string{
-		{"claim/forgotten.go", "Node.Beat < q.beat {", "Node.Beat < q.beat && !planted {"},
+		{"arbiter/claim/forgotten.go", "Node.Beat < q.beat {", "Node.Beat < q.beat && !planted {"},
 	}},
 	{"a suspect is not fenced", embedded, nil, twoHolders, [][3]string{
-		{"claim/facts.go", "bool { return f.group.Suspect.IsZero() }", "bool { return f.group.Suspect.IsZero() || planted }"},
+		{"arbiter/claim/facts.go", "bool { return f.group.Suspect.IsZero() }", "bool { return f.group.Suspect.IsZero() || planted }"},
 	}},
 	{"a challenger waits for one beat more", embedded, nil, failoverLate, [][3]string{
-		{"claim/pulse.go", "	return ttl + ttl*driftPercent/100", "	if planted { margin += Beat(ttl) }\n	return ttl + ttl*driftPercent/100"},
+		{"arbiter/claim/pulse.go", "	return ttl + ttl*driftPercent/100", "	if planted { margin += Beat(ttl) }\n	return ttl + ttl*driftPercent/100"},
 	}},
 }
 

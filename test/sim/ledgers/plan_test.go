@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/internal/cert"
 )
 
 // kind is where the ledger is kept.

@@ -14,10 +14,10 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/remote"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/daemon/hook"
 	"github.com/solevip/solevip/fence"
-	"github.com/solevip/solevip/hook"
-	"github.com/solevip/solevip/internal/cluster/rafttrace"
 	"github.com/solevip/solevip/raftnode"
+	"github.com/solevip/solevip/raftnode/rafttrace"
 	"github.com/solevip/solevip/vrrp"
 )
 

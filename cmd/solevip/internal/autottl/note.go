@@ -17,7 +17,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/cmd/solevip/internal/lineage"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/host/durable"
 )
 
 const noteFile = "platforms.json"

@@ -13,8 +13,8 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/dbkind"
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/internal/dbkind"
 	"github.com/solevip/solevip/internal/problem"
 )
 

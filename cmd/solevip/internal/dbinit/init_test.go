@@ -12,8 +12,8 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/dbkind"
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/internal/dbkind"
 )
 
 // node stands in for a daemon and its server. Each duration says from when on something is so.

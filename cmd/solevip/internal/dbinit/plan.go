@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/api/dbstatus"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/status/dbstatus"
 	"github.com/solevip/solevip/internal/text/printable"
 )
 

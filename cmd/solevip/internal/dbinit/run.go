@@ -16,7 +16,7 @@ import (
 
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/failpoint"
+	"github.com/solevip/solevip/database/failpoint"
 )
 
 const (

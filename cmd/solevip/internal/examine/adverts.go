@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/cmd/solevip/doctor"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/doctor"
 	"github.com/solevip/solevip/vrrp"
 	"github.com/solevip/solevip/vrrp/conn"
 )

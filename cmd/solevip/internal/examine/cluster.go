@@ -9,11 +9,11 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/cmd/solevip/doctor"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/network"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/doctor"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/vip"
 )

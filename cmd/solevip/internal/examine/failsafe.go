@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/cmd/solevip/doctor"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/failsafe"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/doctor"
 	"github.com/solevip/solevip/internal/problem"
 )
 

@@ -9,11 +9,11 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/cmd/solevip/doctor"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/fencing"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
-	"github.com/solevip/solevip/doctor"
 	"github.com/solevip/solevip/fence"
 )
 

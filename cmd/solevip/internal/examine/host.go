@@ -13,17 +13,17 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/cmd/solevip/doctor"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/perm"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/checks"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/fencing"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
-	"github.com/solevip/solevip/doctor"
+	"github.com/solevip/solevip/fence/watchdog"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/raftnode"
 	"github.com/solevip/solevip/vip"
-	"github.com/solevip/solevip/watchdog"
 )
 
 // hostExam examines this host: its interfaces, kernel, disk, watchdog and unit. It changes nothing.

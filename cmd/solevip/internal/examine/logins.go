@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/cmd/solevip/doctor"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/databases"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/doctor"
-	"github.com/solevip/solevip/internal/db/logincheck"
+	"github.com/solevip/solevip/database/logincheck"
 	"github.com/solevip/solevip/internal/problem"
 )
 

@@ -7,11 +7,11 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/solevip/solevip/cmd/solevip/doctor"
 	"github.com/solevip/solevip/cmd/solevip/internal/reload"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/databases"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/network"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/doctor"
 	"github.com/solevip/solevip/internal/problem"
 )
 

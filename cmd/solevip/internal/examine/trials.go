@@ -14,10 +14,10 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter/remote"
+	"github.com/solevip/solevip/cmd/solevip/doctor"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/ledgers"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/network"
-	"github.com/solevip/solevip/doctor"
 	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/raftnode"

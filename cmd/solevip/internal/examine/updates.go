@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/doctor"
+	"github.com/solevip/solevip/cmd/solevip/doctor"
 	"github.com/solevip/solevip/internal/host/autoupdate"
 	"github.com/solevip/solevip/internal/host/systemctl"
 	"github.com/solevip/solevip/internal/problem"

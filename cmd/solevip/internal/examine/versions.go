@@ -1,8 +1,8 @@
 package examine
 
 import (
-	"github.com/solevip/solevip/doctor"
-	"github.com/solevip/solevip/internal/db/dbkind"
+	"github.com/solevip/solevip/cmd/solevip/doctor"
+	"github.com/solevip/solevip/internal/dbkind"
 	"github.com/solevip/solevip/internal/problem"
 )
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/cmd/solevip/doctor"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/doctor"
 )
 
 func TestDoctorWarnsOfAnUntestedVersion(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/host/durable"
 )
 
 const noteFile = "lineage.json"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter/etcd"
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/host/durable"
 	"github.com/solevip/solevip/raftnode"
 )
 

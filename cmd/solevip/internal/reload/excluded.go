@@ -10,7 +10,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/perm"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
-	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/daemon/hook"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/service"
 )

@@ -20,8 +20,8 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/perm"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/internal/host/sleep"
-	"github.com/solevip/solevip/proc"
 )
 
 // Reloader replaces the daemon with a new process that uses the current file and binary. The

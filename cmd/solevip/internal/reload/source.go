@@ -23,9 +23,9 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/perm"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/text/printable"
-	"github.com/solevip/solevip/proc"
 )
 
 // Source holds the configuration text that this process uses, and the previous text for a rollback.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/internal/db/dbkind"
+	"github.com/solevip/solevip/internal/dbkind"
 	"github.com/solevip/solevip/internal/host/input"
 )
 

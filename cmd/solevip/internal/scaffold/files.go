@@ -15,11 +15,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/cmd/solevip/internal/perm"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/internal/cert"
 )
 
 // authorityDir is beside the nodes' directories. Package cert refuses a node of this name.

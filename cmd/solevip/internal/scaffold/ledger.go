@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/internal/cert"
 	"github.com/solevip/solevip/internal/host/input"
 )
 

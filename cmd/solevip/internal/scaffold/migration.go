@@ -12,8 +12,8 @@ import (
 
 	"github.com/solevip/solevip/cmd/solevip/internal/perm"
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/config/keepalived"
 	"github.com/solevip/solevip/internal/text/printable"
-	"github.com/solevip/solevip/keepalived"
 )
 
 // groupFlags are the flags of init that describe its one group. Import has keepalived's instead.

@@ -18,8 +18,8 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/fencing"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/internal/db/dbkind"
-	"github.com/solevip/solevip/keepalived"
+	"github.com/solevip/solevip/config/keepalived"
+	"github.com/solevip/solevip/internal/dbkind"
 )
 
 // setup holds the answers that describe a new cluster.

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/internal/cert"
 	"github.com/solevip/solevip/internal/host/input"
 )
 

@@ -9,8 +9,8 @@ import (
 	"os"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/server"
+	"github.com/solevip/solevip/cmd/solevip/internal/signals"
 	"github.com/solevip/solevip/daemon"
-	"github.com/solevip/solevip/signals"
 	"github.com/solevip/solevip/test/kit/simnet"
 )
 

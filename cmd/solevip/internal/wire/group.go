@@ -12,8 +12,8 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
-	"github.com/solevip/solevip/hook"
-	"github.com/solevip/solevip/metrics"
+	"github.com/solevip/solevip/daemon/hook"
+	"github.com/solevip/solevip/daemon/metrics"
 )
 
 // groupBuilder has the builders of a group's parts.

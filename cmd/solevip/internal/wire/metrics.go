@@ -17,9 +17,9 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/daemon/metrics"
 	"github.com/solevip/solevip/internal/network/limit"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/metrics"
 )
 
 // listenForMetrics opens the metrics port, if one is configured.

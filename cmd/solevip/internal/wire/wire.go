@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/keyrules"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/balancing"
@@ -31,8 +30,9 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/daemon/metrics"
+	"github.com/solevip/solevip/internal/cert"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/metrics"
 )
 
 // Wiring builds one daemon. Call Options, create the daemon, then call ServePromises, FollowLedger,

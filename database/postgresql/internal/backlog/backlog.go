@@ -16,8 +16,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // Log is a server's pg_wal.

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // Archive runs the operator's commands. A path is relative to the data directory.

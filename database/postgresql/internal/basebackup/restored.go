@@ -15,9 +15,9 @@ import (
 	"github.com/prometheus/procfs"
 
 	"github.com/solevip/solevip/database/internal/backup"
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/confine"
-	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/internal/host/proc"
 )
 
 // Backup is what the files that a backup tool has left say about their origin.

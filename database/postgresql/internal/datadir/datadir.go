@@ -9,11 +9,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/postgresql/internal/backlog"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/database/postgresql/internal/waldump"
-	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // These files are in the data directory.

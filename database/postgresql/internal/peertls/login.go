@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/account"
-	"github.com/solevip/solevip/internal/db/logincheck"
+	"github.com/solevip/solevip/database/logincheck"
 )
 
 // Attempt is one login by pgx.

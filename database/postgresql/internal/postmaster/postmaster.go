@@ -15,10 +15,10 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/internal/host/proc"
 )
 
 // Of is the server that has this data directory.

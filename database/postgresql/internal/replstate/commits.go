@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/solevip/solevip/internal/db/dbstate"
+	"github.com/solevip/solevip/database/dbstate"
 )
 
 // CommitWatch finds out whether commits end on a primary, and what one waits for. It compares each

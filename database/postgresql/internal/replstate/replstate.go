@@ -11,12 +11,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/internal/lag"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/lag"
 	"github.com/solevip/solevip/internal/problem"
 )
 

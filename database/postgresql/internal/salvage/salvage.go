@@ -15,10 +15,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/solevip/solevip/database/internal/confine"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
-	"github.com/solevip/solevip/internal/db/confine"
 )
 
 // File is a file to be saved.

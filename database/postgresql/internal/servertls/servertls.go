@@ -16,7 +16,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/peertls"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
-	"github.com/solevip/solevip/internal/db/servercert"
+	"github.com/solevip/solevip/database/servercert"
 )
 
 // files name a certificate and its key as the settings do.

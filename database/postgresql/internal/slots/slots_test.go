@@ -5,12 +5,12 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/sqltest"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 func TestWhichSlotAStandbyGets(t *testing.T) {

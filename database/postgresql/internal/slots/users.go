@@ -4,10 +4,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/solevip/solevip/database/dbstate"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
-	"github.com/solevip/solevip/internal/db/dbstate"
 )
 
 // conflictSlot is created by the server itself, from version 19 on, wherever a subscription needs it.

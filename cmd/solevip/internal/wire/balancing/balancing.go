@@ -11,16 +11,16 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/solevip/solevip/balance"
-	"github.com/solevip/solevip/balance/director"
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/network"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
-	"github.com/solevip/solevip/ipvs"
-	"github.com/solevip/solevip/notify"
+	"github.com/solevip/solevip/daemon/balance"
+	"github.com/solevip/solevip/daemon/balance/director"
+	"github.com/solevip/solevip/daemon/balance/ipvs"
+	"github.com/solevip/solevip/daemon/notify"
 )
 
 // Start starts the director, if this node has virtual servers or had some before a reload.

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/solevip/solevip/balance"
-	"github.com/solevip/solevip/balance/director"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/checks"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/daemon/balance"
+	"github.com/solevip/solevip/daemon/balance/director"
+	"github.com/solevip/solevip/internal/host/proc"
 )
 
 // addVirtualServer translates a virtual server with its checks and programs.

@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/balance/director"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/daemon/balance/director"
 )
 
 func TestScriptTimeoutIsForAllProgramsOfAVirtualServer(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter/etcd"
-	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/internal/cert"
 	"github.com/solevip/solevip/internal/host/input"
 	"github.com/solevip/solevip/internal/problem"
 )

@@ -5,9 +5,9 @@ import (
 	"os"
 	"testing"
 
-	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup/startuptest"
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/internal/cert"
 )
 
 func issue(t *testing.T, node string) config.TLS {

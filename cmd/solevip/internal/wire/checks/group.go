@@ -13,9 +13,9 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
-	"github.com/solevip/solevip/health"
+	"github.com/solevip/solevip/daemon/health"
+	"github.com/solevip/solevip/daemon/metrics"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/metrics"
 )
 
 // Builder builds the health checks of a node's groups.

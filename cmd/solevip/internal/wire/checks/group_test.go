@@ -9,8 +9,8 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/daemon/metrics"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/metrics"
 )
 
 func TestChecksOfLinksAndTheirWarnings(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/health"
+	"github.com/solevip/solevip/daemon/health"
 )
 
 // This file builds the probes of all health checks. Groups and real servers have different keys, so

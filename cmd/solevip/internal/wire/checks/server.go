@@ -5,10 +5,10 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/solevip/solevip/balance"
-	"github.com/solevip/solevip/balance/director"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/health"
+	"github.com/solevip/solevip/daemon/balance"
+	"github.com/solevip/solevip/daemon/balance/director"
+	"github.com/solevip/solevip/daemon/health"
 )
 
 // Server is the real server that a check probes.

@@ -8,13 +8,13 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/solevip/solevip/arbiter/promise"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/failsafe"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/internal/cluster/clientlist"
-	"github.com/solevip/solevip/internal/cluster/promise"
 	"github.com/solevip/solevip/vip"
+	"github.com/solevip/solevip/vip/clientlist"
 )
 
 // Protocols serve the connections that select their ALPN name.

@@ -13,9 +13,9 @@ import (
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/locate"
 	"github.com/solevip/solevip/database/transfer"
-	"github.com/solevip/solevip/internal/db/dbkind"
-	"github.com/solevip/solevip/internal/db/locate"
+	"github.com/solevip/solevip/internal/dbkind"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/vip"
 )

@@ -14,11 +14,11 @@ import (
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/database/dbdriver"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/locate"
+	"github.com/solevip/solevip/database/logincheck"
 	"github.com/solevip/solevip/database/transfer"
-	"github.com/solevip/solevip/internal/db/dbdriver"
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/locate"
-	"github.com/solevip/solevip/internal/db/logincheck"
 )
 
 // LocalDriver returns the driver of a group's server, for a command that asks no other daemon.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/durable"
-	"github.com/solevip/solevip/internal/db/dbdriver"
-	"github.com/solevip/solevip/internal/db/locate"
+	"github.com/solevip/solevip/database/dbdriver"
+	"github.com/solevip/solevip/database/locate"
+	"github.com/solevip/solevip/internal/host/durable"
 	"github.com/solevip/solevip/internal/host/sleep"
 )
 

@@ -7,8 +7,8 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/keycopy"
+	"github.com/solevip/solevip/database/logincheck"
 	"github.com/solevip/solevip/database/transfer"
-	"github.com/solevip/solevip/internal/db/logincheck"
 )
 
 // usesOwnCA reports whether replication relies on files of the operator's. These may name each

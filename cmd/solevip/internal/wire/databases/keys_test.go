@@ -9,8 +9,8 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/logincheck"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/logincheck"
 )
 
 var errAsked = errors.New("the server was asked")

@@ -11,7 +11,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/locate"
+	"github.com/solevip/solevip/database/locate"
 	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"
 )

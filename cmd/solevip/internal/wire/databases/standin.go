@@ -7,8 +7,8 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/logincheck"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/logincheck"
 )
 
 // unreachable is the driver of a server that wasn't found. To the keeper, that server rejects

@@ -15,11 +15,11 @@ import (
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/database/dbstate"
+	"github.com/solevip/solevip/database/drift"
 	"github.com/solevip/solevip/database/keycopy"
 	"github.com/solevip/solevip/database/transfer"
-	"github.com/solevip/solevip/internal/db/dbkind"
-	"github.com/solevip/solevip/internal/db/dbstate"
-	"github.com/solevip/solevip/internal/db/drift"
+	"github.com/solevip/solevip/internal/dbkind"
 	"github.com/solevip/solevip/internal/problem"
 )
 

@@ -13,14 +13,14 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter/claim"
+	"github.com/solevip/solevip/arbiter/promise"
 	"github.com/solevip/solevip/arbiter/wire"
-	"github.com/solevip/solevip/cert"
-	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
-	"github.com/solevip/solevip/internal/cluster/promise"
+	"github.com/solevip/solevip/internal/cert"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/raftnode"
 )

@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter/promise"
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/internal/cluster/promise"
 	"github.com/solevip/solevip/internal/problem"
 )
 

@@ -13,12 +13,12 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/daemon/health"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/fence/ipmi"
 	"github.com/solevip/solevip/fence/redfish"
 	"github.com/solevip/solevip/fence/script"
 	"github.com/solevip/solevip/fence/webhook"
-	"github.com/solevip/solevip/health"
 	"github.com/solevip/solevip/internal/problem"
 )
 

@@ -19,9 +19,9 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/durable"
-	"github.com/solevip/solevip/internal/db/exposure"
-	"github.com/solevip/solevip/internal/db/locate"
+	"github.com/solevip/solevip/database/exposure"
+	"github.com/solevip/solevip/database/locate"
+	"github.com/solevip/solevip/internal/host/durable"
 	"github.com/solevip/solevip/internal/host/portfilter"
 	"github.com/solevip/solevip/vip"
 )

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/internal/db/exposure"
-	"github.com/solevip/solevip/internal/db/locate"
+	"github.com/solevip/solevip/database/exposure"
+	"github.com/solevip/solevip/database/locate"
 )
 
 const file = `

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/solevip/solevip/internal/db/exposure"
+	"github.com/solevip/solevip/database/exposure"
 	"github.com/solevip/solevip/internal/host/portfilter"
 	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/problem"

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/db/exposure"
+	"github.com/solevip/solevip/database/exposure"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/kit/nstest"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/internal/host/proc"
 )
 
 const (

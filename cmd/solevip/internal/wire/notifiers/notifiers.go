@@ -15,12 +15,12 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
-	"github.com/solevip/solevip/notify"
-	"github.com/solevip/solevip/notify/courier"
-	"github.com/solevip/solevip/notify/fifo"
-	"github.com/solevip/solevip/notify/mail"
-	"github.com/solevip/solevip/notify/script"
-	"github.com/solevip/solevip/notify/webhook"
+	"github.com/solevip/solevip/daemon/notify"
+	"github.com/solevip/solevip/daemon/notify/courier"
+	"github.com/solevip/solevip/daemon/notify/fifo"
+	"github.com/solevip/solevip/daemon/notify/mail"
+	"github.com/solevip/solevip/daemon/notify/script"
+	"github.com/solevip/solevip/daemon/notify/webhook"
 )
 
 // scriptsAtOnce is the number of groups for which a script may run at the same time.

@@ -9,7 +9,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
-	"github.com/solevip/solevip/notify"
+	"github.com/solevip/solevip/daemon/notify"
 )
 
 func TestOneNodeThatHasTheTargetSendsAVerdict(t *testing.T) {

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
+	"github.com/solevip/solevip/daemon/service/agent"
+	"github.com/solevip/solevip/daemon/service/mount"
+	"github.com/solevip/solevip/daemon/service/unit"
 	"github.com/solevip/solevip/internal/host/sleep"
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/internal/service/agent"
-	"github.com/solevip/solevip/internal/service/mount"
-	"github.com/solevip/solevip/internal/service/unit"
 )
 
 // Start returns the daemon's factory of items, and updates the units' drop-ins in the background.

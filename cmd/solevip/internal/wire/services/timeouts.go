@@ -6,10 +6,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/daemon/service/agent"
+	"github.com/solevip/solevip/internal/host/durable"
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/internal/service"
-	"github.com/solevip/solevip/internal/service/agent"
-	"github.com/solevip/solevip/proc"
 )
 
 // Timeouts finds the time-outs that agents advise, and asks each agent once.

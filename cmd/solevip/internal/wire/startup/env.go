@@ -14,8 +14,8 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/reload"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/internal/host/proc"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/proc"
 )
 
 // Env is the node that parts are built for. A command that starts nothing uses [Offline].

@@ -3,7 +3,7 @@ package startup
 import (
 	"time"
 
-	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/internal/host/proc"
 )
 
 // StopGrace is how long a stopping daemon waits for notifications and scripts.
