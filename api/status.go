@@ -1,6 +1,10 @@
 // Package api is the control interface of a solevip node. It defines the [Status] that "solevip
 // status -o json" prints, and the requests that operators send.
 //
+// This folder answers one question: what do people see? The status belongs here, with the packages
+// that interpret it for the commands and the status page: verdict, tasks, outage, drain, dbstatus
+// and page.
+//
 // Use [NewClient] to talk to the daemon on this machine, through its control socket. [Handler] is
 // the server's side. It passes each request to a [Node], which package daemon implements. This
 // package makes no decisions itself.

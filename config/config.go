@@ -2,6 +2,9 @@
 // a [Config] with all defaults filled in, or [Errors] with every mistake's file, line, key and
 // remedy.
 //
+// This folder answers one question: what does the file say? Everything that reads a configuration
+// belongs here, also package keepalived, which converts that program's files.
+//
 // The package defines the keys, their defaults and limits, and the rules between them. It reads the
 // secrets that the file names, and never prints them. It does not act on the values: the solevip
 // command translates them to the options of other packages.

@@ -2,6 +2,10 @@
 // their actions. It decides nothing about safety: package claim decides who may hold a group, vrrp
 // what an advert means, and arbiter what a command does.
 //
+// This folder answers one question: what runs, and when? Beside the loop, it has what a node runs
+// for its groups: health checks (health), hooks (hook), services (service), virtual servers
+// (balance), notifications (notify) and metrics.
+//
 // One goroutine, the loop, owns every machine, so machines have no locks. Everything that blocks
 // runs as a task, and posts its result back to the loop. The caller hands in the adapters for the
 // ledger, the kernel and the network.

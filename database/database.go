@@ -4,6 +4,9 @@
 // waits for a standby that has left. The manual's docs/safety.md lists the assumptions and
 // exceptions.
 //
+// This folder answers one question: which server is the primary? All code about database servers
+// belongs here: the keeper, its decisions, the drivers, and the proof that a standby may take over.
+//
 // A [Driver] controls the database server on this node. It performs single steps, and knows nothing
 // of leases. The packages mariadb, mysql and postgresql implement it, and test/kit/contract checks
 // its promises. The state that it reports is declared in package dbstate.

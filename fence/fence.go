@@ -1,5 +1,8 @@
 // Package fence switches a node's power off, and verifies that it is off.
 //
+// This folder answers one question: is that machine off? Each kind of power device has a package
+// here, and so has the watchdog.
+//
 // A [Device] controls power. The packages ipmi, redfish, webhook, agent and script provide devices,
 // and you can write your own. A [Plan] arranges a node's devices in levels, which [Run] tries in
 // order. A level succeeds when each of its devices reports off twice, on fresh connections. A

@@ -1,6 +1,9 @@
 // Package raftnode keeps the ledger (package arbiter) on embedded Raft. Each node has a durable
 // log, any node can propose, and every change is pushed to every node.
 //
+// This folder answers one question: how do the nodes agree on the ledger? All code that knows Raft
+// belongs here.
+//
 // The package owns the agreement, its storage, and the one port between the nodes. It doesn't know
 // what the commands mean (arbiter), judges no node by time (claim), and reads only its own files.
 //

@@ -1,6 +1,9 @@
 // Package vrrp implements the Virtual Router Redundancy Protocol without I/O. It has the packets of
 // VRRPv3 (RFC 9568) and VRRPv2 (RFC 3768), and the state machine of RFC 9568 section 6.4.
 //
+// This folder answers one question: who advertises? The protocol and its socket belong here, and
+// nothing that knows a lease.
+//
 // [Machine.Step] takes an event and the time, and returns actions for the caller to perform. The
 // package opens no socket, reads no clock and adds no address. Package vrrp/conn sends and receives
 // the advertisements, which this API calls adverts.

@@ -16,7 +16,7 @@ func comments(files []source) []string {
 		if _, seen := where[pkg]; !seen {
 			where[pkg] = nil
 		}
-		if f.ast.Doc != nil && !strings.HasSuffix(f.name, "_others.go") { // the twin for other systems may repeat it
+		if f.ast.Doc != nil {
 			where[pkg] = append(where[pkg], f.name)
 		}
 	}

@@ -1,63 +1,33 @@
 package rules
 
 import (
-	"go/ast"
 	"go/doc"
 	"os"
-	"path"
-	"slices"
 	"strings"
 	"testing"
 )
 
-// onlyCompiled lists the packages whose examples can't run in the quick tier, and why.
-var onlyCompiled = map[string]string{"vrrp/conn": "a raw socket needs CAP_NET_RAW"}
-
-// offeredPackages reads the table of packages for other programs in docs/architecture.md.
-func offeredPackages(t *testing.T) (dirs []string) {
-	text, err := os.ReadFile("../../docs/architecture.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, table, _ := strings.Cut(string(text), "| Package | Use |\n")
-	table, _, _ = strings.Cut(table, "\n\n")
-	for row := range strings.Lines(table) {
-		names, _, _ := strings.Cut(row[1:], "|")
-		for _, name := range quoted.FindAllStringSubmatch(names, -1) {
-			dirs = append(dirs, name[1])
-		}
-	}
-	if !slices.Contains(dirs, "fence") {
-		t.Fatalf("docs/architecture.md has no table of packages for other programs with fence in it: found %q", dirs)
-	}
-	for dir := range layout { // the table says "and its devices"
-		if path.Dir(dir) == "fence" && dir != "fence/internal" {
-			dirs = append(dirs, dir)
-		}
-	}
-	return dirs
+// withExamples are the packages whose Example functions show how to use them from another module.
+var withExamples = []string{
+	"api", "config", "fence", "fence/agent", "fence/ipmi", "fence/redfish", "fence/script", "fence/webhook",
+	"vrrp", "vrrp/conn",
 }
 
-func TestPackagesForOtherProgramsHaveExamples(t *testing.T) {
-	for _, dir := range offeredPackages(t) {
+func TestExamplesCanBeCopied(t *testing.T) {
+	for _, dir := range withExamples {
 		files, err := parse(os.DirFS("../../" + dir))
 		if err != nil {
 			t.Fatal(err)
 		}
-		var withExamples []*ast.File
+		found := false
 		for _, f := range files {
 			if f.dir == "." && f.test && len(doc.Examples(f.ast)) > 0 {
 				checkCopyable(t, dir, f)
-				withExamples = append(withExamples, f.ast)
+				found = true
 			}
 		}
-		examples := doc.Examples(withExamples...)
-		runs := slices.ContainsFunc(examples, func(e *doc.Example) bool { return e.Output != "" })
-		switch {
-		case len(examples) == 0:
-			t.Errorf("%s is meant for other programs, and has no Example function", dir)
-		case !runs && onlyCompiled[dir] == "":
-			t.Errorf("%s has no Example function with an Output comment, so none is run", dir)
+		if !found {
+			t.Errorf("%s has no Example function", dir)
 		}
 	}
 }

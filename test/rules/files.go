@@ -11,10 +11,10 @@ import (
 var plainCalls = map[string]string{
 	"os": `Chdir Chmod Chown Chtimes CopyFS Create CreateTemp DirFS Lchown Link Mkdir MkdirAll Open OpenFile OpenInRoot
 		OpenRoot ReadDir ReadFile Remove RemoveAll Rename Symlink Truncate WriteFile FindProcess`,
-	"os/exec":           "Command CommandContext",
-	"syscall":           "Kill Open",
-	"crypto/tls":        "LoadX509KeyPair",
-	module + "/durable": "SyncDir WriteFile WriteFileWith",
+	"os/exec":                         "Command CommandContext",
+	"syscall":                         "Kill Open",
+	"crypto/tls":                      "LoadX509KeyPair",
+	module + "/internal/host/durable": "SyncDir WriteFile WriteFileWith",
 }
 
 // plainAllowed lists the packages, files and functions whose paths the server's user can't
@@ -39,6 +39,14 @@ var plainAllowed = map[string]string{
 	"database/locate.ReadRecord":                 "its file is in solevip's state directory",
 	"database/locate.unit":                       "its file is in systemd's directory",
 	"database/locate/process.go":                 "it reads the kernel's files",
+}
+
+const confinement = "database/internal/confine"
+
+// usesServerFiles reports whether a package may reach a database server's files.
+func usesServerFiles(dir string) bool {
+	isDatabase := strings.HasPrefix(dir, "database/") && !isWithin(dir, confinement, "database/failpoint")
+	return isDatabase || strings.HasPrefix(dir, "cmd/solevip/internal/db")
 }
 
 // plainFiles checks that database code reaches files through package confine. A plain call is

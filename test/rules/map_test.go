@@ -36,13 +36,21 @@ func TestThePathsOnTheMapExist(t *testing.T) {
 	}
 }
 
-// The map names every folder at the top of the tree and of internal. Package comments do the rest.
-func TestTheMapHasEveryTopFolder(t *testing.T) {
+// The map names every top-level folder, and the folder's own comment says what belongs there.
+func TestEveryTopFolderIsExplained(t *testing.T) {
 	names := slices.Concat(mapSections(t, "docs/architecture.md")...)
-	top := regexp.MustCompile(`^(internal/)?[^/]+`)
-	for dir := range layout {
-		if folder := top.FindString(dir); !slices.ContainsFunc(names, func(name string) bool { return top.FindString(name) == folder }) {
+	files, err := parse(os.DirFS("../.."))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, folder := range slices.Concat(floors...) {
+		if !slices.Contains(names, folder) {
 			t.Errorf("docs/architecture.md doesn't name %s", folder)
+		}
+		if !slices.ContainsFunc(files, func(f source) bool {
+			return f.dir == folder && strings.Contains(f.ast.Doc.Text(), "This folder answers one question")
+		}) {
+			t.Errorf("the package comment of %s doesn't say what belongs in that folder", folder)
 		}
 	}
 }

@@ -7,6 +7,9 @@ import (
 	"strings"
 )
 
+// everyPart is the package in which all parts say what is wrong.
+const everyPart = "internal/problem"
+
 // product reports whether a file is part of what users run.
 func (f source) product() bool {
 	return !f.test && !strings.HasPrefix(f.dir, "test/") && !strings.HasPrefix(f.dir, "cmd/solevip-lab")

@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // purity checks that a pure package takes time and randomness as arguments and leaves effects to
@@ -15,6 +16,10 @@ func purity(f source) []string {
 	var out []string
 	for _, i := range f.ast.Imports {
 		p, _ := strconv.Unquote(i.Path.Value)
+		own, isOwn := strings.CutPrefix(p, module+"/")
+		if isOwn && !slices.Contains(pure, own) && !slices.Contains(valuePackages, own) {
+			out = append(out, f.says(i.Pos(), "pure package %s may not import %s, which has effects", f.dir, own))
+		}
 		for _, b := range impure {
 			if b.matches(p) {
 				out = append(out, f.says(i.Pos(), "pure package %s may not import %s: %s", f.dir, p, b.why))
@@ -44,7 +49,7 @@ func purity(f source) []string {
 // claim, and nowhere else.
 func permits(f source) []string {
 	var out []string
-	claim := f.imported()[module+"/claim"]
+	claim := f.imported()[module+"/arbiter/claim"]
 	for _, d := range f.ast.Decls {
 		fn, _ := d.(*ast.FuncDecl)
 		ast.Inspect(d, func(n ast.Node) bool {
@@ -52,7 +57,7 @@ func permits(f source) []string {
 			if !ok || len(lit.Elts) == 0 {
 				return true
 			}
-			here := f.dir == "claim" && isName(lit.Type, "Permit")
+			here := f.dir == "arbiter/claim" && isName(lit.Type, "Permit")
 			there := claim != "" && isField(lit.Type, claim, "Permit")
 			if there || here && (fn == nil || fn.Name.Name != "permit" || fn.Recv == nil) {
 				out = append(out, f.says(lit.Pos(), "a Permit is made outside the rule (Machine.permit in package claim)"))

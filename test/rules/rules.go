@@ -1,8 +1,7 @@
 // Package rules reads the source of the whole module and says where it breaks the project's layout:
-// who may know whom, what the pure packages may not do, where third-party types stop.
+// which folder may import which, what the pure packages may not do, and which words names may have.
 //
-// It only parses: nothing is built or resolved, so it is fast and works on any system's files. The
-// rules themselves are the tables in tables.go and layout_*.go, each row with its reason.
+// It only parses: nothing is built or resolved, so it is fast. Each rule has a file, with its table.
 package rules
 
 import (
@@ -35,7 +34,8 @@ func Check(root string) ([]string, error) {
 	}
 	var out []string
 	for _, f := range files {
-		out = append(out, imports(f)...)
+		out = append(out, checkFloors(f)...)
+		out = append(out, checkLibraries(f)...)
 		out = append(out, purity(f)...)
 		out = append(out, permits(f)...)
 		out = append(out, plainFiles(f)...)

@@ -40,9 +40,18 @@ func TestTables(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range modules {
-		if !inMod(string(mod), m.path) {
-			t.Errorf("the table speaks of %s, which go.mod does not have", m.path)
+	for library := range libraries {
+		if !inMod(string(mod), library) {
+			t.Errorf("the table speaks of %s, which go.mod does not have", library)
+		}
+	}
+	named := slices.Concat(slices.Concat(floors...), pure, valuePackages, compactFolders, looseFolders)
+	for _, folders := range libraries {
+		named = append(named, strings.Fields(folders)...)
+	}
+	for _, dir := range named {
+		if _, err := os.Stat("../../" + dir); err != nil {
+			t.Errorf("a table names %s, which doesn't exist", dir)
 		}
 	}
 }

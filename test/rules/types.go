@@ -7,18 +7,23 @@ import (
 	"strings"
 )
 
-// compactFolders are the folders in which a type's methods must stay in maxFilesPerType files.
-var compactFolders = []string{"cmd/solevip/internal/wire", "config", "daemon", "raftnode", "vip"}
+// compactFolders are the folders in which a type's methods must stay in maxFilesPerType files, apart
+// from the packages below them in looseFolders.
+var (
+	compactFolders = []string{"cmd/solevip/internal/wire", "config", "daemon", "raftnode", "vip"}
+	looseFolders   = []string{
+		"config/keepalived", "config/internal/shell", "daemon/balance", "daemon/health", "daemon/metrics",
+		"daemon/notify", "daemon/service", "vip/clientlist",
+	}
+)
 
 const maxFilesPerType = 2
 
-// scatteredTypes finds the types whose methods are spread over too many files. Twins for other
-// systems don't count.
+// scatteredTypes finds the types whose methods are spread over too many files.
 func scatteredTypes(files []source) []string {
 	where := map[string][]string{} // the files of each type
 	for _, f := range files {
-		inFolder := func(folder string) bool { return strings.HasPrefix(f.dir+"/", folder+"/") }
-		if f.test || strings.HasSuffix(f.name, "_others.go") || !slices.ContainsFunc(compactFolders, inFolder) {
+		if f.test || !isWithin(f.dir, compactFolders...) || isWithin(f.dir, looseFolders...) {
 			continue
 		}
 		for _, d := range f.ast.Decls {

@@ -4,5 +4,5 @@ package arbiter
 import (
 	. "time"
 
-	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/arbiter/claim"
 )

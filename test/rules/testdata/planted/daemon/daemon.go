@@ -2,7 +2,7 @@
 package daemon
 
 import (
-	rule "github.com/solevip/solevip/claim"
+	rule "github.com/solevip/solevip/arbiter/claim"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/vip"
 	"github.com/vishvananda/netlink"

@@ -4,7 +4,7 @@ package mariadb
 import (
 	"os"
 
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/host/durable"
 	"github.com/solevip/solevip/internal/db/confine"
 )
 
